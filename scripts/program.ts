@@ -22,11 +22,11 @@ import { logsAndExecCommands } from "./health/logs-and-exec/command";
 import { statusCommand } from "./health/status/command";
 import { releaseCommand } from "./release/command";
 import { reviewCommand } from "./deploy/review/command";
-import { caCertificateCommand, FORMER_CA_NAME, rotateCommand } from "./keys/rotation/command";
+import { caCertificateCommand, DEPRECATED_CA_COMMAND_NAME, rotateCommand } from "./keys/rotation/command";
 import { kitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
 import { createTradingCommand } from "./trading/command";
-import { parseForTrading } from "./trading/emergency/environment";
+import { parseEnvironmentForTrading } from "./trading/emergency/environment";
 
 export type EnvironmentLoader = (parse?: EnvironmentParser) => Environment;
 
@@ -53,7 +53,7 @@ export function createCoreProgram(environment: EnvironmentLoader, optional: Opti
       deployCommand(environment, { checkHealth: waitUntilHealthy }),
     ],
     "Release the app:": [releaseCommand(environment)],
-    "Stop and resume orders:": [createTradingCommand(() => environment(parseForTrading))],
+    "Stop and resume orders:": [createTradingCommand(() => environment(parseEnvironmentForTrading))],
     "Check and troubleshoot:": [
       statusCommand(environment),
       explainFailedDeploymentCommand(environment),
@@ -74,7 +74,7 @@ export function createCoreProgram(environment: EnvironmentLoader, optional: Opti
   };
   for (const [heading, commands] of Object.entries(groups))
     for (const command of commands) program.addCommand(command.helpGroup(heading));
-  program.addCommand(caCertificateCommand(environment).name(FORMER_CA_NAME), { hidden: true });
+  program.addCommand(caCertificateCommand(environment).name(DEPRECATED_CA_COMMAND_NAME), { hidden: true });
   program.commandsGroup("Help:").helpCommand(true);
   return addExampleEnvironmentGuard(program);
 }

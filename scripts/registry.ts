@@ -6,12 +6,12 @@ import { requireSourceCheckout } from "./command/invocation";
 import { acceptanceDrillCommands } from "./drill/acceptance/command";
 import { drillCommand } from "./drill/command";
 import { createLabCommand } from "./lab/command";
-import { migration } from "./migration/extension";
+import { migrationCliExtension } from "./migration/extension";
 import { createCoreProgram, type EnvironmentLoader, type OptionalCommands } from "./program";
 
 export function renderDocs(program: Command): ReturnType<typeof generateDocsPages> {
   const generators: DocsPageGenerator[] = [];
-  generators.push(migration.pages);
+  generators.push(migrationCliExtension.pages);
   return generateDocsPages(program, generators);
 }
 
@@ -21,7 +21,7 @@ export function createProgram(environment: EnvironmentLoader): Command {
     command.hook("preAction", (_, action) => requireSourceCheckout(action));
   for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
   const optional: OptionalCommands = {
-    ...migration.createCommands(environment),
+    ...migrationCliExtension.createCommands(environment),
     development: [lab, drill, renderCommand(environment), docs],
   };
   const program: Command = createCoreProgram(environment, optional);

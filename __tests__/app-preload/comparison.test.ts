@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { createExportLoader, loadAppFunctions } from "../../runtime/app-preload/app-functions";
-import { SampleComparison } from "../../runtime/app-preload/comparison";
+import { MarketDataSampleComparer } from "../../runtime/app-preload/comparison";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { MarketDataChecks } from "../../runtime/app-preload/market-data-checks";
-import { HOUR_MS, MINUTE_MS, pause, toIso } from "../../runtime/app-preload/time";
+import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "../../runtime/app-preload/time";
 import { clock, createMarket, finish, toRow, useFakeClock } from "./support/app-double";
 
 const PAIRS = ["BTC-USDT", "ETH-USDT"];
@@ -18,7 +18,7 @@ beforeEach(() => void (market = createMarket()));
 
 describe("the comparison", () => {
   const create = (intervals: string[], pairs = PAIRS) =>
-    new SampleComparison(pairs, intervals, market.app, market.createClient(), 5_000);
+    new MarketDataSampleComparer(pairs, intervals, market.app, market.createClient(), 5_000);
   /** Lets a faulty stream write every second. */
   function keepShifting(pair: string, interval: string) {
     const timer = clock.setInterval(() => void market.storeShifted(pair, interval, 1), 1_000);
@@ -84,7 +84,7 @@ describe("the comparison", () => {
   test("writes no row with the repair off, and reports the difference", async () => {
     await market.storeShifted(PAIRS[0], "1d", 5);
     const store = jest.spyOn(market.app, "backfillBingxCandleWindow");
-    const comparison = new SampleComparison(PAIRS, ["1d"], market.app, market.createClient(), 5_000, false);
+    const comparison = new MarketDataSampleComparer(PAIRS, ["1d"], market.app, market.createClient(), 5_000, false);
     expect([(await finish(comparison.run(false))).differing, store.mock.calls]).toEqual([["BTC-USDT 1d"], []]);
   });
 
@@ -161,7 +161,7 @@ describe("the periodic market data checks", () => {
     const answers: boolean[] = [];
     repair.run.mockImplementationOnce(async (_, __, mayContinue) => {
       state.config = { enabled: false };
-      for (const ms of [14_999, 1]) answers.push(await pause(ms).then(mayContinue));
+      for (const ms of [14_999, 1]) answers.push(await sleepUnref(ms).then(mayContinue));
     });
     await clock.tickAsync(15_000);
     expect(answers).toEqual([true, false]);
@@ -237,7 +237,7 @@ describe("a comparison with scripted exchange responses", () => {
     const listClosedCandles = jest.fn(async (..._: unknown[]) => (script.shift() ?? [OLDEST]).map(candle));
     return {
       listClosedCandles,
-      comparison: new SampleComparison(PAIRS, intervals, market.app, { listClosedCandles } as never, 5_000),
+      comparison: new MarketDataSampleComparer(PAIRS, intervals, market.app, { listClosedCandles } as never, 5_000),
     };
   }
 
@@ -278,7 +278,7 @@ describe("a comparison with scripted exchange responses", () => {
   });
 
   test("requests no funding without stored rates, and clears funding once it is equal", async () => {
-    const comparison = new SampleComparison([PAIRS[0]], [], market.app, market.createClient(), 5_000);
+    const comparison = new MarketDataSampleComparer([PAIRS[0]], [], market.app, market.createClient(), 5_000);
     await expect(finish(comparison.run(true))).rejects.toThrow("no closed candle");
     expect(market.requests).toEqual([]);
     const time = Date.UTC(2027, 0, 31, 8);

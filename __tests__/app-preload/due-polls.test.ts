@@ -1,8 +1,8 @@
 /** The polls on a fake clock, with a double of the app's schedule. */
 import { FEED_NAMES } from "../../contracts/markets";
 import type { AppFunctions } from "../../runtime/app-preload/app-functions";
-import { pollWhenDue } from "../../runtime/app-preload/due-polls";
-import { pause, toIso } from "../../runtime/app-preload/time";
+import { pollFeedsWhenDue } from "../../runtime/app-preload/due-polls";
+import { sleepUnref, toIso } from "../../runtime/app-preload/time";
 import { clock, useFakeClock } from "./support/app-double";
 
 useFakeClock(0);
@@ -12,7 +12,7 @@ async function simulate(seconds: number, intervalS: number, paused: readonly str
   const dueAt = new Map<string, number>(FEED_NAMES.map((feed) => [feed, 20_000]));
   const listDue = () => FEED_NAMES.filter((feed) => !paused.includes(feed) && Date.now() >= dueAt.get(feed)!);
   const polls: number[][] = [];
-  void pollWhenDue({
+  void pollFeedsWhenDue({
     shouldRunIngestion: async ({ feed }) =>
       paused.includes(feed)
         ? { allowed: false, reason: "paused" }
@@ -21,7 +21,7 @@ async function simulate(seconds: number, intervalS: number, paused: readonly str
       const feeds = listDue();
       polls.push([Math.floor(Date.now() / 1_000), feeds.length]);
       // Each feed's run ends a little after the previous one's.
-      for (const feed of feeds) dueAt.set(feed, await pause(1_000).then(() => Date.now() + intervalS * 1_000));
+      for (const feed of feeds) dueAt.set(feed, await sleepUnref(1_000).then(() => Date.now() + intervalS * 1_000));
       return feeds;
     },
   });
@@ -49,7 +49,7 @@ describe("a poll", () => {
   /** Returns the time of the schedule's second reading. @param first the candles' state; `others` is the rest's */
   async function findNextReading(first: Due, others: Due, ingest = async (): Promise<unknown[]> => []) {
     const times: number[] = [];
-    void pollWhenDue({
+    void pollFeedsWhenDue({
       shouldRunIngestion: async ({ feed }) => (feed === "candles" ? (times.push(Date.now()), first) : others),
       runBingxMarketDataIngest: ingest,
     });

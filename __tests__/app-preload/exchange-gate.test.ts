@@ -1,9 +1,9 @@
 /** The classes of the exchange's refusals, and what the gate makes of the app's requests, on the exchange's double. */
-import { gateAppRequests, observeStream } from "../../runtime/app-preload/app-requests";
+import { wrapFetchWithCircuitBreaker, wrapWebSocketToReportOutages } from "../../runtime/app-preload/app-requests";
 import { ExchangeClient } from "../../runtime/app-preload/exchange-client";
-import { ExchangeGate } from "../../runtime/app-preload/exchange-gate";
+import { ExchangeCircuitBreaker } from "../../runtime/app-preload/exchange-gate";
 import { HOUR_MS, MINUTE_MS } from "../../runtime/app-preload/time";
-import { classifyReply } from "../../runtime/shared/exchange-faults";
+import { classifyExchangeResponse } from "../../runtime/shared/exchange-faults";
 import { clock, createMarket, EXCHANGE_URL, finish, useFakeClock } from "./support/app-double";
 
 const NOW = Date.UTC(2027, 0, 31, 12);
@@ -28,13 +28,15 @@ test.each<[number, unknown, string | undefined]>([
   [403, "<html>", "unknown"],
   [200, { code: 777 }, "unknown"],
 ])("status %d with the body %j is classified as %s", (status, body, kind) => {
-  expect(classifyReply(status, typeof body === "string" ? body : JSON.stringify(body), NOW)?.kind).toBe(kind);
+  expect(classifyExchangeResponse(status, typeof body === "string" ? body : JSON.stringify(body), NOW)?.kind).toBe(
+    kind,
+  );
 });
 
 function createApp({ isCorrecting = true } = {}) {
-  const [market, gate] = [createMarket(), new ExchangeGate()];
+  const [market, gate] = [createMarket(), new ExchangeCircuitBreaker()];
   market.exchange.configure({ errorLimit: 5 });
-  const send = gateAppRequests(market.send, gate, isCorrecting);
+  const send = wrapFetchWithCircuitBreaker(market.send, gate, isCorrecting);
   async function get(symbol: string, endpoint = "v3/quote/klines", query = "interval=1m&limit=1") {
     const response = await send(`${EXCHANGE_URL}/openApi/swap/${endpoint}?symbol=${symbol}&${query}`);
     return (await response.json()) as { code: number; msg: string; data?: unknown };
@@ -126,7 +128,7 @@ test("the fifth identical failure in a row is an error that ends the app's loop,
 
 test("a network error reaches the app as it is", async () => {
   const error = new Error("refused");
-  const send = gateAppRequests(() => Promise.reject(error), new ExchangeGate(), true);
+  const send = wrapFetchWithCircuitBreaker(() => Promise.reject(error), new ExchangeCircuitBreaker(), true);
   await expect(send(`${EXCHANGE_URL}/openApi/swap/v2/quote/ticker?symbol=${BTC}`)).rejects.toBe(error);
 });
 
@@ -149,9 +151,9 @@ test.each([
   [["open close", "open close", "close"], "ws://exchange/swap-market", 0],
   [["close", "close"], "ws://elsewhere/", 0],
 ])("WebSocket connections with the events %j to %s count as %d outages", (connections, url, count) => {
-  const gate = new ExchangeGate();
+  const gate = new ExchangeCircuitBreaker();
   for (const events of connections) {
-    const socket = new (observeStream(EventTarget as never, gate))(url);
+    const socket = new (wrapWebSocketToReportOutages(EventTarget as never, gate))(url);
     for (const type of events.split(" ")) socket.dispatchEvent(new Event(type));
   }
   expect(gate.listFaults()).toHaveLength(count);

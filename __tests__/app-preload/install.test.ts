@@ -8,15 +8,15 @@ import { install, type Clock } from "@sinonjs/fake-timers";
 import { CORRECTIONS_VARIABLE, FLUSH_VARIABLE } from "../../contracts/market-data-report";
 import { POSITIONS_PATH } from "../../contracts/positions";
 import type { RequestHandler } from "../../runtime/app-preload/api-handler";
-import { readAppBooks } from "../../runtime/app-preload/app-books";
+import { readAppPositionsAndOrders } from "../../runtime/app-preload/app-books";
 import { loadAppFunctions } from "../../runtime/app-preload/app-functions";
 import { FUNDING_PATH, KLINES_PATH } from "../../runtime/app-preload/exchange-client";
 import { startKeepaliveSweep } from "../../runtime/app-preload/keepalive";
-import { findMissingFiles } from "../../runtime/app-preload/missing-files";
+import { findSettingsWithMissingFiles } from "../../runtime/app-preload/missing-files";
 import { MINUTE_MS } from "../../runtime/app-preload/time";
 import {
   readWorkReport,
-  REPAIR_VARIABLE,
+  MARKET_REPAIR_ENV_VARIABLE,
   WORK_FOLDER_VARIABLE,
   WORKER_ENTRY_VARIABLE,
 } from "../../runtime/shared/work-report";
@@ -159,7 +159,7 @@ describe("the worker's market data maintenance", () => {
   });
 
   test("reports a pair that the exchange refuses, and no repair progress while the repair is off", async () => {
-    const { market } = preload(WORKER, { ...PAIRS, [REPAIR_VARIABLE]: "off" });
+    const { market } = preload(WORKER, { ...PAIRS, [MARKET_REPAIR_ENV_VARIABLE]: "off" });
     await market.storeShifted("BTC-USDT", "1m", 3);
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
     await advance(25);
@@ -200,7 +200,7 @@ test.each<[Record<string, string>, string[], string[]]>([
   [{ TRADINGVIEW_USE_BROWSER: "true" }, ["/usr/bin/google-chrome"], []],
   [{ TRADINGVIEW_USE_BROWSER: "true", TRADINGVIEW_PLAYWRIGHT_EXECUTABLE_PATH: "/own" }, ["/own"], []],
 ])("the settings %j with the files %j have the problems %j", (env, files, problems) => {
-  expect(Object.keys(findMissingFiles(env, (path) => files.includes(path)))).toEqual(problems);
+  expect(Object.keys(findSettingsWithMissingFiles(env, (path) => files.includes(path)))).toEqual(problems);
 });
 
 describe("the keepalive sweep", () => {
@@ -244,7 +244,7 @@ test.each([
     const close = jest.fn(async () => Promise.reject(new Error("already closed")));
     const SQL = jest.fn(() => ({ unsafe: () => rows, close }));
     replace(globalThis, "Bun", { SQL });
-    const reading = readAppBooks("postgres://app").catch(String);
+    const reading = readAppPositionsAndOrders("postgres://app").catch(String);
     await clock.tickAsync(5_000);
     expect([await reading, close.mock.calls.length]).toEqual([result, 1]);
     expect(SQL).toHaveBeenCalledWith("postgres://app", {

@@ -1,5 +1,5 @@
 /** The record of a process's ingest locks, with scripted answers of Convex. */
-import { LockTracker } from "../../runtime/app-preload/lock-tracker";
+import { IngestLockTracker } from "../../runtime/app-preload/lock-tracker";
 
 const run = (id: string, feed: string, started_at = "T1") => ({ id, feed, started_at, source_type: "bingx" });
 const NONE = { held: [], dropped: [], acquiring: [] };
@@ -8,7 +8,7 @@ function createTracker(isWorker = true) {
   const saved: object[] = [];
   const sent: unknown[] = [];
   let answer: unknown;
-  const send = new LockTracker(isWorker, (locks) => saved.push(locks)).wrap(async (_, init) => {
+  const send = new IngestLockTracker(isWorker, (locks) => saved.push(locks)).wrap(async (_, init) => {
     sent.push(init?.body);
     return answer instanceof Error ? Promise.reject(answer) : Response.json({ value: answer });
   });
@@ -65,7 +65,7 @@ test.each([
 
 test("no lock is requested if it cannot be recorded", async () => {
   const send = jest.fn();
-  const tracked = new LockTracker(true, () => {
+  const tracked = new IngestLockTracker(true, () => {
     throw new Error("disk full");
   }).wrap(send);
   const body = '{"path":"ingestion_runs:create","args":{}}';
@@ -96,7 +96,7 @@ test.each([undefined, new Error("unreachable")])(
 test("a late answer to a release does not forget the feed's next lock", async () => {
   const answers: ((value: object) => void)[] = [];
   let locks: object | undefined;
-  const send = new LockTracker(true, (saved) => (locks = saved)).wrap(
+  const send = new IngestLockTracker(true, (saved) => (locks = saved)).wrap(
     () => new Promise((resolve) => answers.push((value) => resolve(Response.json({ value })))),
   );
   const mutate = (name: string) => send("", { body: `{"path":"ingestion_runs:${name}","args":{"id":"1"}}` });

@@ -1,6 +1,12 @@
 /** The repair on a fake clock, with doubles of the app and the exchange. */
 import { candleCloseTime, DAY_MS } from "../../contracts/candle-interval";
-import { findGaps, isEqual, isStreamed, readCandles, storeCandles } from "../../runtime/app-preload/candle-rows";
+import {
+  findCandleGaps,
+  matchesStoredCandle,
+  wasWrittenByStream,
+  readCandles,
+  storeCandles,
+} from "../../runtime/app-preload/candle-rows";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { fillFundingGaps, refreshFunding } from "../../runtime/app-preload/funding-repair";
 import { MarketDataRepair } from "../../runtime/app-preload/market-data-repair";
@@ -18,7 +24,9 @@ const create = (interval: string, pairs = [BTC]) =>
 const run = (repair: MarketDataRepair, ms = Infinity) => finish(repair.run(Date.now() + ms, true, async () => true));
 const listWrong = (interval: string, served: ExchangeCandle[]) =>
   served.filter(
-    (it) => !isEqual(it, market.candles(BTC, interval)) || isStreamed(market.candles(BTC, interval).get(it.time)),
+    (it) =>
+      !matchesStoredCandle(it, market.candles(BTC, interval)) ||
+      wasWrittenByStream(market.candles(BTC, interval).get(it.time)),
   );
 
 test.each([
@@ -352,7 +360,7 @@ test.each<[number[], number[][]]>([
   [[0, 1, 3, 4], [[2, 3]]],
 ])("in five minutes, candles at the minutes %j leave the gaps %j", (minutes, gaps) => {
   const toMs = (minute: number) => minute * MINUTE_MS + START;
-  expect(findGaps(minutes.map(toMs), "1m", { from: toMs(0), to: toMs(5) })).toEqual(
+  expect(findCandleGaps(minutes.map(toMs), "1m", { from: toMs(0), to: toMs(5) })).toEqual(
     gaps.map(([from, to]) => ({ from: toMs(from), to: toMs(to) })),
   );
 });

@@ -1,7 +1,7 @@
 /** Which candles the repair of one series requests and stores, with a scripted double of the exchange. */
 import { DAY_MS } from "../../contracts/candle-interval";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
-import { SeriesRepair } from "../../runtime/app-preload/series-repair";
+import { CandleSeriesRepairer } from "../../runtime/app-preload/series-repair";
 import { HOUR_MS, MINUTE_MS } from "../../runtime/app-preload/time";
 import { clock, createMarket, finish, toRow, useFakeClock } from "./support/app-double";
 
@@ -40,7 +40,7 @@ function createSeries(now: number, interval = "1m") {
         .map((at) => candle(toMs(at)));
     },
   };
-  const repair = new SeriesRepair({ pair: BTC, interval }, app, exchange as never);
+  const repair = new CandleSeriesRepairer({ pair: BTC, interval }, app, exchange as never);
   return {
     ...{ app, rows, exchange, repair, toMs, setNow },
     store(indices: number[], source = "bingx_rest", close = "1"): void {
@@ -185,7 +185,9 @@ test("the candle of a 31-day month is not reported as a hole before it has close
   const december = Date.UTC(2026, 11);
   candles(BTC, "1M").set(december, toRow(candle(december), "bingx_rest"));
   clock.setSystemTime(Date.UTC(2027, 1) - DAY_MS / 4);
-  const repair = new SeriesRepair({ pair: BTC, interval: "1M" }, app, { listClosedCandles: async () => [] } as never);
+  const repair = new CandleSeriesRepairer({ pair: BTC, interval: "1M" }, app, {
+    listClosedCandles: async () => [],
+  } as never);
   await repair.repairRecent();
   expect(repair.findings.size).toBe(0);
 });

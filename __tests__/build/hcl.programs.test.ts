@@ -11,7 +11,7 @@ import { readImageLock } from "../../environments/files";
 import { loadEnvironment } from "../../environments/load";
 import { collectFileReferences } from "../../scripts/build/hcl/file-references";
 import { renderJobHcl } from "../../scripts/build/hcl/job";
-import { referenceLockFile, withDigestPlaceholders } from "../../scripts/build/hcl/lock-references";
+import { insertLockFileDigestLookups, withDigestPlaceholders } from "../../scripts/build/hcl/lock-references";
 import { STACK_IDS } from "../../synth";
 import { environment, everything, pinned } from "../jobs/support/example-environment";
 import fc from "../support/properties";
@@ -106,7 +106,7 @@ describeUnless(
       if (content) writeFileSync(lockFile, JSON.stringify(content));
       const lock = readImageLock(lockFile);
       const hcl = renderJobHcl(renderJob(imagesJob(environment, withDigestPlaceholders(lock))), files);
-      expectSameJob(renderJob(imagesJob(environment, lock)), referenceLockFile(hcl, lockFile));
+      expectSameJob(renderJob(imagesJob(environment, lock)), insertLockFileDigestLookups(hcl, lockFile));
     });
 
     test("hostile strings, alone and in pairs", () => {

@@ -1,7 +1,7 @@
 /** The deploy's check of a changed Postgres image, with doubles of Terraform, the data node and the registry. */
 import { postgresJob } from "../../constructs/jobs/postgres";
 import { renderJobJson } from "../../constructs/nomad/render";
-import { findPostgresImageChange, reviewPostgresImage } from "../../scripts/deploy/postgres-image";
+import { findPostgresImageChange, checkPostgresImageCompatibility } from "../../scripts/deploy/postgres-image";
 import { RegistryClient } from "../../scripts/systems/registry";
 import { SshFailure } from "../../scripts/systems/ssh";
 import { startDouble } from "../health/doctor/doubles/server";
@@ -44,7 +44,7 @@ async function reviewInRegistry(version?: string): Promise<string> {
     const body = paths.get(path.replace("/v2/library/postgres/", ""));
     return { status: body || path === "/v2/" ? 200 : 500, body };
   });
-  return reviewPostgresImage(environment, CHANGE, {
+  return checkPostgresImageCompatibility(environment, CHANGE, {
     onDataNode: () => Promise.reject(new SshFailure("denied", "Permission denied")),
     openRegistry: () => new RegistryClient(`127.0.0.1:${registry.port}`),
   }).finally(() => registry.close());

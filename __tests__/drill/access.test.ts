@@ -6,7 +6,7 @@ import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { tailnetPolicy } from "../../constructs/tailnet/policy";
 import { drillCommand } from "../../scripts/drill/command";
 import { loadEnvironment } from "../../environments/load";
-import { planConnectionAttempts, portsToTest } from "../../scripts/drill/access/attempts";
+import { planConnectionAttempts, listTailnetPortsToTest } from "../../scripts/drill/access/attempts";
 import { findReachableTargets } from "../../scripts/drill/access/connections";
 import { run } from "../../scripts/systems/run";
 import type { NetworkProbeHost } from "../../scripts/systems/connection";
@@ -43,7 +43,7 @@ test("plans no connection between two machines outside the platform, and also pr
   expect(new Set(planConnectionAttempts(policy, consul, machines).map(({ to }) => to.name))).toEqual(
     new Set(["server-1", "server-2", "legacy"]),
   );
-  expect(portsToTest(policy)).toEqual(expect.arrayContaining([9, 22, 20_000, 32_000]));
+  expect(listTailnetPortsToTest(policy)).toEqual(expect.arrayContaining([9, 22, 20_000, 32_000]));
 });
 
 describe("the command", () => {

@@ -3,11 +3,11 @@
  * arranged.
  */
 import { InterRunOverlapTracker } from "../../scripts/drill/between-runs";
-import { startDrillCaseObservation, type EvidenceSources } from "../../scripts/drill/observe";
+import { startDrillCaseObservation, type DrillObservationSources } from "../../scripts/drill/observe";
 import type { DrillCaseEvidence } from "../../scripts/drill/drill-lab";
 import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
 
-class Sources implements EvidenceSources {
+class Sources implements DrillObservationSources {
   now = 100_000;
   failing = false;
   runWriters: string[] = [];

@@ -5,7 +5,7 @@ import { drillCommand } from "../../scripts/drill/command";
 import {
   hasRecoveredInTime,
   runRecoveryMatrixCell,
-  isSilentOutage,
+  isUnalertedOutage,
   type LabHealth,
   type RecoveryLab,
 } from "../../scripts/drill/recovery/cell";
@@ -208,7 +208,7 @@ describe("paging", () => {
     [{ noneMs: 60_000, heartbeat: "withheld" }, false],
     [{ noneMs: 59_000 }, false],
   ])("%j counts as a silent outage: %s", async (lab, silent) => {
-    expect(isSilentOutage(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
+    expect(isUnalertedOutage(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
   });
 
   test("neither a warning nor an earlier fault's late alert counts as the page", async () => {

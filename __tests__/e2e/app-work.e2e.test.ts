@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
+import { TRADING_AGENT_API_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -193,7 +193,7 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
 
   check("operator: neither pausing the agent nor running the app's lock script sends a page", 5, async () => {
     const since = new Date();
-    await callApp("POST", `${AGENT_PATH}/pause`);
+    await callApp("POST", `${TRADING_AGENT_API_PATH}/pause`);
     const lock = await startLongBackfill(5_000);
     await gvfx("exec gvfx-api -- bun run scripts/fix_locks.ts");
     await pause(75_000);
@@ -239,7 +239,7 @@ async function settle(): Promise<string> {
   if (status === "paused") {
     await expectPauseReported();
     await awaitFreshFeeds(PAIR);
-    await callApp("POST", `${AGENT_PATH}/resume`);
+    await callApp("POST", `${TRADING_AGENT_API_PATH}/resume`);
   }
   settledAt = Date.now();
   return status;

@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { DAY_MS } from "../../contracts/candle-interval";
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { JOBS } from "../../contracts/services";
-import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
+import { TRADING_AGENT_API_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
 import { findFaultStatement } from "../market-data/support/fault-guide";
@@ -99,7 +99,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await pause(15 * MINUTE_MS);
     expect(await readRun()).toMatchObject({ status: "running", updated_at });
     expect((await readAlerts(since)).filter(isPage)).toEqual([]);
-    await callApp("POST", `${AGENT_PATH}/stop`);
+    await callApp("POST", `${TRADING_AGENT_API_PATH}/stop`);
   });
 
   check("history: the stored candles equal the exchange's, and status shows the repair as complete", 3, async () => {

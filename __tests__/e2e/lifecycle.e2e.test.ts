@@ -41,7 +41,7 @@ import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-a
 import { loseDataNodeAndRecover, replaceDataNode } from "./support/runbook-data-node";
 import { check, log, step } from "./support/sequence";
 import { enableLegacyTicks, sideOf, WorkerTicks } from "./support/worker-ticks";
-import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
+import { TRADING_AGENT_API_PATH } from "../../runtime/guardian/agent-runs";
 import {
   callApp,
   expectPauseReported,
@@ -183,14 +183,14 @@ describeUnless(labMissing(), "lifecycle", () => {
         sources: [{ sourceType: "news", enabled, freshnessThresholdSeconds: 60 }],
       });
     const lock = await startLongBackfill(4_000);
-    await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair: "XAUTUSDT" });
+    await callApp("POST", `${TRADING_AGENT_API_PATH}/start`, { mode: "paper", pair: "XAUTUSDT" });
     await requireNews(true);
     await eventually(RECOVER_WITHIN_S, async () => expect((await readRun()).status).toBe("paused"));
     await expectPauseReported();
     await killHolderAndExpectRelease(lock);
     await awaitHealthy();
     await requireNews(false);
-    await callApp("POST", `${AGENT_PATH}/stop`);
+    await callApp("POST", `${TRADING_AGENT_API_PATH}/stop`);
   });
 
   step("halt: blocks orders despite a stale dashboard, the breaker, a gateway restart and a deploy", 10, async () => {

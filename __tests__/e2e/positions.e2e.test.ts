@@ -12,7 +12,11 @@ import { JOBS } from "../../contracts/services";
 import { DEFAULT_SWITCHES } from "../../lab/doubles/exchange/account-switches";
 import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import type { Order } from "../../lab/doubles/exchange/orders";
-import { formatSize, toExchangeSymbol, type PositionComparison } from "../../runtime/shared/position-comparison";
+import {
+  formatPositionSize,
+  toExchangeSymbol,
+  type PositionComparison,
+} from "../../runtime/shared/position-comparison";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream } from "./support/backups";
@@ -290,7 +294,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
       log(`  paged after ${page?.afterSeconds} s: ${page?.summary}`);
       expect(page?.summary).toContain("can be closed only at the exchange");
       for (const { symbol, side, size } of positions)
-        expect(page?.summary).toContain(`${symbol} ${side} ${formatSize(size)}`);
+        expect(page?.summary).toContain(`${symbol} ${side} ${formatPositionSize(size)}`);
     } finally {
       await setJobStopped(JOBS.postgres, false);
     }

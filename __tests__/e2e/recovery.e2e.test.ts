@@ -3,7 +3,7 @@
  * a lost machine.
  */
 import { Duration } from "../../contracts/units";
-import { runRecoveryMatrixCell, isSilentOutage } from "../../scripts/drill/recovery/cell";
+import { runRecoveryMatrixCell, isUnalertedOutage } from "../../scripts/drill/recovery/cell";
 import { openRecoveryLab } from "../../scripts/drill/recovery/lab";
 import { listQuickModeMatrixCells } from "../../scripts/drill/recovery/matrix";
 import { DockerClient } from "../../scripts/systems/docker";
@@ -36,7 +36,7 @@ describeUnless(labMissing(), "automatic recovery", () => {
       const result = await runRecoveryMatrixCell(cell, opened.scene);
       say(JSON.stringify(result));
       expect(result).toMatchObject({ problems: [], twoWorkersMs: 0 });
-      expect(isSilentOutage(result)).toBe(false);
+      expect(isUnalertedOutage(result)).toBe(false);
       expect(result.healthyAfterSeconds).toBeLessThanOrEqual(120);
     },
     CELL_TAKES.milliseconds,

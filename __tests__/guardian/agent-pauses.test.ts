@@ -1,6 +1,6 @@
 /** The agent's pauses, from a double of the app's responses to the operator's alerts. */
-import { reportAgentPauses } from "../../runtime/guardian/agent-pauses";
-import { readAgentRuns } from "../../runtime/guardian/agent-runs";
+import { reportTradingAgentPauses } from "../../runtime/guardian/agent-pauses";
+import { readTradingAgentRuns } from "../../runtime/guardian/agent-runs";
 import { PageRecorder } from "./support/page-recorder";
 
 let now: number;
@@ -13,13 +13,13 @@ const audit = (action: string) =>
   app.audit.unshift({ action: `rl_agent.${action}`, resource_id: "r1", created_at: iso() });
 const setStatus = (status: string) => Object.assign(app.runs[0], { status, updated_at: iso() });
 const read = () =>
-  readAgentRuns(async (path) => {
+  readTradingAgentRuns(async (path) => {
     const name = /(\w+)(\?|$)/.exec(path)![1] as keyof typeof app;
     return name === "audit" ? { data: app.audit } : app[name];
   });
 async function advance(seconds: number) {
   for (const end = now + seconds * 1_000; now < end; now += 16_000)
-    reportAgentPauses(recorder.pages, recorder.memory, await read(), "http://app");
+    reportTradingAgentPauses(recorder.pages, recorder.memory, await read(), "http://app");
 }
 
 beforeEach(() => {
@@ -105,5 +105,5 @@ test("the page for a paused run says to first stop a newer run, which the app wo
 });
 
 test("an unexpected response is an error, not an agent without runs", async () => {
-  await expect(readAgentRuns(async () => ({ error: "no" }))).rejects.toThrow("without a list");
+  await expect(readTradingAgentRuns(async () => ({ error: "no" }))).rejects.toThrow("without a list");
 });

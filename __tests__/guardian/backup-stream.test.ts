@@ -1,7 +1,7 @@
 /** Tests the guardian's monitoring of the backup stream's report, against a double of Nomad's variables. */
 import { BackupStreamMonitor } from "../../runtime/guardian/backup-stream-monitor";
 import { double, NomadVariables, type Double } from "./support/doubles";
-import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { BackupStatusCache } from "../../runtime/guardian/backup-variables";
 import { NomadClient } from "../../runtime/shared/nomad";
 import { PageRecorder } from "./support/page-recorder";
 
@@ -15,7 +15,7 @@ let nomad: NomadVariables;
 let server: Double;
 let alerts: [second: number, severity: string][];
 let watch: BackupStreamMonitor;
-let variables: BackupVariables;
+let variables: BackupStatusCache;
 let pages: PageRecorder["pages"];
 
 beforeEach(async () => {
@@ -24,7 +24,7 @@ beforeEach(async () => {
   server = await double(nomad.answer);
   const clock = () => START + now * 1_000;
   const client = new NomadClient({ address: server.url, token: "nomad-token" }, "gvfx");
-  variables = new BackupVariables([SETTINGS.variable], client, () => undefined);
+  variables = new BackupStatusCache([SETTINGS.variable], client, () => undefined);
   ({ pages } = new PageRecorder(clock, ({ severity }) => alerts.push([now, severity])));
   watch = new BackupStreamMonitor({ ...SETTINGS, backupVariable: "" }, variables, clock, pages);
 });

@@ -2,7 +2,7 @@
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
 import { formatMetrics } from "../../runtime/guardian/metrics";
 import { double, NomadVariables, type Double } from "./support/doubles";
-import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { BackupStatusCache } from "../../runtime/guardian/backup-variables";
 import { NomadClient } from "../../runtime/shared/nomad";
 import { PageRecorder } from "./support/page-recorder";
 
@@ -29,7 +29,7 @@ describe("backup monitoring", () => {
 
   function createMonitor(settings = {}) {
     const client = new NomadClient({ address: server.url, token: "nomad-token" }, "staging");
-    const variables = new BackupVariables([SETTINGS.variable], client, (_level, message) => log.push(message));
+    const variables = new BackupStatusCache([SETTINGS.variable], client, (_level, message) => log.push(message));
     const { pages } = new PageRecorder(
       () => now,
       ({ severity, summary, ...facts }) => alerts.push({ severity, summary, facts }),

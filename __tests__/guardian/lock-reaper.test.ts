@@ -1,12 +1,12 @@
 /** The release of ingest locks, against doubles of Convex, Nomad and the allocations' work reports. */
 import { IngestLockReaper } from "../../runtime/guardian/lock-reaper";
-import { CLEARED_BY_SCRIPT, type IngestLock } from "../../runtime/shared/ingest-locks";
+import { FIX_LOCKS_ERROR_SUMMARY, type IngestLock } from "../../runtime/shared/ingest-locks";
 import type { AllocationWithPorts } from "../../runtime/shared/nomad-types";
-import { identifyIngest, type WorkReport } from "../../runtime/shared/work-report";
+import { formatIngestId, type WorkReport } from "../../runtime/shared/work-report";
 import { double, type Double } from "./support/doubles";
 
 const RUN: IngestLock = { id: "run", source_type: "candles", status: "running", trigger: "schedule", started_at: "t1" };
-const INGEST = identifyIngest(RUN);
+const INGEST = formatIngestId(RUN);
 
 /** An allocation's report, or why it gives none. A "lost" one does not run, according to Nomad. */
 type Reply = Partial<WorkReport> | "silent" | "invalid" | "no port" | "lost";
@@ -109,10 +109,10 @@ test("of the finished runs, only one that the app's script marked as failed is c
   runs = [
     { ...RUN, id: "succeeded", status: "succeeded" },
     { ...RUN, id: "failed", status: "failed", error_summary: "timeout" },
-    { ...RUN, id: "already changed", status: "abandoned", error_summary: CLEARED_BY_SCRIPT },
+    { ...RUN, id: "already changed", status: "abandoned", error_summary: FIX_LOCKS_ERROR_SUMMARY },
   ];
   await check({});
-  runs.push({ ...RUN, id: "cleared", status: "failed", error_summary: CLEARED_BY_SCRIPT });
+  runs.push({ ...RUN, id: "cleared", status: "failed", error_summary: FIX_LOCKS_ERROR_SUMMARY });
   expect(await check({})).toEqual([]);
   expect(listMutations()).toEqual([expect.objectContaining({ id: "cleared", status: "abandoned" })]);
 });

@@ -18,7 +18,7 @@ import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { JOBS } from "../../contracts/services";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import { NOMAD_SNAPSHOT_MAX_AGE_MS, readNomadRevision } from "../../runtime/backup/nomad-revision";
-import { OutageRetry } from "../../runtime/backup/outage-retry";
+import { FailedBackupRunRetrier } from "../../runtime/backup/outage-retry";
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
 import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
 import type { RunAllocation } from "../../runtime/guardian/failed-runs";
@@ -36,7 +36,7 @@ import { ServicesDouble } from "../data/backup/support/services-double";
 import { NomadAgent, waitFor } from "../jobs/support/nomad-agent";
 import { environment, pinned, withoutVault } from "../jobs/support/example-environment";
 import { describeUnless } from "../systems/terraform/support/terraform";
-import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { BackupStatusCache } from "../../runtime/guardian/backup-variables";
 import { PageRecorder, recordPageLines } from "./support/page-recorder";
 
 jest.setTimeout(120_000);
@@ -100,7 +100,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   const guardianAlerts: string[] = [];
   const pages = recordPageLines(runtime.now, guardianAlerts);
   const monitor = new PeriodicRunMonitor(MONITORED_PERIODIC_JOBS, nomad, runtime, pages);
-  const variables = new BackupVariables([BACKUP_STATUS_VARIABLE], nomad, runtime.log);
+  const variables = new BackupStatusCache([BACKUP_STATUS_VARIABLE], nomad, runtime.log);
   const backupSettings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: Infinity, copies: false, namespace: "gvfx" };
   const backups = new BackupMonitor(backupSettings, variables, runtime.now, pages);
   let lastRunAt = 0;
@@ -160,7 +160,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     });
     const client = new RuntimeNomadClient({ ...guardian, token: (await createToken("stream")).SecretID }, "gvfx");
     const settings = { backupJob: JOBS.backup, streamsFolder: join(agent.folder, "streams") };
-    const retries = new OutageRetry(settings, client, () => ({ base: "a" }), runtime.log);
+    const retries = new FailedBackupRunRetrier(settings, client, () => ({ base: "a" }), runtime.log);
     await waitFor("the repeated run", async () => {
       await retries.retryIfDue();
       await variables.refresh();

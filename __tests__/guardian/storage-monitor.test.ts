@@ -7,7 +7,7 @@ import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
 import { environment } from "../jobs/support/example-environment";
 import { DAY, GIB, HOUR, simulateDisk, START } from "./support/disk-history";
 import { double, NomadVariables, type Double } from "./support/doubles";
-import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { BackupStatusCache } from "../../runtime/guardian/backup-variables";
 import { NomadClient } from "../../runtime/shared/nomad";
 import { PageRecorder } from "./support/page-recorder";
 
@@ -19,7 +19,7 @@ let alerts: string[];
 let nomad: NomadVariables;
 let server: Double;
 let monitor: StorageMonitor;
-let variables: BackupVariables;
+let variables: BackupStatusCache;
 let pages: PageRecorder["pages"];
 
 beforeEach(async () => {
@@ -28,7 +28,7 @@ beforeEach(async () => {
   server = await double(nomad.answer);
   const clock = () => START + hour * HOUR;
   const client = new NomadClient({ address: server.url, token: "nomad-token" }, "gvfx");
-  variables = new BackupVariables(
+  variables = new BackupStatusCache(
     [BACKUP_STATUS_VARIABLE, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE],
     client,
     () => undefined,

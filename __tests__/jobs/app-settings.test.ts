@@ -3,10 +3,10 @@ import { haproxyConfig } from "../../constructs/gateway/haproxy";
 import { appEnvironment, marketVariableItems } from "../../constructs/jobs/app-environment";
 import { requestTimeouts } from "../../environments/request-timeouts";
 import { listEnvironmentWarnings } from "../../environments/warnings";
-import { findMissingFiles } from "../../runtime/app-preload/missing-files";
-import { listBrowserArguments } from "../../scripts/deploy/images/build";
+import { findSettingsWithMissingFiles } from "../../runtime/app-preload/missing-files";
+import { listChromiumBuildArguments } from "../../scripts/deploy/images/build";
 import { SecretValueSource } from "../../scripts/keys/secrets/value-source";
-import { checkModelStorage } from "../../scripts/migration/cutover/adapters/models";
+import { checkTradingModelsLoadable } from "../../scripts/migration/cutover/adapters/models";
 import { compareSettings } from "../../scripts/systems/legacy/settings/compare";
 import { problem } from "../command/support/problem";
 import { environment } from "./support/example-environment";
@@ -68,7 +68,7 @@ test("the raw data lake is refused, and not recommended", () => {
 test.each<Record<string, string>>([{ TRADINGVIEW_USE_BROWSER: "true" }, { TRADINGVIEW_COOKIES_PATH: "cookies.json" }])(
   "%j adds the browser to the image and sets the cookies' path, and an image without a browser is reported",
   (worker) => {
-    expect([environment, tuned({ worker })].map(listBrowserArguments)).toEqual([
+    expect([environment, tuned({ worker })].map(listChromiumBuildArguments)).toEqual([
       [],
       ["--build-arg", "BROWSER=chromium"],
     ]);
@@ -77,7 +77,7 @@ test.each<Record<string, string>>([{ TRADINGVIEW_USE_BROWSER: "true" }, { TRADIN
       value: "/secrets/tradingview-cookies.json",
     });
     expect(appEnvironment(environment, "worker")).not.toHaveProperty("TRADINGVIEW_COOKIES_PATH");
-    expect([true, false].map((exists) => Object.keys(findMissingFiles(worker, () => exists)))).toEqual([
+    expect([true, false].map((exists) => Object.keys(findSettingsWithMissingFiles(worker, () => exists)))).toEqual([
       [],
       ["TRADINGVIEW_USE_BROWSER"],
     ]);
@@ -102,7 +102,7 @@ test.each([
     { id: "new", status: "draft" },
     { id: "old", status, artifact_uri: "file:///models/a.zip" },
   ];
-  const outcome = await checkModelStorage(async (path) =>
+  const outcome = await checkTradingModelsLoadable(async (path) =>
     path.endsWith("runs") ? [{ status: run, agent_version_id: "old" }] : versions,
   );
   expect(outcome).toMatchObject({ verdict, detail: expect.stringContaining("file:///models/a.zip") });

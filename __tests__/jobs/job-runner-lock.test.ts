@@ -1,7 +1,7 @@
 /** The job runner's lock, with a fake clock and a double of its Postgres session. */
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { acquireRunLock } from "../../runtime/job-runner/run-lock";
-import type { Session } from "../../runtime/job-runner/session";
+import type { PostgresSession } from "../../runtime/job-runner/session";
 
 let clock: Clock;
 let postgres: "free" | "locked" | "unresponsive" | "disconnected";
@@ -9,7 +9,7 @@ let idleTimeoutMs: number;
 let onLost: jest.Mock;
 let log: jest.SpyInstance;
 
-const sessionDouble: Session = {
+const sessionDouble: PostgresSession = {
   async unsafe(query) {
     if (postgres === "unresponsive") return new Promise(() => undefined);
     if (postgres === "disconnected") throw new Error("connection closed");

@@ -5,7 +5,7 @@ import { UNPINNED_IMAGES } from "../../contracts/images";
 import { secretPathsFor, SECRETS, secretsOf } from "../../contracts/secrets";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
-import { listBrowserArguments } from "../../scripts/deploy/images/build";
+import { listChromiumBuildArguments } from "../../scripts/deploy/images/build";
 
 const naming = (key: string, secrets: object = {}) =>
   parseEnvironment("test", {
@@ -24,10 +24,10 @@ test("a job that names the cookies gets their file, its path and a browser; no o
     { data: expect.stringContaining("app/trading"), destination: "secrets/tradingview-cookies.json", perms: "0644" },
   ]);
   expect(secretPathsFor("gvfx-job-a", secretsOf(env))).toContain("app/trading");
-  expect(listBrowserArguments(env)).toContain("BROWSER=chromium");
+  expect(listChromiumBuildArguments(env)).toContain("BROWSER=chromium");
 
   expect(JSON.stringify(taskOf("OPENAI_API_KEY"))).not.toContain("tradingview-cookies.json");
-  expect(listBrowserArguments(naming("OPENAI_API_KEY"))).toEqual([]);
+  expect(listChromiumBuildArguments(naming("OPENAI_API_KEY"))).toEqual([]);
 });
 
 test.each(FIELDS.filter(isAppSecret))("a job receives %s", (key) => {

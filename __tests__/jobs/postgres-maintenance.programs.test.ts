@@ -8,8 +8,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { postgresJob, ROLES } from "../../constructs/jobs/postgres";
 import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
-import { reviewPostgresImage } from "../../scripts/deploy/postgres-image";
-import { checkPostgresData } from "../../scripts/health/doctor/checks/node-postgres";
+import { checkPostgresImageCompatibility } from "../../scripts/deploy/postgres-image";
+import { checkPostgresChecksumsAndCollation } from "../../scripts/health/doctor/checks/node-postgres";
 import { postgresVersionFile } from "../../scripts/health/doctor/probe/plan";
 import { commandsIn, GVFX } from "../e2e/support/runbook";
 import { describeWithEngine, until } from "../lab/frontend/support/double-container";
@@ -62,10 +62,10 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
 
   function doctor() {
     const file = { state: "present", mode: 0o600, owner: "postgres", isFolder: false, size: 3 } as const;
-    return checkPostgresData(env, { files: new Map([[postgresVersionFile(env), file]]) }, onDataNode);
+    return checkPostgresChecksumsAndCollation(env, { files: new Map([[postgresVersionFile(env), file]]) }, onDataNode);
   }
   const review = () =>
-    reviewPostgresImage(
+    checkPostgresImageCompatibility(
       env,
       { from: IMAGE, to: IMAGE },
       { onDataNode, openRegistry: () => ({ imageVariables: async () => ({}) }) },

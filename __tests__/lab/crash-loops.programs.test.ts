@@ -1,4 +1,4 @@
-import { refuseCrashLoops } from "../../scripts/lab/crash-loops";
+import { requireNoCrashLoopingContainer } from "../../scripts/lab/crash-loops";
 import { run } from "../../scripts/systems/run";
 import { waitUntil } from "../support/wait";
 import { describeWithEngine } from "./frontend/support/double-container";
@@ -8,12 +8,12 @@ describeWithEngine("a container that crashes in a loop", ["registry:3"], () => {
   afterAll(() => run("docker", ["rm", "--force", "--volumes", name]));
 
   test("is named, with its log", async () => {
-    await expect(refuseCrashLoops(name)).resolves.toBeUndefined();
+    await expect(requireNoCrashLoopingContainer(name)).resolves.toBeUndefined();
     const options = ["--detach", "--name", name, "--network=none", "--restart=always", "--entrypoint=sh"];
     await run("docker", ["run", ...options, "registry:3", "-c", "echo bad setting >&2; exit 1"]);
     let message = "";
     const check = () =>
-      refuseCrashLoops(name).then(
+      requireNoCrashLoopingContainer(name).then(
         () => false,
         (error: Error) => Boolean((message = error.message)),
       );

@@ -4,14 +4,18 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { parseEnvironment } from "../../environments/parse";
-import { formatNextStep, printNextStep, recordResult } from "../../scripts/migration/checklist/next-step";
+import {
+  formatNextStep,
+  printNextStep,
+  recordChecklistCommandResult,
+} from "../../scripts/migration/checklist/next-step";
 import {
   listCutoverWarnings,
   readLocalProgress,
-  readProgress,
+  readMigrationProgress,
   type MigrationProgress,
 } from "../../scripts/migration/checklist/progress";
-import { loadMigratingEnvironment } from "../../scripts/migration/hooks";
+import { loadEnvironmentIfMigrating } from "../../scripts/migration/hooks";
 import type { Milestone } from "../../scripts/migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/support/checklist-page";
 import { colocated } from "../environments/support/colocated";
@@ -56,13 +60,15 @@ test.each([
 ])(
   "the command %s with the options %j and exit status %i records the passed checks %j",
   (name, options, exitCode, passed) => {
-    expect(recordResult(progress(BEFORE_CUTOVER), { name, options, exitCode }).passed).toEqual(passed);
+    expect(recordChecklistCommandResult(progress(BEFORE_CUTOVER), { name, options, exitCode }).passed).toEqual(passed);
   },
 );
 
 test("a rollback discards the acceptance checks that had passed", () => {
   const rollback = { name: "cutover roll-back", options: {}, exitCode: 0 };
-  expect(recordResult(progress(BEFORE_CUTOVER, ["alerts test", "smoke"]), rollback).passed).toEqual(["alerts test"]);
+  expect(recordChecklistCommandResult(progress(BEFORE_CUTOVER, ["alerts test", "smoke"]), rollback).passed).toEqual([
+    "alerts test",
+  ]);
 });
 
 test("the cutover warns of each missing precaution, and of no other", () => {
@@ -93,7 +99,7 @@ describe("after a command", () => {
     program.command("alerts").command("test").action(jest.fn());
     let written = "";
     const write = (text: string) => void (written += text);
-    if (loadMigratingEnvironment(() => environment))
+    if (loadEnvironmentIfMigrating(() => environment))
       program.hook("postAction", (_, command) => printNextStep(command, environment, { read, write }));
     await program.parseAsync(line.split(" "), { from: "user" });
     return written;
@@ -110,7 +116,8 @@ describe("after a command", () => {
   });
 
   test("while Consul is unreachable, the next step is known only before the first deploy", async () => {
-    const read = () => readProgress({ env, consul: () => ({ addresses: ["http://127.0.0.1:0"], token: "" }) } as never);
+    const read = () =>
+      readMigrationProgress({ env, consul: () => ({ addresses: ["http://127.0.0.1:0"], token: "" }) } as never);
     expect(stepNumber(await run("status", env, read))).toBe(2);
     mkdirSync(dirname(env.nomad.caFile), { recursive: true });
     writeFileSync(env.nomad.caFile, "");

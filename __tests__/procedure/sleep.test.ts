@@ -1,7 +1,7 @@
 /** A procedure whose computer sleeps or goes offline, with doubles of Consul and the clock. */
-import { ClaimRevoked } from "../../scripts/command/write-guard";
+import { ClaimRevokedError } from "../../scripts/command/write-guard";
 import type { ClaimKind } from "../../scripts/procedure/claims";
-import { NotObserved, observe } from "../../scripts/procedure/observe";
+import { InconclusiveResultError, runDetectingSleepOrDisconnect } from "../../scripts/procedure/observe";
 import { runProcedure } from "../../scripts/procedure/runner";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
@@ -50,7 +50,7 @@ describe.each<[ClaimKind, ClaimKind, string?]>([
       await overtake(newer, id);
       if (result === "fails") throw new Error("timeout");
     });
-    await expect(woken).rejects.toThrow(ClaimRevoked);
+    await expect(woken).rejects.toThrow(ClaimRevokedError);
     expect(changes).toEqual([]);
   });
 });
@@ -62,7 +62,7 @@ test("within its step, an overtaken procedure sends no write and starts no progr
     await overtake("deploy");
     results = await Promise.allSettled([request("http://127.0.0.1:0/", { method: "PUT" }), run("true", [])]);
   }).catch(() => undefined);
-  expect(results).toEqual(Array(2).fill({ status: "rejected", reason: expect.any(ClaimRevoked) }));
+  expect(results).toEqual(Array(2).fill({ status: "rejected", reason: expect.any(ClaimRevokedError) }));
 });
 
 test("a procedure that was not overtaken continues once its network is back", async () => {
@@ -84,19 +84,20 @@ test("a procedure stops if it cannot confirm its claim after the computer wakes 
   expect(changes).toEqual([]);
 });
 
-test("a failure while this computer is asleep or offline is reported as NotObserved, not as a platform failure", async () => {
-  const failing = (during: () => unknown) => () => observe(async () => (during(), Promise.reject(new Error("down"))));
+test("a failure while this computer is asleep or offline is reported as InconclusiveResultError, not as a platform failure", async () => {
+  const failing = (during: () => unknown) => () =>
+    runDetectingSleepOrDisconnect(async () => (during(), Promise.reject(new Error("down"))));
   await expect(
     start(
       "deploy",
       failing(() => undefined),
     ),
   ).rejects.toThrow(/^down$/);
-  await expect(start("deploy", failing(sleep))).rejects.toThrow(NotObserved);
+  await expect(start("deploy", failing(sleep))).rejects.toThrow(InconclusiveResultError);
   await expect(
     start(
       "deploy",
       failing(() => (isOffline = () => true)),
     ),
-  ).rejects.toThrow(NotObserved);
+  ).rejects.toThrow(InconclusiveResultError);
 });

@@ -2,7 +2,7 @@
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { fail, inconclusive, pass } from "../../scripts/command/outcome";
 import { assessRelease, findReleaseProblems, formatReleaseSection } from "../../scripts/health/status/release";
-import { waitForImages, waitForSmokeChecks } from "../../scripts/release/checks";
+import { waitUntilAllocationsRunImages, waitForSmokeChecks } from "../../scripts/release/checks";
 import { findRegressions, listBaselineFailures } from "../../scripts/release/market-data-checks";
 import {
   createReleaseHistoryStore,
@@ -30,13 +30,13 @@ beforeEach(() => void (now = 0));
 describe("the check of the allocations", () => {
   test("waits for a deployment that an interrupted apply left running", async () => {
     const read = async () => [now < 600_000 ? api({ deploying: true, allocations: [allocation(OLD)] }) : api()];
-    await waitForImages(read, imagesOf(NEW), { clock });
+    await waitUntilAllocationsRunImages(read, imagesOf(NEW), { clock });
     expect(now).toBe(600_000);
   });
 
   test("fails at once if Nomad has reverted a job", async () => {
     const read = async () => [api({ registered: imagesOf(OLD).backend.digest, deploying: true })];
-    await expect(waitForImages(read, imagesOf(NEW), { clock })).rejects.toThrow(
+    await expect(waitUntilAllocationsRunImages(read, imagesOf(NEW), { clock })).rejects.toThrow(
       "gvfx-api is registered with another image",
     );
     expect(now).toBe(0);
@@ -48,7 +48,9 @@ describe("the check of the allocations", () => {
     ["an unhealthy allocation", { allocations: [allocation(NEW, false)] }],
     ["a deployment that never ends", { deploying: true }],
   ])("fails for a job with %s", async (_, changes) => {
-    await expect(waitForImages(async () => [api(changes)], imagesOf(NEW), { clock })).rejects.toThrow("gvfx-api");
+    await expect(waitUntilAllocationsRunImages(async () => [api(changes)], imagesOf(NEW), { clock })).rejects.toThrow(
+      "gvfx-api",
+    );
   });
 });
 

@@ -9,7 +9,7 @@ import { reportAt } from "../health/acceptance/support/worker-report";
 import { environment } from "../jobs/support/example-environment";
 import { AppRepository, GIT_VARIABLES } from "./support/app-repository";
 import { imagesOf, NOW, PlatformDouble, type Defect } from "./support/platform-double";
-import { NotObserved } from "../../scripts/procedure/observe";
+import { InconclusiveResultError } from "../../scripts/procedure/observe";
 
 let app: AppRepository;
 let [first, second, third]: string[] = [];
@@ -422,7 +422,7 @@ describe("a computer that sleeps during the watch", () => {
   });
 
   test("rolls nothing back without evidence, and can resume", async () => {
-    const { status, errorOutput } = await releaseWith(() => Promise.reject(new NotObserved("offline")));
+    const { status, errorOutput } = await releaseWith(() => Promise.reject(new InconclusiveResultError("offline")));
     expect([status, errorOutput, platform.jobs]).toEqual([2, expect.stringContaining("unfinished"), imagesOf(second)]);
     await release(second);
     serves(second);

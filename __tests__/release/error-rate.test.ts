@@ -1,7 +1,7 @@
 /** The watch of the error rate, with doubles of the gateways and of the clock. */
 import { Duration } from "../../contracts/units";
 import { measureErrorRates, watchErrorRate, type WatchedGateway } from "../../scripts/release/error-rate";
-import { NotObserved } from "../../scripts/procedure/observe";
+import { InconclusiveResultError } from "../../scripts/procedure/observe";
 
 let now: number;
 const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };
@@ -102,7 +102,7 @@ test("the baseline is the rate during its own measurement, and needs a gateway",
 });
 
 test.each([0, 60])("gateways that stay unreadable from %d s give no verdict", async (from) => {
-  await expect(watch([gateway({ down: (at) => at >= from })])).rejects.toThrow(NotObserved);
+  await expect(watch([gateway({ down: (at) => at >= from })])).rejects.toThrow(InconclusiveResultError);
 });
 
 test("time offline is added to the watch", async () => {

@@ -1,10 +1,14 @@
 /** How long a release waits for the new worker's comparison and polls, with doubles of its report and of the clock. */
 import type { ExchangeFault } from "../../runtime/shared/exchange-faults";
 import { fail, pass } from "../../scripts/command/outcome";
-import { listExchangeFaults, type ReportReading } from "../../scripts/data/backfill/worker-report";
-import { excuseExchangeFaults } from "../../scripts/health/acceptance/exchange-faults";
+import { listExchangeFaults, type MarketDataReportOrError } from "../../scripts/data/backfill/worker-report";
+import { markInconclusiveOnExchangeFault } from "../../scripts/health/acceptance/exchange-faults";
 import { waitForSmokeChecks } from "../../scripts/release/checks";
-import { checkMarketDataReport, EXCHANGE_COMPARISON, findRegressions } from "../../scripts/release/market-data-checks";
+import {
+  checkMarketDataReport,
+  EXCHANGE_COMPARISON_CHECK_ID,
+  findRegressions,
+} from "../../scripts/release/market-data-checks";
 import { reportAt } from "../health/acceptance/support/worker-report";
 
 const STARTING = { startedAt: 1_000, missing: [], isPaused: false };
@@ -26,7 +30,7 @@ const DATA = ["worker-writes", "fresh", "alive"];
 
 interface Scenario {
   /** The report, by the seconds since the worker's task started. */
-  readonly report: (seconds: number) => ReportReading;
+  readonly report: (seconds: number) => MarketDataReportOrError;
   /** Other checks, and the second until which they fail. */
   readonly failing?: readonly [readonly string[], number];
   readonly baseline?: readonly string[];
@@ -38,9 +42,9 @@ test.each<readonly [string, Scenario, readonly [number, string, readonly string[
   [
     "a difference after a late start",
     { report: (s) => (s < 120 ? STARTING : compared(s, ["BTC-USDT 1h"])) },
-    [120, "fail", [EXCHANGE_COMPARISON]],
+    [120, "fail", [EXCHANGE_COMPARISON_CHECK_ID]],
   ],
-  ["a fixed difference", { report: equalAt30, baseline: [EXCHANGE_COMPARISON] }, [30, "pass", []]],
+  ["a fixed difference", { report: equalAt30, baseline: [EXCHANGE_COMPARISON_CHECK_ID] }, [30, "pass", []]],
   ["a missing function", { report: () => ({ ...STARTING, missing: ["a"] }) }, [0, "inconclusive", ["app-function:a"]]],
   ["the previous worker's equal rows", { report: () => reportAt(0) }, [180, "inconclusive", []]],
   [
@@ -112,7 +116,7 @@ test.each<readonly [string, Scenario, readonly [number, string, readonly string[
         title: id,
         outcome:
           now / 1e3 < until
-            ? excuseExchangeFaults(fail("", ""), listExchangeFaults(report(now / 1e3)), [PAIR])
+            ? markInconclusiveOnExchangeFault(fail("", ""), listExchangeFaults(report(now / 1e3)), [PAIR])
             : pass(""),
       })),
     ];
@@ -120,7 +124,7 @@ test.each<readonly [string, Scenario, readonly [number, string, readonly string[
     const checks = await waitForSmokeChecks(runOnce, baseline, { clock });
     expect([
       now / 1e3,
-      checks.find(({ id }) => id === EXCHANGE_COMPARISON)!.outcome.verdict,
+      checks.find(({ id }) => id === EXCHANGE_COMPARISON_CHECK_ID)!.outcome.verdict,
       findRegressions(checks, baseline).map(({ id }) => id),
     ]).toEqual(expected);
   },

@@ -6,7 +6,7 @@ import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { APP_IMAGE_ROLES, imageOfRole, parseImageLock, UNPINNED_IMAGES, type ImageLock } from "../../contracts/images";
 import { readImageLock } from "../../environments/files";
-import { referenceLockFile, withDigestPlaceholders } from "../../scripts/build/hcl/lock-references";
+import { insertLockFileDigestLookups, withDigestPlaceholders } from "../../scripts/build/hcl/lock-references";
 import { renderJobHcl } from "../../scripts/build/hcl/job";
 import { pinMissingImages } from "../../scripts/deploy/first-deploy/pin-images";
 import { updateImageLock } from "../../scripts/systems/image-lock";
@@ -28,7 +28,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const jobsOf = (lock: ImageLock) => Object.values(JOB_BUILDERS).map((build) => renderJob(build(environment, lock)));
 const jobFilesOf = (lock: ImageLock) =>
-  jobsOf(withDigestPlaceholders(lock)).map((job) => referenceLockFile(renderJobHcl(job), lockFile));
+  jobsOf(withDigestPlaceholders(lock)).map((job) => insertLockFileDigestLookups(renderJobHcl(job), lockFile));
 
 test.each([
   ["an earlier release's lock file", { ...EARLIER_ROLES, ...OLD }, IN_BACKEND],

@@ -3,7 +3,7 @@ import {
   checkWorkerStable,
   checkWorkerWrites,
   findWorkerStart,
-  listChecksHeldByLock,
+  listChecksBlockedByIngestLock,
 } from "../../scripts/release/worker-checks";
 import { environment } from "../jobs/support/example-environment";
 
@@ -59,7 +59,7 @@ test.each([
     } as never;
     const { maxSilence } = environment.coverage;
     const outcome = await checkWorkerWrites({ data, maxSilence, interval: "1m", pairs: ["QUIET", "BUSY"] }, 100, polls);
-    expect([outcome.verdict, listChecksHeldByLock([{ outcome }]).includes("fresh")]).toEqual([
+    expect([outcome.verdict, listChecksBlockedByIngestLock([{ outcome }]).includes("fresh")]).toEqual([
       verdict,
       verdict === "inconclusive",
     ]);

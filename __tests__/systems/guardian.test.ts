@@ -1,7 +1,7 @@
 /** Reads the worker's report and the guardian's pages from doubles of Nomad and of the allocations. */
 import { JOBS } from "../../contracts/services";
 import { connect } from "../../scripts/systems/connect";
-import { readMarketDataReport, readPageReport } from "../../scripts/systems/guardian";
+import { readMarketDataReport, readOpenPagesAndSilences } from "../../scripts/systems/guardian";
 import { double, type Double } from "../guardian/support/doubles";
 import { environment } from "../jobs/support/example-environment";
 
@@ -44,7 +44,9 @@ test.each([
 
 test("returns the pages of a guardian of 1.2.0, which has no silences", async () => {
   const pages = [{ id: "outage:api", severity: "critical", summary: "The API fails" }];
-  expect(await readPageReport(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }]))).toEqual({
+  expect(
+    await readOpenPagesAndSilences(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }])),
+  ).toEqual({
     pages: [{ ...pages[0], conditions: {} }],
     isComplete: true,
     silences: [],
@@ -56,5 +58,5 @@ test.each<[string, [Record<string, object>][]]>([
   ["earlier version", [[{}]]],
   ["predecessor", [[{ "/pages": { pages: [], isComplete: false } }]]],
 ])("a guardian that cannot list its pages is an error: %s", async (message, allocations) => {
-  await expect(readPageReport(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
+  await expect(readOpenPagesAndSilences(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
 });

@@ -2,30 +2,30 @@
 import { Command } from "commander";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { buildStatusCards } from "../../runtime/dashboard/state";
-import { markIdleRuns, type AgentPause } from "../../runtime/guardian/agent-runs";
-import { assessAgent, formatAgentSection } from "../../scripts/health/status/trading";
-import { reportPausedRunsAfterProcedures, type AgentStatus } from "../../scripts/trading/agent";
+import { markIdleRuns, type TradingAgentPause } from "../../runtime/guardian/agent-runs";
+import { findTradingAgentProblems, formatTradingAgentSection } from "../../scripts/health/status/trading";
+import { reportPausedRunsAfterProcedures, type TradingAgentStatus } from "../../scripts/trading/agent";
 import { environment } from "../jobs/support/example-environment";
 
 const RUN = { id: "r1", pair: "XAUTUSDT", mode: "paper", status: "running" };
-const pausedBy = (by: AgentPause["by"]): AgentStatus => ({
+const pausedBy = (by: TradingAgentPause["by"]): TradingAgentStatus => ({
   runs: [
     { ...RUN, status: "paused", pause: { by, since: "2027-01-01T00:00:00Z", cause: "why" }, resume: "press Resume" },
   ],
 });
 
-test.each<[AgentStatus, number, number]>([
+test.each<[TradingAgentStatus, number, number]>([
   [{ runs: [RUN] }, 0, 0],
   [pausedBy("operator"), 0, 0],
   [pausedBy("app"), 1, 0],
   [pausedBy("unknown"), 0, 1],
   [{ error: "down" }, 0, 1],
 ])("the agent status %j gives %i problems and %i unchecked items", (agent, ...counts) => {
-  const { problems, unchecked } = assessAgent(agent);
+  const { problems, unchecked } = findTradingAgentProblems(agent);
   expect([problems.length, unchecked.length]).toEqual(counts);
 });
 
-test.each<[string, AgentStatus, RegExp]>([
+test.each<[string, TradingAgentStatus, RegExp]>([
   ["release", pausedBy("app"), /run r1 on XAUTUSDT was paused by the app .*\nTo resume it: press Resume$/],
   ["data move", pausedBy("operator"), /paused by the operator/],
   ["cutover run", { error: "down" }, /may be paused: down$/],
@@ -100,7 +100,7 @@ test.each<[string, [action: string, run: string, hoursAgo: number][], number | u
     const data = events.map(([action, resource_id, hours]) => ({ action, resource_id, created_at: toIso(hours) }));
     const runs = await markIdleRuns(async () => ({ data }), [RUN], 1e12);
     expect(runs[0].idleSince).toBe(idleHours && toIso(idleHours));
-    expect(formatAgentSection({ runs }).join().includes("no decision")).toBe(idleHours !== undefined);
-    expect(assessAgent({ runs })).toEqual({ problems: [], unchecked: [] });
+    expect(formatTradingAgentSection({ runs }).join().includes("no decision")).toBe(idleHours !== undefined);
+    expect(findTradingAgentProblems({ runs })).toEqual({ problems: [], unchecked: [] });
   },
 );

@@ -1,5 +1,5 @@
 import { UNSETTLED_AFTER_MS } from "../../contracts/positions";
-import { comparePositions, formatSize, toExchangeSymbol } from "../../runtime/shared/position-comparison";
+import { comparePositions, formatPositionSize, toExchangeSymbol } from "../../runtime/shared/position-comparison";
 import { books, long, order, reading, short } from "./support/readings";
 
 const judge = (...args: Parameters<typeof comparePositions>) =>
@@ -16,7 +16,7 @@ test.each([
 );
 
 test("sizes are printed without an exponent, and keep their zeros", () => {
-  expect([0, 100, 0.0000001, 10.5].map(formatSize)).toEqual(["0", "100", "0.0000001", "10.5"]);
+  expect([0, 100, 0.0000001, 10.5].map(formatPositionSize)).toEqual(["0", "100", "0.0000001", "10.5"]);
 });
 
 test("positions under aliases of one symbol are summed without floating-point error", () => {

@@ -2,7 +2,7 @@ import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { createWorkerLeaseClients } from "../../scripts/worker/lease-access";
 import type { LeaseStateApi } from "../../scripts/worker/sources";
-import { revokeWorkerOwnership, type RevokeOptions } from "../../scripts/worker/revoke-ownership";
+import { revokeWorkerOwnership, type RevokeOwnershipOptions } from "../../scripts/worker/revoke-ownership";
 import { ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
 import { environment as production } from "../jobs/support/example-environment";
 
@@ -20,7 +20,7 @@ afterEach(() => consul.close());
 const owner = (): string | undefined => consul.keys.get(OWNER)?.value;
 
 /** Takes the worker away, on a clock that advances only during waits. `script` maps a wait's number to an action. */
-function take(script: Readonly<Record<number, () => void>> = {}, options: Partial<RevokeOptions> = {}) {
+function take(script: Readonly<Record<number, () => void>> = {}, options: Partial<RevokeOwnershipOptions> = {}) {
   let time = 0;
   let waits = 0;
   return revokeWorkerOwnership(sources, {

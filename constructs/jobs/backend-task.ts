@@ -4,7 +4,7 @@ import { secretFor, secretsFor, secretsOf } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../../environments/schema";
-import { REPAIR_VARIABLE, WORK_FOLDER_VARIABLE } from "../../runtime/shared/work-report";
+import { MARKET_REPAIR_ENV_VARIABLE, WORK_FOLDER_VARIABLE } from "../../runtime/shared/work-report";
 import type { TaskSpec, TemplateSpec } from "../nomad/spec";
 import { COOKIES_PATH } from "./app-environment";
 import { programText } from "./program";
@@ -30,7 +30,7 @@ export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "s
       BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`,
       [WORK_FOLDER_VARIABLE]: WORK_FOLDER,
       ...(marketDataCorrections === false && { [CORRECTIONS_VARIABLE]: "off" }),
-      ...(marketDataRepair === false && { [REPAIR_VARIABLE]: "off" }),
+      ...(marketDataRepair === false && { [MARKET_REPAIR_ENV_VARIABLE]: "off" }),
     },
     templates: [...(task.templates ?? []), { data: programText("app-preload.mjs"), destination: PRELOAD_PATH }],
     sysctl: TCP_SETTINGS,

@@ -1,8 +1,8 @@
 /**
- * Routes the app's market data requests and stream through ExchangeGate, which prevents bans by the exchange. Requests
+ * Routes the app's market data requests and stream through ExchangeCircuitBreaker, which prevents bans by the exchange. Requests
  * for orders and contracts bypass it.
  */
-import type { ExchangeGate, ExchangeReply } from "./exchange-gate";
+import type { ExchangeCircuitBreaker, ExchangeReply } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
 
 const FEED_PATH = /\/openApi\/swap\/v\d\/quote\/(klines|depth|trades|fundingRate|openInterest|premiumIndex|ticker)\?/;
@@ -16,7 +16,7 @@ const LOOP_ERROR = "gvfx: this request keeps failing, so its result does not exi
  * Returns a `fetch` that passes market data requests through the gate.
  * @param isCorrecting If false, the gate records the exchange's replies, but blocks no request.
  */
-export function gateAppRequests(send: Fetch, gate: ExchangeGate, isCorrecting: boolean): Fetch {
+export function wrapFetchWithCircuitBreaker(send: Fetch, gate: ExchangeCircuitBreaker, isCorrecting: boolean): Fetch {
   /** URL, count and time of the latest consecutive failures of one request. */
   let failed = { href: "", count: 0, at: 0 };
   return async (input, init) => {
@@ -43,7 +43,7 @@ export function gateAppRequests(send: Fetch, gate: ExchangeGate, isCorrecting: b
 }
 
 /** Returns a WebSocket class that reports the failed attempts to connect to the stream as an outage. */
-export function observeStream(Socket: typeof WebSocket, gate: ExchangeGate): typeof WebSocket {
+export function wrapWebSocketToReportOutages(Socket: typeof WebSocket, gate: ExchangeCircuitBreaker): typeof WebSocket {
   return class extends Socket {
     constructor(...args: ConstructorParameters<typeof WebSocket>) {
       super(...args);

@@ -11,7 +11,7 @@ const WRITE_TIMES_SQL = `SELECT open_time, updated_at FROM bingx_candles
   WHERE pair = $1 AND interval = $2 AND open_time BETWEEN $3 AND $4`;
 
 /** A range of candle open times in epoch milliseconds. `from` is inclusive, and `to` is exclusive. */
-export interface Span {
+export interface OpenTimeRange {
   from: number;
   to: number;
 }
@@ -22,13 +22,17 @@ export type StoredCandles = Map<number, StoredCandle>;
 export const formatCandle = (candle: ExchangeCandle | StoredCandle | undefined): string =>
   candle ? VALUES.map((key) => Number(candle[key])).join("/") : "none";
 
-export const isEqual = (served: ExchangeCandle, stored: StoredCandles): boolean =>
+export const matchesStoredCandle = (served: ExchangeCandle, stored: StoredCandles): boolean =>
   formatCandle(served) === formatCandle(stored.get(served.time));
 
 /** Whether the WebSocket stream last wrote the row, which may then be incomplete or hold another candle's prices. */
-export const isStreamed = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
+export const wasWrittenByStream = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
 
-export async function readCandles(app: AppFunctions, series: CandleSeries, { from, to }: Span): Promise<StoredCandles> {
+export async function readCandles(
+  app: AppFunctions,
+  series: CandleSeries,
+  { from, to }: OpenTimeRange,
+): Promise<StoredCandles> {
   const rows = await app.listBingxCandles({ ...series, start: toIso(from), end: toIso(to - 1) });
   return new Map(rows.map((row) => [Date.parse(row.open_time), row]));
 }
@@ -67,9 +71,9 @@ export async function storeCandles(app: AppFunctions, series: CandleSeries, data
 }
 
 /** Returns the parts of `span` in which a candle should open, but none of `openTimes` does. */
-export function findGaps(openTimes: Iterable<number>, interval: string, span: Span): Span[] {
+export function findCandleGaps(openTimes: Iterable<number>, interval: string, span: OpenTimeRange): OpenTimeRange[] {
   const length = intervalMs(interval);
-  const gaps: Span[] = [];
+  const gaps: OpenTimeRange[] = [];
   let next: number | undefined;
   for (const time of [...openTimes].sort((a, b) => a - b)) {
     const isGap = next === undefined ? time - span.from >= length : time - next > length / 2;

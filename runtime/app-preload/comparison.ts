@@ -5,10 +5,10 @@
 import { DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { ExchangeComparison } from "../../contracts/market-data-report";
 import type { AppFunctions, CandleSeries } from "./app-functions";
-import { formatCandle, isEqual, readCandles, readOldestOpenTime, storeCandles } from "./candle-rows";
+import { formatCandle, matchesStoredCandle, readCandles, readOldestOpenTime, storeCandles } from "./candle-rows";
 import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
 import { storeFundingRates } from "./funding-repair";
-import { pause, toIso } from "./time";
+import { sleepUnref, toIso } from "./time";
 
 /** Pseudo-interval that marks a sampled series as funding rates instead of candles. */
 const FUNDING = "funding";
@@ -32,7 +32,7 @@ interface SampledSeries {
   returns: number;
 }
 
-export class SampleComparison {
+export class MarketDataSampleComparer {
   private round = 0;
   /** The series that differed last time. They stay in the sample until they are equal. */
   private differing: CandleSeries[] = [];
@@ -66,7 +66,7 @@ export class SampleComparison {
     const refused = new Set<string>();
     let rows = 0;
     for (let attempt = 1; attempt <= MAX_ATTEMPTS && pending.length > 0; attempt++) {
-      if (attempt > 1) await pause(2 * this.flushMs);
+      if (attempt > 1) await sleepUnref(2 * this.flushMs);
       for (const item of pending) {
         const { wrong, rows: count } = await this.compareAndRepair(item, refused);
         if (attempt === 1) rows += count;
@@ -111,7 +111,7 @@ export class SampleComparison {
     const closed = await exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, to);
     const served = closed.slice(-CANDLES_PER_SERIES);
     const stored = await readCandles(app, series, { from, to });
-    const wrong = served.filter((candle) => !isEqual(candle, stored));
+    const wrong = served.filter((candle) => !matchesStoredCandle(candle, stored));
     if (this.isRepairing) await storeCandles(app, series, wrong);
     const entries = wrong.map((candle): [number, string] => [
       candle.time,

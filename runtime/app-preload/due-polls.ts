@@ -6,7 +6,7 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
-import { MINUTE_MS, pause } from "./time";
+import { MINUTE_MS, sleepUnref } from "./time";
 
 /** Delay before the next attempt while another ingest holds the lock. */
 const RETRY_MS = 15_000;
@@ -20,16 +20,19 @@ type PollFunctions = Pick<AppFunctions, "shouldRunIngestion" | "runBingxMarketDa
  * Polls the feeds forever, but only when one is due: each attempt adds an ingestion run, and the app's scheduler reads
  * only the latest 100.
  */
-export async function pollWhenDue(app: PollFunctions, mayPoll = (): boolean => true): Promise<never> {
+export async function pollFeedsWhenDue(app: PollFunctions, mayPoll = (): boolean => true): Promise<never> {
   for (;;) {
     try {
       const waitMs = mayPoll() ? await readWait(app) : RETRY_MS;
       // Wait at most two minutes, because the operator may change the feeds' schedule meanwhile.
-      if (waitMs > 0) await pause(Math.min(waitMs + MARGIN_MS, 2 * MINUTE_MS));
-      else await pause((await app.runBingxMarketDataIngest({ trigger: "schedule" })).length > 0 ? MARGIN_MS : RETRY_MS);
+      if (waitMs > 0) await sleepUnref(Math.min(waitMs + MARGIN_MS, 2 * MINUTE_MS));
+      else
+        await sleepUnref(
+          (await app.runBingxMarketDataIngest({ trigger: "schedule" })).length > 0 ? MARGIN_MS : RETRY_MS,
+        );
     } catch (error) {
       console.error(`gvfx: the poll failed: ${describeError(error)}`);
-      await pause(MINUTE_MS);
+      await sleepUnref(MINUTE_MS);
     }
   }
 }

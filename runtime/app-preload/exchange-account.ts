@@ -1,6 +1,6 @@
 /** Reads the account's open positions from the exchange. */
 import type { ExchangeAccount, Position } from "../../contracts/positions";
-import type { ExchangeClient, ExchangeKey } from "./exchange-client";
+import type { ExchangeClient, ExchangeApiCredentials } from "./exchange-client";
 
 const POSITIONS_PATH = "/openApi/swap/v2/user/positions";
 const MODE_PATH = "/openApi/swap/v1/positionSide/dual";
@@ -9,7 +9,7 @@ export class ExchangeAccountReader {
   /** @param recvWindow the app's allowed clock skew, so that the exchange rejects a read whenever it would an order */
   constructor(
     private readonly client: Pick<ExchangeClient, "get">,
-    private readonly key: ExchangeKey,
+    private readonly key: ExchangeApiCredentials,
     private readonly recvWindow: string,
   ) {}
 

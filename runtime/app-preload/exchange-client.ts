@@ -2,17 +2,17 @@
 import { createHmac } from "node:crypto";
 import { candleCloseTime, intervalMs } from "../../contracts/candle-interval";
 import { describeError } from "../shared/errors";
-import type { Refusal } from "../shared/exchange-faults";
-import { ExchangeGate, type ExchangeReply } from "./exchange-gate";
+import type { ExchangeRefusal } from "../shared/exchange-faults";
+import { ExchangeCircuitBreaker, type ExchangeReply } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
-import { pause } from "./time";
+import { sleepUnref } from "./time";
 
 /** Base URL of BingX's API, the same as the app's default. */
 export const EXCHANGE_URL = "https://open-api.bingx.com";
 export const KLINES_PATH = "/openApi/swap/v3/quote/klines";
 export const FUNDING_PATH = "/openApi/swap/v2/quote/fundingRate";
 /** The exchange may still add trades to a candle for this long after its close. */
-export const SETTLE_MS = 5_000;
+export const CANDLE_FINALIZATION_DELAY_MS = 5_000;
 
 /** The strictest limit that BingX documents is one request a second for each endpoint. */
 const REQUEST_INTERVAL_MS = 1_100;
@@ -33,14 +33,14 @@ export interface ExchangeFundingRate {
   fundingRate: string;
 }
 
-export interface ExchangeKey {
+export interface ExchangeApiCredentials {
   apiKey: string;
   secretKey: string;
 }
 
 export class ExchangeError extends Error {
   constructor(
-    readonly refusal: Refusal,
+    readonly refusal: ExchangeRefusal,
     options?: ErrorOptions,
   ) {
     super(refusal.message, options);
@@ -61,13 +61,13 @@ export class ExchangeClient {
   constructor(
     private readonly baseUrl: string,
     private readonly send: Fetch,
-    private readonly gate = new ExchangeGate(),
+    private readonly gate = new ExchangeCircuitBreaker(),
     private readonly timeoutMs = TIMEOUT_MS,
   ) {}
 
   /** Returns the closed candles that open in [from, to), oldest first. The range may hold at most 495 candles. */
   async listClosedCandles(symbol: string, interval: string, from: number, to: number): Promise<ExchangeCandle[]> {
-    const closedBy = Date.now() - SETTLE_MS;
+    const closedBy = Date.now() - CANDLE_FINALIZATION_DELAY_MS;
     // Request a wider range, because descriptions of BingX's API disagree on whether the bounds are inclusive.
     const range = { startTime: Math.floor(from - intervalMs(interval)), endTime: Math.ceil(Math.min(to, Date.now())) };
     const rows = await this.list<ExchangeCandle>(KLINES_PATH, { symbol, interval, ...range, limit: 500 });
@@ -90,7 +90,7 @@ export class ExchangeClient {
   }
 
   /** Sends a GET request, and returns the response's `data`. @param key signs the request @throws ExchangeError */
-  async get(path: string, query: Query, key?: ExchangeKey): Promise<unknown> {
+  async get(path: string, query: Query, key?: ExchangeApiCredentials): Promise<unknown> {
     const url = new URL(this.baseUrl + path);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
     const { text, refusal } = this.gate.withhold(url) ?? (await this.request(url, key));
@@ -98,8 +98,8 @@ export class ExchangeClient {
     return JSON.parse(text).data;
   }
 
-  private async request(url: URL, key?: ExchangeKey): Promise<ExchangeReply> {
-    await pause(Math.min(REQUEST_INTERVAL_MS, Math.max(0, this.nextRequestAt - Date.now())));
+  private async request(url: URL, key?: ExchangeApiCredentials): Promise<ExchangeReply> {
+    await sleepUnref(Math.min(REQUEST_INTERVAL_MS, Math.max(0, this.nextRequestAt - Date.now())));
     this.nextRequestAt = Date.now() + REQUEST_INTERVAL_MS;
     if (key) {
       url.searchParams.set("timestamp", String(Date.now()));

@@ -3,7 +3,7 @@
  * during one. A blocked request gets the exchange's last error for it, or an error that says why it was blocked.
  */
 import { describeError } from "../shared/errors";
-import { classifyReply, type ExchangeFault, type Refusal } from "../shared/exchange-faults";
+import { classifyExchangeResponse, type ExchangeFault, type ExchangeRefusal } from "../shared/exchange-faults";
 import { MINUTE_MS, toIso } from "./time";
 
 /** BingX bans an endpoint, for all symbols, after as few as five errors in 15 minutes. */
@@ -21,21 +21,21 @@ const ALL_ENDPOINTS = "*";
 export interface ExchangeReply {
   readonly status: number;
   readonly text: string;
-  readonly refusal?: Refusal;
+  readonly refusal?: ExchangeRefusal;
 }
 
 interface Hold {
-  readonly reply: ExchangeReply & { readonly refusal: Refusal };
+  readonly reply: ExchangeReply & { readonly refusal: ExchangeRefusal };
   readonly until: number;
   readonly failures: number;
   readonly symbol?: string;
 }
 
-export class ExchangeGate {
+export class ExchangeCircuitBreaker {
   /** Blocks on requests, keyed by scope: all endpoints, an endpoint, a symbol, or one series of an endpoint. */
   private readonly holds = new Map<string, Hold>();
   /** The errors that count towards a ban, by endpoint. */
-  private readonly errors = new Map<string, { at: number; refusal: Refusal }[]>();
+  private readonly errors = new Map<string, { at: number; refusal: ExchangeRefusal }[]>();
   /** Consecutive failures by endpoint. Two or more count as an outage. */
   private readonly failures = new Map<string, number>();
   private outage = { message: "", at: -Infinity };
@@ -58,7 +58,7 @@ export class ExchangeGate {
       throw error;
     });
     const [now, symbol] = [Date.now(), url.searchParams.get("symbol")];
-    const refusal = classifyReply(status, text, now);
+    const refusal = classifyExchangeResponse(status, text, now);
     const [, endpoint, symbolScope, series] = listScopes(url);
     if (refusal?.kind === "outage") this.recordFailure(endpoint, refusal.message);
     else this.recordSuccess(endpoint);
@@ -113,7 +113,7 @@ export class ExchangeGate {
     return [...this.holds.values()].some(({ until, symbol }) => !symbol && Date.now() < until);
   }
 
-  private listErrors(endpoint: string): { at: number; refusal: Refusal }[] {
+  private listErrors(endpoint: string): { at: number; refusal: ExchangeRefusal }[] {
     return this.errors.get(endpoint)?.filter(({ at }) => Math.abs(Date.now() - at) <= ERROR_WINDOW_MS) ?? [];
   }
 }
@@ -123,7 +123,7 @@ function listScopes({ pathname, searchParams: query }: URL): string[] {
   return [ALL_ENDPOINTS, pathname, symbol, `${pathname} ${symbol} ${query.get("interval")}`];
 }
 
-function describeErrorLimit(errors: readonly { at: number; refusal: Refusal }[]): Refusal {
+function describeErrorLimit(errors: readonly { at: number; refusal: ExchangeRefusal }[]): ExchangeRefusal {
   const { kind, message, rejected } = errors.at(-1)!.refusal;
   const until = toIso(errors.at(-MAX_ERRORS)!.at + ERROR_WINDOW_MS);
   return {

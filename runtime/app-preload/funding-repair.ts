@@ -3,7 +3,7 @@ import { DAY_MS } from "../../contracts/candle-interval";
 import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
 import { ExchangeError, type ExchangeClient, type ExchangeFundingRate } from "./exchange-client";
-import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
+import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "./time";
 
 const LONGEST_PERIOD_MS = 8 * HOUR_MS;
 /** Time range of one request. It stays within the limit of 1,000 rates even with hourly settlements. */
@@ -77,7 +77,7 @@ export async function refreshFunding(
     await addRates(app, exchange, pair, times[last], Date.now() + 1);
     requestedAt.set(pair, Date.now());
   };
-  for (; ; await pause(MINUTE_MS))
+  for (; ; await sleepUnref(MINUTE_MS))
     for (const pair of pairs)
       await refresh(pair).catch((error: unknown) => {
         // Do not log exchange errors, which the worker's report already lists. A stale feed pages in any case.

@@ -5,7 +5,7 @@
 import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan } from "../../contracts/market-data-report";
 import type { AppFunctions } from "./app-functions";
-import { CANDLES_PER_PAGE, findGaps, readCandles } from "./candle-rows";
+import { CANDLES_PER_PAGE, findCandleGaps, readCandles } from "./candle-rows";
 
 /**
  * @param isRepairing If false, no event is resolved.
@@ -35,7 +35,8 @@ async function isFilled(app: AppFunctions, { pair, interval, ...gap }: CandleSpa
   const pageMs = CANDLES_PER_PAGE * intervalMs(interval);
   for (let from = gap.from; from < gap.to; from += pageMs) {
     const page = { from, to: Math.min(from + pageMs, gap.to) };
-    if (findGaps((await readCandles(app, { pair, interval }, page)).keys(), interval, page).length > 0) return false;
+    if (findCandleGaps((await readCandles(app, { pair, interval }, page)).keys(), interval, page).length > 0)
+      return false;
   }
   return true;
 }

@@ -7,7 +7,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { candleCloseTime } from "../../contracts/candle-interval";
 import { tryParseJson } from "../shared/http";
 import type { AppFunctions, CandleSeries, ExportLoader } from "./app-functions";
-import { MINUTE_MS, pause, toIso } from "./time";
+import { MINUTE_MS, sleepUnref, toIso } from "./time";
 
 interface KlineFrame {
   dataType?: string;
@@ -82,7 +82,7 @@ export class KlineCorrection {
     if (this.state === "undecided") this.state = "trial";
     // Require two confirmations, because a previous worker's row can look like the trial's result.
     for (let confirmations = 0; confirmations < 2;) {
-      await pause(flushMs);
+      await sleepUnref(flushMs);
       if (this.state === "off") return;
       const offset = await this.readTrialOffset(app, pairs).catch(() => undefined);
       if (offset !== undefined && offset > 0) return this.settle("off", "the app corrects the time itself");

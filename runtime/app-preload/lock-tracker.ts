@@ -1,7 +1,7 @@
 /** Records which ingest locks this process holds, from its requests to Convex. The app's locks name no holder. */
 import { tryParseJson } from "../shared/http";
 import type { IngestLock } from "../shared/ingest-locks";
-import { identifyIngest, type WorkReport } from "../shared/work-report";
+import { formatIngestId, type WorkReport } from "../shared/work-report";
 
 export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 type Locks = Omit<WorkReport, "problems">;
@@ -14,7 +14,7 @@ interface Mutation {
 
 const LOCK_MUTATION = /^\{"path":"ingestion_runs:(startIfIdle|create|complete)"/;
 
-export class LockTracker {
+export class IngestLockTracker {
   /** The newest run that this process started, by source and feed. */
   private readonly runs = new Map<string, { id: string; ingest: string; isHeld: boolean }>();
   private readonly requests = new Set<IngestLock>();
@@ -48,7 +48,7 @@ export class LockTracker {
       if (run)
         this.runs.set([run.source_type, run.source_id, run.feed].join("/"), {
           id: run.id,
-          ingest: identifyIngest(run),
+          ingest: formatIngestId(run),
           isHeld: true,
         });
       return response;

@@ -7,15 +7,15 @@ import { isMainThread } from "node:worker_threads";
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type WorkReport } from "../shared/work-report";
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
-import { readAppBooks } from "./app-books";
-import { gateAppRequests } from "./app-requests";
-import { ExchangeGate } from "./exchange-gate";
+import { readAppPositionsAndOrders } from "./app-books";
+import { wrapFetchWithCircuitBreaker } from "./app-requests";
+import { ExchangeCircuitBreaker } from "./exchange-gate";
 import { startKeepaliveSweep } from "./keepalive";
-import { LockTracker } from "./lock-tracker";
-import { findMissingFiles } from "./missing-files";
+import { IngestLockTracker } from "./lock-tracker";
+import { findSettingsWithMissingFiles } from "./missing-files";
 import { createPositionsReader, servePositions } from "./positions";
-import { refuseWorkerEntry } from "./worker-guard";
-import { runWorkerUpkeep } from "./worker-upkeep";
+import { blockWorkerEntryPoint } from "./worker-guard";
+import { runWorkerMarketDataTasks } from "./worker-upkeep";
 
 declare const Bun: { main: string; serve: (options: { fetch?: RequestHandler }) => unknown };
 
@@ -26,16 +26,19 @@ function install(folder: string): void {
   const save = (change: Partial<WorkReport>): void => writeWorkRecord(folder, Object.assign(record, change));
 
   const isCorrecting = process.env[CORRECTIONS_VARIABLE] !== "off";
-  const send = new LockTracker(isWorker, save).wrap(fetch);
-  const gate = new ExchangeGate();
-  globalThis.fetch = Object.assign(isApi || isWorker ? gateAppRequests(send, gate, isCorrecting) : send, fetch);
+  const send = new IngestLockTracker(isWorker, save).wrap(fetch);
+  const gate = new ExchangeCircuitBreaker();
+  globalThis.fetch = Object.assign(
+    isApi || isWorker ? wrapFetchWithCircuitBreaker(send, gate, isCorrecting) : send,
+    fetch,
+  );
   startKeepaliveSweep();
   if (!isApi && !isWorker) return;
 
-  const problems = findMissingFiles(process.env);
+  const problems = findSettingsWithMissingFiles(process.env);
   save({ problems });
   if (isWorker)
-    void runWorkerUpkeep({
+    void runWorkerMarketDataTasks({
       entry: Bun.main,
       isCorrecting,
       send,
@@ -44,7 +47,7 @@ function install(folder: string): void {
     });
   else {
     const { serve } = Bun;
-    const readPositions = createPositionsReader(process.env, send, readAppBooks, gate);
+    const readPositions = createPositionsReader(process.env, send, readAppPositionsAndOrders, gate);
     const wrap = (handle: RequestHandler): RequestHandler =>
       wrapApiHandler(servePositions(handle, readPositions, process.env.API_TOKEN), folder);
     Bun.serve = (options) => serve({ ...options, fetch: options.fetch && wrap(options.fetch) });
@@ -53,4 +56,4 @@ function install(folder: string): void {
 
 const workFolder = process.env[WORK_FOLDER_VARIABLE];
 if (isMainThread && workFolder) install(workFolder);
-if (process.env.GVFX_JOB) refuseWorkerEntry();
+if (process.env.GVFX_JOB) blockWorkerEntryPoint();

@@ -3,9 +3,9 @@ import type { MarketDataReport } from "../../contracts/market-data-report";
 import type { Feed } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
-import type { SampleComparison } from "./comparison";
+import type { MarketDataSampleComparer } from "./comparison";
 import type { MarketDataRepair } from "./market-data-repair";
-import { MINUTE_MS, pause } from "./time";
+import { MINUTE_MS, sleepUnref } from "./time";
 
 const ROUND_MS = 5 * MINUTE_MS;
 /** A round may be this late before its comparison expires and the operator is alerted. */
@@ -13,7 +13,7 @@ const GRACE_MS = 10 * MINUTE_MS;
 /** How often a long repair checks whether the operator has paused the feeds, and reports its progress. */
 const REFRESH_MS = 15_000;
 
-export interface CheckResults {
+export interface MarketDataCheckCallbacks {
   /** Receives the changed fields of the market data report. */
   report(change: Partial<MarketDataReport>): void;
   /** Receives a message for the operator, or undefined once a round succeeds. */
@@ -37,17 +37,17 @@ export class MarketDataChecks {
    */
   constructor(
     private readonly app: Pick<AppFunctions, "getIngestionConfig">,
-    private readonly comparison: Pick<SampleComparison, "run">,
+    private readonly comparison: Pick<MarketDataSampleComparer, "run">,
     private readonly repair: Pick<MarketDataRepair, "run" | "describeProgress"> | undefined,
     private readonly pollIntervalMs: number,
-    private readonly results: CheckResults,
+    private readonly results: MarketDataCheckCallbacks,
     private readonly reviewGapEvents: () => Promise<MarketDataReport["openGaps"]>,
   ) {}
 
   async run(): Promise<never> {
     this.postponeAlert();
     let began = -Infinity;
-    for (; ; await pause(REFRESH_MS)) {
+    for (; ; await sleepUnref(REFRESH_MS)) {
       try {
         await this.refresh();
         // A failed comparison is repeated sooner, because `status` and a release wait for its result.

@@ -4,7 +4,7 @@ import type { CandleSpan, HistoryRepairProgress } from "../../contracts/market-d
 import type { AppFunctions } from "./app-functions";
 import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
 import { fillFundingGaps } from "./funding-repair";
-import { SeriesRepair } from "./series-repair";
+import { CandleSeriesRepairer } from "./series-repair";
 import { HOUR_MS } from "./time";
 
 /** Maximum number of candle gaps in the report. The newest are kept, because the coverage check needs those. */
@@ -12,11 +12,11 @@ const MAX_REPORTED_HOLES = 500;
 
 export class MarketDataRepair {
   /** One repair per series, longest interval first: those have the fewest pages, and the model trains on them. */
-  private readonly series: SeriesRepair[];
+  private readonly series: CandleSeriesRepairer[];
   private readonly fundingDueAt = new Map<string, number>();
   private addedRates = 0;
   /** The series whose recent candles have not been checked, or not in the latest attempt. */
-  private readonly unread: Set<SeriesRepair>;
+  private readonly unread: Set<CandleSeriesRepairer>;
 
   constructor(
     private readonly pairs: readonly string[],
@@ -26,7 +26,7 @@ export class MarketDataRepair {
   ) {
     this.series = intervals
       .toSorted((a, b) => intervalMs(b) - intervalMs(a))
-      .flatMap((interval) => pairs.map((pair) => new SeriesRepair({ pair, interval }, app, exchange)));
+      .flatMap((interval) => pairs.map((pair) => new CandleSeriesRepairer({ pair, interval }, app, exchange)));
     this.unread = new Set(this.series);
   }
 
@@ -40,7 +40,7 @@ export class MarketDataRepair {
     const errors = new Map<string, unknown>();
     const attempt = async (name: string, work: () => Promise<unknown>): Promise<unknown> =>
       !errors.has(name) && (await mayContinue()) && work().catch((error: unknown) => void errors.set(name, error));
-    const nameOf = ({ series }: SeriesRepair): string => `${series.pair} ${series.interval}`;
+    const nameOf = ({ series }: CandleSeriesRepairer): string => `${series.pair} ${series.interval}`;
 
     for (const one of this.series.toReversed()) {
       await attempt(nameOf(one), () => one.repairRecent().then(() => this.unread.delete(one)));
@@ -62,7 +62,8 @@ export class MarketDataRepair {
 
   /** Returns the progress of the history repair, or undefined until the size of the history is known. */
   describeProgress(): HistoryRepairProgress | undefined {
-    const sum = (count: (one: SeriesRepair) => number): number => this.series.reduce((n, one) => n + count(one), 0);
+    const sum = (count: (one: CandleSeriesRepairer) => number): number =>
+      this.series.reduce((n, one) => n + count(one), 0);
     const total = sum((one) => one.countPages().total + Number(this.unread.has(one)));
     const left = sum((one) => one.countPages().left + Number(this.unread.has(one)));
     if (total === 0) return undefined;
@@ -78,7 +79,7 @@ export class MarketDataRepair {
   }
 }
 
-function summarizeUnserved({ series, findings }: SeriesRepair): HistoryRepairProgress["unserved"] {
+function summarizeUnserved({ series, findings }: CandleSeriesRepairer): HistoryRepairProgress["unserved"] {
   const spans = [...findings.values()].flatMap(({ unserved }) => unserved ?? []);
   if (spans.length === 0) return [];
   const [from, to] = [Math.min(...spans.map((it) => it.from)), Math.max(...spans.map((it) => it.to))];
@@ -86,7 +87,7 @@ function summarizeUnserved({ series, findings }: SeriesRepair): HistoryRepairPro
 }
 
 /** Returns the gaps in a series that the exchange cannot fill, merging those that span several pages of candles. */
-function listHoles({ series, findings }: SeriesRepair): CandleSpan[] {
+function listHoles({ series, findings }: CandleSeriesRepairer): CandleSpan[] {
   const joined: CandleSpan[] = [];
   for (const { from, to } of [...findings.values()].flatMap(({ holes }) => holes).sort((a, b) => a.from - b.from)) {
     const start = joined.length > 0 && joined.at(-1)!.to >= from ? joined.pop()!.from : from;

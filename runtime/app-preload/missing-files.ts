@@ -7,7 +7,7 @@ const BROWSERS = ["chromium", "chromium-browser", "google-chrome"].map((name) =>
 const FILE_SETTINGS = ["NEWS_FEED_PATH", "TRADINGVIEW_PLAYWRIGHT_EXECUTABLE_PATH"];
 
 /** Returns a message for each setting whose file is missing, by environment variable. */
-export function findMissingFiles(
+export function findSettingsWithMissingFiles(
   env: Readonly<Record<string, string | undefined>>,
   exists: (path: string) => boolean = existsSync,
 ): Record<string, string> {

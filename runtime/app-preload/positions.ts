@@ -12,7 +12,7 @@ import {
 import type { RequestHandler } from "./api-handler";
 import { ExchangeAccountReader } from "./exchange-account";
 import { EXCHANGE_URL, ExchangeClient, ExchangeError } from "./exchange-client";
-import { ExchangeGate } from "./exchange-gate";
+import { ExchangeCircuitBreaker } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
 
 const EXCHANGE_TIMEOUT_MS = 5_000;
@@ -30,7 +30,7 @@ export function createPositionsReader(
   env: NodeJS.ProcessEnv,
   send: Fetch,
   readBooks: (url: string) => Promise<AppBooks>,
-  gate = new ExchangeGate(),
+  gate = new ExchangeCircuitBreaker(),
 ): PositionsReader {
   const { BINGX_API_KEY: apiKey, BINGX_SECRET_KEY: secretKey } = env;
   if (!apiKey || !secretKey) return async () => ({ hasKey: false });

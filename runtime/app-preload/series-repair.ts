@@ -6,17 +6,17 @@ import { candleCloseTime, DAY_MS, intervalMs } from "../../contracts/candle-inte
 import type { AppFunctions, CandleSeries } from "./app-functions";
 import {
   CANDLES_PER_PAGE,
-  findGaps,
-  isEqual,
-  isStreamed,
+  findCandleGaps,
+  matchesStoredCandle,
+  wasWrittenByStream,
   readCandles,
   readOldestOpenTime,
   readWriteTimes,
   storeCandles,
-  type Span,
+  type OpenTimeRange,
 } from "./candle-rows";
-import { SETTLE_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
-import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
+import { CANDLE_FINALIZATION_DELAY_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
+import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "./time";
 
 /** How long after its close a candle is still refetched. A write that hung in an outage may overwrite it that late. */
 const OVERLAP_MS = 30 * MINUTE_MS;
@@ -26,15 +26,15 @@ const GAP_SEARCH_MS = 35 * DAY_MS;
 const READ_PAUSE_MS = 20;
 
 /** The parts of a page of candles that cannot be repaired, because the exchange has no data for them. */
-export interface PageFindings {
-  holes: Span[];
+export interface UnrepairableCandleRanges {
+  holes: OpenTimeRange[];
   /** Range and number of the stored rows that are not final, and that the exchange does not return. */
-  unserved?: Span & { rows: number };
+  unserved?: OpenTimeRange & { rows: number };
 }
 
-export class SeriesRepair {
+export class CandleSeriesRepairer {
   /** The unrepairable parts, by page number. Pages without any are omitted. */
-  readonly findings = new Map<number, PageFindings>();
+  readonly findings = new Map<number, UnrepairableCandleRanges>();
   repairedRows = 0;
   private readonly length: number;
   private oldest: number | undefined;
@@ -87,7 +87,7 @@ export class SeriesRepair {
     if (this.next[search] < this.findPage(end)) return false;
     await this.repairPage(this.next[search], { onlyIfGap: search === "gaps" });
     this.next[search] -= 1;
-    await pause(READ_PAUSE_MS);
+    await sleepUnref(READ_PAUSE_MS);
     return true;
   }
 
@@ -112,7 +112,7 @@ export class SeriesRepair {
   private async repairPage(page: number, { closedAfter = Infinity, onlyIfGap = false }): Promise<void> {
     const { app, series, length } = this;
     const closeOf = (open: number): number => candleCloseTime(open, series.interval);
-    const closedBy = Date.now() - SETTLE_MS;
+    const closedBy = Date.now() - CANDLE_FINALIZATION_DELAY_MS;
     const bound = (index: number): number => Math.floor(index * CANDLES_PER_PAGE * length);
     const span = { from: Math.max(bound(page), this.oldest!), to: bound(page + 1) };
     // Add a day for monthly candles, because a month can be longer than the average that `length` holds.
@@ -120,14 +120,15 @@ export class SeriesRepair {
     const closedSpan = { from: span.from, to: Math.min(span.to, Math.floor(closedBy - longest)) };
     const stored = await readCandles(app, series, span);
     const closed = [...stored.keys()].filter((time) => closeOf(time) <= closedBy);
-    const gaps = findGaps(stored.keys(), series.interval, closedSpan);
+    const gaps = findCandleGaps(stored.keys(), series.interval, closedSpan);
     if (onlyIfGap && gaps.length === 0) return;
     const writeTimes = await readWriteTimes(app, series, stored);
     const isFinal = (time: number): boolean =>
-      !isStreamed(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
+      !wasWrittenByStream(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
     // A polled row is due again only OVERLAP_MS after its close. Until then, `repairRecent` refetches it anyway.
     const isDue = (time: number): boolean =>
-      isStreamed(stored.get(time)) || (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + SETTLE_MS);
+      wasWrittenByStream(stored.get(time)) ||
+      (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + CANDLE_FINALIZATION_DELAY_MS);
     const suspects = closed.filter((time) => isDue(time) || closeOf(time) > closedAfter);
     // Also refetch the candle before a gap, which was probably still open when the worker stopped.
     const from = Math.max(span.from, Math.min(...suspects, ...gaps.map((gap) => Math.floor(gap.from - longest))));
@@ -135,7 +136,7 @@ export class SeriesRepair {
       from === Infinity
         ? []
         : await this.exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, span.to);
-    const wrong = served.filter((candle) => !isEqual(candle, stored));
+    const wrong = served.filter((candle) => !matchesStoredCandle(candle, stored));
     // An equal row is written again only to record that it was checked.
     const rewritten = served.filter((candle) => wrong.includes(candle) || isDue(candle.time));
     await storeCandles(app, series, rewritten);
@@ -143,7 +144,7 @@ export class SeriesRepair {
 
     const servedTimes = new Set(served.map(({ time }) => time));
     this.newestClose = Math.max(this.newestClose, ...[...servedTimes].map(closeOf));
-    const holes = findGaps(new Set([...stored.keys(), ...servedTimes]), series.interval, closedSpan);
+    const holes = findCandleGaps(new Set([...stored.keys(), ...servedTimes]), series.interval, closedSpan);
     const rows = closed.filter((time) => isDue(time) && !servedTimes.has(time));
     const unserved = rows.length > 0 ? { from: rows[0], to: closeOf(rows.at(-1)!), rows: rows.length } : undefined;
     if (holes.length > 0 || unserved) this.findings.set(page, { holes, unserved });
@@ -152,12 +153,12 @@ export class SeriesRepair {
 
   /**
    * Checks that the app stored the repaired candles, and counts them. Tolerates a mismatch in the newest, which a
-   * faulty stream overwrites: SampleComparison reports that.
+   * faulty stream overwrites: MarketDataSampleComparer reports that.
    */
   private async verify(candles: ExchangeCandle[]): Promise<void> {
     if (candles.length === 0) return;
     const stored = await readCandles(this.app, this.series, { from: candles[0].time, to: candles.at(-1)!.time + 1 });
-    const failed = candles.filter((candle) => !isEqual(candle, stored));
+    const failed = candles.filter((candle) => !matchesStoredCandle(candle, stored));
     this.repairedRows += candles.length - failed.length;
     if (failed.length > 0 && failed[0].time < Date.now() - 2.1 * this.length - MINUTE_MS)
       throw new Error(`the app did not store the exchange's candle of ${toIso(failed[0].time)}`);

@@ -4,6 +4,6 @@ export const HOUR_MS = 60 * MINUTE_MS;
 
 export const toIso = (ms: number): string => new Date(ms).toISOString();
 
-export function pause(ms: number): Promise<void> {
+export function sleepUnref(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms).unref());
 }

@@ -5,7 +5,7 @@ interface PluginBuilder {
 }
 declare const Bun: { plugin(plugin: { name: string; setup(builder: PluginBuilder): void }): void };
 
-export function refuseWorkerEntry(): void {
+export function blockWorkerEntryPoint(): void {
   Bun.plugin({
     name: "refuse-worker",
     setup: (builder) =>

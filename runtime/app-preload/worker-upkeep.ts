@@ -5,20 +5,20 @@
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
 import { FLUSH_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
-import { REPAIR_VARIABLE } from "../shared/work-report";
+import { MARKET_REPAIR_ENV_VARIABLE } from "../shared/work-report";
 import { createExportLoader, loadAppFunctions, type AppFunctions } from "./app-functions";
-import { observeStream } from "./app-requests";
-import { SampleComparison } from "./comparison";
-import { pollWhenDue } from "./due-polls";
+import { wrapWebSocketToReportOutages } from "./app-requests";
+import { MarketDataSampleComparer } from "./comparison";
+import { pollFeedsWhenDue } from "./due-polls";
 import { EXCHANGE_URL, ExchangeClient } from "./exchange-client";
-import type { ExchangeGate } from "./exchange-gate";
+import type { ExchangeCircuitBreaker } from "./exchange-gate";
 import { refreshFunding } from "./funding-repair";
 import { resolveFilledGapEvents } from "./gap-events";
 import { KlineCorrection } from "./kline-correction";
 import type { Fetch } from "./lock-tracker";
 import { MarketDataChecks } from "./market-data-checks";
 import { MarketDataRepair } from "./market-data-repair";
-import { MINUTE_MS, pause } from "./time";
+import { MINUTE_MS, sleepUnref } from "./time";
 
 /** Delay before the app's functions are imported, so that the app loads its own modules first. */
 const START_PAUSE_MS = 3_000;
@@ -30,9 +30,9 @@ interface UpkeepOptions {
   /** Path of the app's src/jobs/worker.ts. */
   entry: string;
   isCorrecting: boolean;
-  /** The original `fetch`, which bypasses ExchangeGate. */
+  /** The original `fetch`, which bypasses ExchangeCircuitBreaker. */
   send: Fetch;
-  gate: ExchangeGate;
+  gate: ExchangeCircuitBreaker;
   /** Called after each change. `problem` is a message for the operator. */
   save(report: MarketDataReport, problem: string | undefined): void;
 }
@@ -43,7 +43,13 @@ function readList(key: string): string[] | undefined {
 }
 
 /** Wraps the global WebSocket synchronously, and then runs the market data tasks until the process exits. */
-export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }: UpkeepOptions): Promise<never> {
+export async function runWorkerMarketDataTasks({
+  entry,
+  isCorrecting,
+  send,
+  gate,
+  save,
+}: UpkeepOptions): Promise<never> {
   const { env } = process;
   const pairs = readList("BINGX_MARKET_DATA_PAIRS") ?? [];
   const intervals = (readList("BINGX_MARKET_DATA_INTERVALS") ?? DEFAULT_CANDLE_INTERVALS)
@@ -51,8 +57,8 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }:
     .toSorted((a, b) => intervalMs(a) - intervalMs(b));
   const flushMs = Math.max(5_000, 2 * Number(env[FLUSH_VARIABLE] ?? 0));
   const klines = new KlineCorrection(intervals[0]);
-  const isRepairing = env[REPAIR_VARIABLE] !== "off";
-  globalThis.WebSocket = observeStream(isCorrecting ? klines.wrap(WebSocket) : WebSocket, gate);
+  const isRepairing = env[MARKET_REPAIR_ENV_VARIABLE] !== "off";
+  globalThis.WebSocket = wrapWebSocketToReportOutages(isCorrecting ? klines.wrap(WebSocket) : WebSocket, gate);
   let report: MarketDataReport = {
     startedAt: Date.now(),
     missing: [],
@@ -62,7 +68,7 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }:
   let problem: string | undefined;
   save(report, problem);
 
-  await pause(START_PAUSE_MS);
+  await sleepUnref(START_PAUSE_MS);
   const load = createExportLoader(entry);
   const { app, missing } = await loadAppFunctions(load);
   const update = (change: Partial<MarketDataReport>): void => save((report = { ...report, ...change }), problem);
@@ -70,18 +76,18 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }:
   const createClient = (): ExchangeClient => new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, gate);
   if (isCorrecting) void klines.decide(load, app, pairs, flushMs);
   // Keep polling during a ban only if corrections are on: the gate then blocks just the banned endpoint's requests.
-  void pollWhenDue(app, () => isCorrecting || !gate.isBanned());
+  void pollFeedsWhenDue(app, () => isCorrecting || !gate.isBanned());
   setInterval(() => {
     const exchangeFaults = gate.listFaults().map((fault) => ({ ...fault, pair: findPair(app, pairs, fault.symbol) }));
     if (JSON.stringify(exchangeFaults) !== JSON.stringify(report.exchangeFaults ?? [])) update({ exchangeFaults });
   }, FAULTS_REPORTED_EVERY_MS).unref();
 
-  await pause(FIRST_CHECK_PAUSE_MS);
+  await sleepUnref(FIRST_CHECK_PAUSE_MS);
   if (isCorrecting) void refreshFunding(app, createClient(), pairs);
   const exchange = createClient();
   return new MarketDataChecks(
     app,
-    new SampleComparison(pairs, intervals, app, exchange, flushMs, isRepairing),
+    new MarketDataSampleComparer(pairs, intervals, app, exchange, flushMs, isRepairing),
     isRepairing ? new MarketDataRepair(pairs, intervals, app, exchange) : undefined,
     Number(env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * MINUTE_MS,
     {

@@ -22,7 +22,7 @@ import { DiskUsageRecorder, type DiskRecorderSettings } from "./disk-recorder";
 import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
 import { repeatForever } from "./repeat";
-import { OutageRetry } from "./outage-retry";
+import { FailedBackupRunRetrier } from "./outage-retry";
 import { reportRehearsal } from "./rehearsal-report";
 import { RehearsalTrigger } from "./rehearsal-trigger";
 import { runReportStep } from "./report";
@@ -64,7 +64,7 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
     const supervisor = new StreamSupervisor(settings, readNomadConnection(), { now: Date.now, log, mirrorProblem });
     const nomad = new NomadClient(readNomadConnection(), settings.namespace);
     const rehearsals = new RehearsalTrigger(settings, nomad, log);
-    const retries = new OutageRetry(settings, nomad, () => supervisor.status(), log);
+    const retries = new FailedBackupRunRetrier(settings, nomad, () => supervisor.status(), log);
     const disks = new DiskUsageRecorder(settings, readNomadConnection(), readObjectstoreKey(), { now: Date.now, log });
     // Retries and rehearsals share a loop, so that each sees the job run that the other has started.
     const startDueRuns = (): Promise<void> => retries.retryIfDue().finally(() => rehearsals.startIfDue());

@@ -14,13 +14,20 @@ export interface ObjectStoreReference {
 }
 
 /** A reference as CONVEX_FINGERPRINT_SQL prints it. */
-export interface ReferenceLine extends Pick<ObjectStoreReference, "table" | "id" | "bucket"> {
+export interface RawObjectReference extends Pick<ObjectStoreReference, "table" | "id" | "bucket"> {
   readonly key?: string | null;
   readonly sha256?: string | null;
   readonly size?: string | null;
 }
 
-export function parseObjectReference({ table, id, bucket, key, sha256, size }: ReferenceLine): ObjectStoreReference {
+export function parseObjectReference({
+  table,
+  id,
+  bucket,
+  key,
+  sha256,
+  size,
+}: RawObjectReference): ObjectStoreReference {
   return {
     table,
     id,

@@ -20,7 +20,7 @@ export function recordRunOutcome(volume: string, subject: "backup" | `rehearsal-
   }
 }
 
-export class OutageRetry {
+export class FailedBackupRunRetrier {
   /** The jobs whose last run has not been checked since the stream recovered. */
   #unchecked = [...SUBJECTS];
 

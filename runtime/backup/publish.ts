@@ -28,7 +28,7 @@ interface RunOutcome {
  * so its alert is sent directly.
  * @throws Error if the status was not stored, so that the run fails
  */
-export async function publishOutcome<Outcome extends RunOutcome>(
+export async function publishBackupRunOutcome<Outcome extends RunOutcome>(
   settings: Pick<BackupSettings, "environment" | "namespace" | "alerts" | "statusVariable">,
   { nomad: connection, alertSecrets }: ReportTaskCredentials,
   { now, log, pauseMs = 2_000 }: BackupStepContext,

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { findDanglingReferences, parseObjectReference, type ReferenceLine } from "./object-references";
+import { findDanglingReferences, parseObjectReference, type RawObjectReference } from "./object-references";
 import type { ObjectInventoryLine } from "./objects";
 
 interface ObjectVerification {
@@ -26,7 +26,7 @@ function readJsonLines<T>(file: string): T[] {
 /** @param restored the folder that the tasks `fetch` and `database` have filled */
 export async function verifyRestoredObjects(restored: string): Promise<ObjectVerification> {
   const objects = listRestoredObjects(restored);
-  const convex = readJsonLines<ReferenceLine & { kind: string }>(join(restored, "convex.jsonl"));
+  const convex = readJsonLines<RawObjectReference & { kind: string }>(join(restored, "convex.jsonl"));
   const hasTables = convex.some(({ kind }) => kind === "convex");
   const problems = hasTables
     ? findDanglingReferences(convex.filter(({ kind }) => kind === "reference").map(parseObjectReference), objects)

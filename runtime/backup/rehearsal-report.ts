@@ -9,7 +9,7 @@ import {
 } from "../../contracts/backup-rehearsal";
 import { describeError } from "../shared/errors";
 import { recordRunOutcome } from "./outage-retry";
-import { publishOutcome, type ReportTaskCredentials } from "./publish";
+import { publishBackupRunOutcome, type ReportTaskCredentials } from "./publish";
 import { verifyRestoredObjects } from "./rehearsal-objects";
 import type { BackupRunFolder, BackupSettings, BackupStepContext, ReportContext } from "./run";
 import { replaceFileAtomically } from "./stream-files";
@@ -94,9 +94,14 @@ async function publishVerdict(
   const alert =
     results.Failure === undefined ? undefined : { source: REHEARSAL_JOB, severity: "critical", summary, repository };
   recordRunOutcome(settings.volume, `rehearsal-${repository}`, alert !== undefined);
-  await publishOutcome({ ...settings, statusVariable: REHEARSAL_STATUS_VARIABLE }, access, context, (previous) => {
-    const { [`${repository}Failure`]: _reason, [`${repository}LastFailure`]: _time, ...items } = previous;
-    for (const [name, value] of Object.entries(results)) items[repository + name] = value;
-    return { items, alert };
-  });
+  await publishBackupRunOutcome(
+    { ...settings, statusVariable: REHEARSAL_STATUS_VARIABLE },
+    access,
+    context,
+    (previous) => {
+      const { [`${repository}Failure`]: _reason, [`${repository}LastFailure`]: _time, ...items } = previous;
+      for (const [name, value] of Object.entries(results)) items[repository + name] = value;
+      return { items, alert };
+    },
+  );
 }

@@ -6,7 +6,7 @@ import { sendHeartbeat } from "../shared/alert-destination";
 import { tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
 import { recordRunOutcome } from "./outage-retry";
-import { publishOutcome, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
+import { publishBackupRunOutcome, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
 import type { BackupRunFolder, BackupSettings, ReportContext } from "./run";
 import {
   latestIsoTimestamp,
@@ -195,7 +195,7 @@ export async function runReportStep(
   runtime: ReportContext,
 ): Promise<void> {
   await runtime.ended;
-  const { before, after } = await publishOutcome(settings, access, runtime, (previous) => {
+  const { before, after } = await publishBackupRunOutcome(settings, access, runtime, (previous) => {
     const outcome = computeRunOutcome(run, previous, { ...settings, now: runtime.now() });
     const { failure, warning } = outcome;
     recordRunOutcome(settings.volume, "backup", failure !== undefined);

@@ -1,7 +1,12 @@
 /** Reports the runs of the trading agent that the app has paused. Only the operator resumes a run. */
-import { adviseOnResume, describeAgentRun, nameAgentRun, type AgentRun } from "./agent-runs";
+import {
+  formatResumeInstructions,
+  describeTradingAgentRun,
+  formatTradingAgentRunName,
+  type TradingAgentRun,
+} from "./agent-runs";
 import type { PageStore } from "./paging/store";
-import type { MonitorMemory } from "./state";
+import type { PersistedMonitorState } from "./state";
 
 /**
  * How long a trading agent's pause must last before it pages, by who paused it. The app writes the audit event of an
@@ -10,28 +15,29 @@ import type { MonitorMemory } from "./state";
 const PAGE_AFTER_MS = { app: 10_000, unknown: 60_000 };
 
 /** @param frontend Base URL of the app's frontend. */
-export function reportAgentPauses(
+export function reportTradingAgentPauses(
   pages: PageStore,
-  memory: MonitorMemory,
-  runs: readonly AgentRun[],
+  memory: PersistedMonitorState,
+  runs: readonly TradingAgentRun[],
   frontend: string,
 ): void {
-  const byOperator: NonNullable<MonitorMemory["pauses"]> = {};
+  const byOperator: NonNullable<PersistedMonitorState["pauses"]> = {};
   for (const run of runs) {
     const { id, pair, pause } = run;
     const resumedAt = Date.parse(pause?.resumedAt ?? "") || 0;
     const known = memory.pauses?.[id];
     // A run may have been resumed and paused again between two checks.
     const isKnown = known && !known.paged && resumedAt <= Date.parse(known.since);
-    if (!pause) pages.resolve(`agent:${id}`, `Resolved: the agent's ${nameAgentRun(run)} is ${run.status}.`);
+    if (!pause)
+      pages.resolve(`agent:${id}`, `Resolved: the agent's ${formatTradingAgentRunName(run)} is ${run.status}.`);
     else if (isKnown || pause.by === "operator") {
       byOperator[id] = { since: isKnown ? known.since : pause.since };
-      pages.resolve(`agent:${id}`, `Resolved: you have paused the agent's ${nameAgentRun(run)}.`);
+      pages.resolve(`agent:${id}`, `Resolved: you have paused the agent's ${formatTradingAgentRunName(run)}.`);
     } else
       pages.raise(`agent:${id}`, "agent", {
         severity: "critical",
         level: resumedAt,
-        summary: `The agent's ${describeAgentRun(run)}. It makes no decisions until you resume it. Fix: ${adviseOnResume(run, frontend)}`,
+        summary: `The agent's ${describeTradingAgentRun(run)}. It makes no decisions until you resume it. Fix: ${formatResumeInstructions(run, frontend)}`,
         facts: { run: id, pair },
         delayMs: PAGE_AFTER_MS[pause.by],
       });

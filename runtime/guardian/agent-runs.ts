@@ -1,22 +1,22 @@
 /** Reads the trading agent's runs from the app's API, and works out who paused each, and why. Shared with the CLI. */
 
 /** API path of the trading agent. The app has only one, and ignores the ID in its routes. */
-export const AGENT_PATH = "/agents/gold-rl-agent";
+export const TRADING_AGENT_API_PATH = "/agents/gold-rl-agent";
 
 /** Returns the JSON of a GET request to the app's API. */
-export type AppReader = (path: string) => Promise<unknown>;
+export type AppApiGetter = (path: string) => Promise<unknown>;
 
-export interface AgentRun {
+export interface TradingAgentRun {
   id: string;
   pair: string;
   mode: string;
   status: string;
-  pause?: AgentPause;
+  pause?: TradingAgentPause;
   /** Set if a running trading agent has made no decision for IDLE_AFTER_MS. It has been idle since at least then. */
   idleSince?: string;
 }
 
-export interface AgentPause {
+export interface TradingAgentPause {
   /** Who paused the run. "unknown" if the app's audit log is unreadable, or does not reach back to the pause. */
   by: "app" | "operator" | "unknown";
   since: string;
@@ -27,7 +27,7 @@ export interface AgentPause {
   behind?: string;
 }
 
-interface RunRow extends Omit<AgentRun, "pause" | "idleSince"> {
+interface RunRow extends Omit<TradingAgentRun, "pause" | "idleSince"> {
   updated_at: string;
 }
 
@@ -63,7 +63,7 @@ const STALE_FEEDS = "stale feeds";
  */
 const THRESHOLDS_THAT_HOLD = "29400 s for funding, and 300 s for open interest, index price and trades";
 
-async function readRows<Row>(read: AppReader, path: string): Promise<Row[]> {
+async function readRows<Row>(read: AppApiGetter, path: string): Promise<Row[]> {
   const body = await read(path);
   const rows = (body as { data?: unknown } | undefined)?.data ?? body;
   if (!Array.isArray(rows)) throw new Error(`GET ${path} answered without a list`);
@@ -71,8 +71,10 @@ async function readRows<Row>(read: AppReader, path: string): Promise<Row[]> {
 }
 
 /** Returns the runs that are not stopped, newest first. @throws Error if they cannot be read */
-export async function readAgentRuns(read: AppReader): Promise<AgentRun[]> {
-  const rows = (await readRows<RunRow>(read, `${AGENT_PATH}/runs`)).filter(({ status }) => status !== "stopped");
+export async function readTradingAgentRuns(read: AppApiGetter): Promise<TradingAgentRun[]> {
+  const rows = (await readRows<RunRow>(read, `${TRADING_AGENT_API_PATH}/runs`)).filter(
+    ({ status }) => status !== "stopped",
+  );
   // A pause must be reported even if its cause cannot be read.
   const readEvidence = async <Row>(path: string): Promise<Row[]> =>
     rows.some(({ status }) => status === "paused") ? readRows<Row>(read, path).catch(() => []) : [];
@@ -90,7 +92,11 @@ export async function readAgentRuns(read: AppReader): Promise<AgentRun[]> {
 }
 
 /** Marks the running runs for which the app's audit log has no recent decision, start or resumption. */
-export async function markIdleRuns(read: AppReader, runs: AgentRun[], now: number): Promise<AgentRun[]> {
+export async function markIdleRuns(
+  read: AppApiGetter,
+  runs: TradingAgentRun[],
+  now: number,
+): Promise<TradingAgentRun[]> {
   const isAnyRunning = runs.some(({ status }) => status === "running");
   const audit = isAnyRunning ? await readRows<AuditEvent>(read, `/ops/audit?limit=${PAGE_SIZE}`).catch(() => []) : [];
   return runs.map((run) => {
@@ -107,7 +113,7 @@ function explainPause(
   audit: readonly AuditEvent[],
   sources: readonly SourceStatus[],
   alerts: readonly OpsAlert[],
-): AgentPause {
+): TradingAgentPause {
   const offset = ({ created_at }: { created_at: string }): number => Date.parse(created_at) - Date.parse(since);
   const events = audit.filter(({ resource_id }) => resource_id === id);
   // The app's audit log records the operator's pauses, but not the app's own.
@@ -134,25 +140,25 @@ function explainPause(
   return { by: "app", since, cause, ...resumed };
 }
 
-export function nameAgentRun({ mode, pair, id }: AgentRun): string {
+export function formatTradingAgentRunName({ mode, pair, id }: TradingAgentRun): string {
   return `${mode} run ${id.slice(0, 8)} on ${pair}`;
 }
 
 const formatTime = (iso: string): string => `${iso.slice(0, 19).replace("T", " ")} UTC`;
 
-export function describeAgentRun(run: AgentRun): string {
+export function describeTradingAgentRun(run: TradingAgentRun): string {
   if (run.idleSince)
     return (
-      `${nameAgentRun(run)} is running, but has made no decision since ${formatTime(run.idleSince)} ` +
+      `${formatTradingAgentRunName(run)} is running, but has made no decision since ${formatTime(run.idleSince)} ` +
       "(see docs/reference/app-faults.md)"
     );
-  if (!run.pause) return `${nameAgentRun(run)} is ${run.status}`;
+  if (!run.pause) return `${formatTradingAgentRunName(run)} is ${run.status}`;
   const { by, since, cause } = run.pause;
-  return `${nameAgentRun(run)} was paused${by === "unknown" ? "" : ` by the ${by}`} at ${formatTime(since)}: ${cause}`;
+  return `${formatTradingAgentRunName(run)} was paused${by === "unknown" ? "" : ` by the ${by}`} at ${formatTime(since)}: ${cause}`;
 }
 
 /** @param frontend Base URL of the app's frontend. */
-export function adviseOnResume({ pause }: AgentRun, frontend: string): string {
+export function formatResumeInstructions({ pause }: TradingAgentRun, frontend: string): string {
   const obstacle = pause?.behind ? ` (the app resumes only its newest run, so first stop that on ${pause.behind})` : "";
   const thresholds = pause?.cause.includes(STALE_FEEDS)
     ? `at ${frontend}/rl-data-sources, raise the default thresholds to ${THRESHOLDS_THAT_HOLD}; then, `

@@ -1,5 +1,5 @@
 /** Interprets the entries of Nomad's allocation list. */
-import type { Allocation, AllocationWithPorts, DescribedEvent, TaskState } from "../shared/nomad-types";
+import type { Allocation, AllocationWithPorts, TaskEventWithMessage, TaskState } from "../shared/nomad-types";
 import { findOomKills, formatOomKill } from "./oom-kills";
 
 /** Maximum length of a failure reason, because a task event can quote an image registry's entire response. */
@@ -31,7 +31,7 @@ export function isRunningAllocation({ ClientStatus, TaskStates }: AllocationWith
 }
 
 /** Returns the event that says why a task ended. */
-export function findCauseEvent(task: TaskState | undefined): DescribedEvent | undefined {
+export function findCauseEvent(task: TaskState | undefined): TaskEventWithMessage | undefined {
   return task?.Events?.findLast(({ Type, DisplayMessage }) => !CONSEQUENCE.test(`${Type}: ${DisplayMessage}`));
 }
 

@@ -3,35 +3,35 @@
  * the exchange's, and its processes report no problem.
  */
 import { describeError } from "../shared/errors";
-import { reportAgentPauses } from "./agent-pauses";
-import { readAgentRuns, type AgentRun } from "./agent-runs";
+import { reportTradingAgentPauses } from "./agent-pauses";
+import { readTradingAgentRuns, type TradingAgentRun } from "./agent-runs";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { AppWorkSettings } from "./config";
+import type { AppHealthMonitorSettings } from "./config";
 import { IngestLockReaper } from "./lock-reaper";
 import { reportMarketData } from "./market-data-pages";
 import type { HealthObserver } from "./observer";
-import { identifyCause, type Condition } from "./paging/conditions";
+import { fingerprintFailureCause, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import { checkEndpoint } from "./probes";
-import type { MonitorMemory } from "./state";
+import type { PersistedMonitorState } from "./state";
 import { createThrottledCheck } from "./throttled-check";
 
 /** How long a check may fail before the operator is alerted. */
 const ALERT_AFTER_MS = 300_000;
 const CHECK_NAMES = ["agent runs", "ingest locks"] as const;
 
-export class AppWorkMonitor {
+export class AppHealthMonitor {
   /** The trading agent's runs, or undefined while they cannot be read. */
-  runs: AgentRun[] | undefined;
+  runs: TradingAgentRun[] | undefined;
   private readonly reaper: IngestLockReaper;
   private readonly checks: (() => Promise<void>)[];
 
   constructor(
-    private readonly settings: AppWorkSettings,
+    private readonly settings: AppHealthMonitorSettings,
     private readonly observer: HealthObserver,
     private readonly runtime: ClockAndLogger,
     private readonly pages: PageStore,
-    private readonly memory: MonitorMemory,
+    private readonly memory: PersistedMonitorState,
   ) {
     this.reaper = new IngestLockReaper(settings, observer.nomad, () => this.mayLegacyHoldLocks());
     this.checks = CHECK_NAMES.map((name) =>
@@ -57,12 +57,12 @@ export class AppWorkMonitor {
 
   private async checkAgent(): Promise<void> {
     try {
-      this.runs = this.settings.hasAgent ? await readAgentRuns((path) => this.observer.readApi(path)) : [];
+      this.runs = this.settings.hasAgent ? await readTradingAgentRuns((path) => this.observer.readApi(path)) : [];
     } catch (error) {
       this.runs = undefined;
       throw error;
     }
-    reportAgentPauses(this.pages, this.memory, this.runs, this.settings.frontend);
+    reportTradingAgentPauses(this.pages, this.memory, this.runs, this.settings.frontend);
   }
 
   private async checkLocks(): Promise<void> {
@@ -99,7 +99,12 @@ export class AppWorkMonitor {
       if (!(problem in problems) && !CHECK_NAMES.some((name) => name === problem))
         this.pages.resolve(`app:${problem}`, `No longer reported: ${problem}.`);
     for (const [problem, summary] of Object.entries(problems)) {
-      const condition: Condition = { key: identifyCause(summary), severity: "warning", summary, facts: { problem } };
+      const condition: AlertCondition = {
+        key: fingerprintFailureCause(summary),
+        severity: "warning",
+        summary,
+        facts: { problem },
+      };
       this.pages.report(`app:${problem}`, [condition], { kind: "app", minIntervalMs: ALERT_AFTER_MS });
     }
   }

@@ -10,7 +10,7 @@ import { isRollbackUnfinished, type SwitchState } from "./cutover-switches";
 import { evaluateTrigger, type TriggerSample, type RollbackTriggerRule } from "./verdict";
 import type { GuardianConfig } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { identifyCause } from "./paging/conditions";
+import { fingerprintFailureCause } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
@@ -74,7 +74,7 @@ export class AutoRollback {
       const obstacle = await this.findObstacle();
       if (obstacle) {
         const summary = `The guardian does not roll back, because ${obstacle}. The trigger: ${because}`;
-        const key = identifyCause(obstacle);
+        const key = fingerprintFailureCause(obstacle);
         this.pages.raise("rollback-withheld", "rollback-withheld", { key, severity: "warning", summary, facts });
       } else if ((await switches.rollBack((move) => this.reportMove(move, because))) === "done")
         return await switches.read();

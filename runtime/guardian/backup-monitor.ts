@@ -1,7 +1,7 @@
 /** Reports a backup or off-site copy that is late, and a run that failed or is incomplete. Exports the backup's age. */
-import { CLOCK_FIX, isInFuture, parsePastTime } from "../shared/clock-skew";
-import type { BackupVariables } from "./backup-variables";
-import { identifyCause, OUTAGE_PAGE, type Condition } from "./paging/conditions";
+import { CLOCK_SKEW_FIX_HINT, isInFuture, parsePastTime } from "../shared/clock-skew";
+import type { BackupStatusCache } from "./backup-variables";
+import { fingerprintFailureCause, OUTAGE_PAGE, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 export interface BackupMonitorSettings {
@@ -15,7 +15,7 @@ export interface BackupMonitorSettings {
 export class BackupMonitor {
   constructor(
     private readonly settings: BackupMonitorSettings & { namespace: string },
-    private readonly variables: BackupVariables,
+    private readonly variables: BackupStatusCache,
     private readonly now: () => number,
     private readonly pages: PageStore,
   ) {}
@@ -36,7 +36,7 @@ export class BackupMonitor {
     if (failure) {
       const summary = `the backup failed: ${failure}`;
       this.pages.raise("backup:failed", "backup", {
-        key: identifyCause(failure),
+        key: fingerprintFailureCause(failure),
         severity: "critical",
         summary,
         facts,
@@ -44,8 +44,8 @@ export class BackupMonitor {
     } else if (status.lastSuccess) this.pages.resolve("backup:failed", { summary: "the backup works again", facts });
     // The last run's fallback to the data node no longer matters once the backup node is back.
     const isNodeDown = this.pages.listOpenKeys(OUTAGE_PAGE).some((key) => key.startsWith("node:"));
-    const warnings = (status.warning?.split("; ") ?? []).flatMap((summary): Condition[] => {
-      const key = summary.startsWith("the run was on the data node") ? "fallback" : identifyCause(summary);
+    const warnings = (status.warning?.split("; ") ?? []).flatMap((summary): AlertCondition[] => {
+      const key = summary.startsWith("the run was on the data node") ? "fallback" : fingerprintFailureCause(summary);
       return key === "fallback" && !isNodeDown ? [] : [{ key, severity: "warning", summary }];
     });
     this.pages.report("backup:incomplete", warnings, {
@@ -65,7 +65,7 @@ export class BackupMonitor {
       this.pages.raise(id, "backup", { severity: "critical", summary, facts, delayMs });
     if (Number.isNaN(at)) raise(`there is no ${name} yet: the data is only on the data node. ${advice}`, lateAfterMs);
     else if (isInFuture(at, now))
-      raise(`the newest ${name} is dated ${time}, in the future, so its age is unknown. Fix: ${CLOCK_FIX}`);
+      raise(`the newest ${name} is dated ${time}, in the future, so its age is unknown. Fix: ${CLOCK_SKEW_FIX_HINT}`);
     else if (now - at <= lateAfterMs) this.pages.resolve(id, { summary: `Resolved: ${age}`, facts });
     else
       raise(

@@ -1,7 +1,7 @@
 /** Reports that the gvfx-backup-stream job has stopped reporting, that it lags, or that its WAL chain broke. */
 import { isInFuture, parsePastTime } from "../shared/clock-skew";
-import type { BackupVariables } from "./backup-variables";
-import type { Condition } from "./paging/conditions";
+import type { BackupStatusCache } from "./backup-variables";
+import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /**
@@ -22,7 +22,7 @@ export interface StreamMonitorSettings {
 export class BackupStreamMonitor {
   constructor(
     private readonly settings: StreamMonitorSettings & { namespace: string; backupVariable: string },
-    private readonly variables: BackupVariables,
+    private readonly variables: BackupStatusCache,
     private readonly now: () => number,
     private readonly pages: PageStore,
   ) {}
@@ -35,7 +35,7 @@ export class BackupStreamMonitor {
     const silentMs = now - (reportedAt || -Infinity);
     const isFresh = silentMs <= REPORT_STALE_AFTER_MS;
     const common = { severity: "critical", facts: { ...report, source: job } } as const;
-    const conditions: Condition[] = [];
+    const conditions: AlertCondition[] = [];
     if (!isFresh) {
       const summary = this.describeSilence(silentMs, report.reportedAt);
       conditions.push({

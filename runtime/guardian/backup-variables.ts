@@ -3,7 +3,7 @@ import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
 
-export class BackupVariables {
+export class BackupStatusCache {
   private readonly items = new Map<string, Record<string, string>>();
   /** The paths whose last read failed. Only the first failure in a row is logged. */
   private readonly unreadable = new Set<string>();

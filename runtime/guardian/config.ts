@@ -6,7 +6,7 @@ import type { PrometheusRuleSettings } from "./prometheus-alerts";
 import type { BackupMonitorSettings } from "./backup-monitor";
 import type { StreamMonitorSettings } from "./backup-stream-monitor";
 import type { FailedDeploymentSettings } from "./failed-deployments";
-import type { NodeState } from "./monitoring-gaps";
+import type { NodeBootInfo } from "./monitoring-gaps";
 import type { NomadConnection } from "../shared/nomad";
 import type { RebalanceSettings } from "./rebalancer";
 import type { SamplerSettings } from "./sampler";
@@ -50,7 +50,7 @@ export interface GuardianConfig {
   /** Settings of the Prometheus alert rules, by alert name. Omitted if the environment has no metrics. */
   prometheusRules?: Readonly<Record<string, PrometheusRuleSettings>>;
   outages: OutageDetectionSettings;
-  appWork: AppWorkSettings;
+  appWork: AppHealthMonitorSettings;
   /** Omitted if the app's positions are not compared with the exchange's. */
   positions?: PositionSettings;
   backup: BackupMonitorSettings;
@@ -79,7 +79,7 @@ export interface AlertSettings extends DestinationSettings {
   repeatIntervalMs: number;
 }
 
-export interface AppWorkSettings extends LockReaperSettings {
+export interface AppHealthMonitorSettings extends LockReaperSettings {
   /** Base URL of the frontend, where the operator resumes a paused run of the trading agent. */
   frontend: string;
   /** False if the app's settings disable the trading agent's data store. */
@@ -101,7 +101,7 @@ export interface GuardianCredentials {
   alertSecrets: AlertSecrets;
   writer: string;
   /** Describes the node that the guardian runs on. */
-  readNode: () => NodeState;
+  readNode: () => NodeBootInfo;
   nomad: NomadConnection;
   consul: { address: string; token: string };
 }

@@ -4,15 +4,15 @@ import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { assessDeclaredRuns, type DeclaredRun, type DeclaredRunAllocation, formatRunFailure } from "./declared-runs";
-import { identifyCause, type Severity } from "./paging/conditions";
+import { fingerprintFailureCause, type Severity } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
-import type { MonitorMemory } from "./state";
+import type { PersistedMonitorState } from "./state";
 import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 30_000;
 
 export type DeclaredJobSettings = Readonly<Record<string, { readonly severity: Severity; readonly paused: boolean }>>;
-type SeenRuns = NonNullable<MonitorMemory["runs"]>;
+type SeenRuns = NonNullable<PersistedMonitorState["runs"]>;
 type Nomad = Pick<NomadClient, "listPeriodicAllocations" | "listBlockedRuns" | "stopRun" | "readVariable">;
 
 export class DeclaredRunMonitor {
@@ -23,7 +23,7 @@ export class DeclaredRunMonitor {
     private readonly nomad: Nomad,
     private readonly runtime: ClockAndLogger,
     private readonly pages: PageStore,
-    private readonly memory: MonitorMemory,
+    private readonly memory: PersistedMonitorState,
   ) {
     this.check = createThrottledCheck(Object.keys(jobs).slice(0, 1), CHECK_INTERVAL_MS, runtime.now, () =>
       this.checkRuns().catch((error: unknown) =>
@@ -67,7 +67,7 @@ export class DeclaredRunMonitor {
         continue;
       }
       lastFailed = launchedAt;
-      this.pages.raise(id, "failed-run", { key: identifyCause(failure.cause), severity, summary, facts });
+      this.pages.raise(id, "failed-run", { key: fingerprintFailureCause(failure.cause), severity, summary, facts });
     }
     // Remember a reported run even if it no longer shows a failure, as while it is being stopped, to report it once.
     const handled = runs.filter(({ failure, launchedAt }) => failure || seen?.handled.includes(launchedAt));

@@ -1,6 +1,6 @@
 /** Works out from Nomad's records what became of a declared job's runs. Shared by the guardian and `gvfx status`. */
 import { findRunnerFailure, RUNNER_FAILURES } from "../../contracts/declared-runs";
-import type { BlockedEvaluation, DescribedEvent } from "../shared/nomad-types";
+import type { BlockedEvaluation, TaskEventWithMessage } from "../shared/nomad-types";
 import { findCauseEvent } from "./allocations";
 import type { EndedRun, RunAllocation } from "./failed-runs";
 import { findOomKills } from "./oom-kills";
@@ -76,7 +76,7 @@ export function formatRunFailure(job: string, { cause, node }: Failure): string 
   return `a run of ${job}${node ? ` on ${node}` : ""} ${cause}`;
 }
 
-const listEvents = ({ TaskStates }: RunAllocation): readonly DescribedEvent[] => TaskStates?.run?.Events ?? [];
+const listEvents = ({ TaskStates }: RunAllocation): readonly TaskEventWithMessage[] => TaskStates?.run?.Events ?? [];
 const hasStarted = (allocation: RunAllocation): boolean =>
   listEvents(allocation).some(({ Type }) => Type === "Started");
 

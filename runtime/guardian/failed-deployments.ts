@@ -9,7 +9,7 @@ import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 import type { Deployment } from "../shared/nomad-types";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { identifyCause } from "./paging/conditions";
+import { fingerprintFailureCause } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /** Allocations of a failed deployment may run for a while, so only a successful one resolves the page at once. */
@@ -127,7 +127,12 @@ export class FailedDeploymentReverter {
           : `the last healthy version is retried every ${Math.round(longestPauseMs / 1000)} s. See: gvfx why ${id}`;
       const summary = `${id} is unhealthy, and Nomad does not retry its failed deployment (${why}); ${tried}`;
       const facts = { job: id, namespace, tries: retry.tries };
-      this.pages.raise(`job:${id}`, "given-up", { key: identifyCause(why), severity: "critical", summary, facts });
+      this.pages.raise(`job:${id}`, "given-up", {
+        key: fingerprintFailureCause(why),
+        severity: "critical",
+        summary,
+        facts,
+      });
     }
     if (to === undefined) return;
     await this.nomad.revert(id, { from: version, to, tag: FAILED_VERSION_TAG });

@@ -25,7 +25,7 @@ export interface EndedRun {
 }
 
 /** Returns the newest ended run of each job that has one. A run on a lost node is left to that node's alert. */
-export function findLastRuns(allocations: readonly RunAllocation[], jobs: readonly string[]): EndedRun[] {
+export function findLastEndedRuns(allocations: readonly RunAllocation[], jobs: readonly string[]): EndedRun[] {
   return jobs.flatMap((job) => {
     const own = allocations.filter(({ JobID }) => JobID.startsWith(`${job}/`));
     // A run with several groups has failed once one has, and has completed only once all have.

@@ -57,8 +57,8 @@ export function listOutageFindings(
 }
 
 /** Any other finding is a symptom: trading or serving has stopped. */
-export const isCause = (id: string): boolean => /^(consul|nomad|vault|node:|service:)/.test(id);
-export const stopsApp = (id: string): boolean => !isCause(id) || id.startsWith("service:");
+export const isInfrastructureFinding = (id: string): boolean => /^(consul|nomad|vault|node:|service:)/.test(id);
+export const isAppStoppingFinding = (id: string): boolean => !isInfrastructureFinding(id) || id.startsWith("service:");
 
 /** Returns whether a finding prevents market data from being written or read. */
 export function blocksMarketData({ id }: OutageFinding): boolean {

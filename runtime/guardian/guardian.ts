@@ -10,7 +10,7 @@ import { describeError } from "../shared/errors";
 import { AutoRollback } from "./auto-rollback";
 import { BackupMonitor } from "./backup-monitor";
 import { BackupStreamMonitor } from "./backup-stream-monitor";
-import { BackupVariables } from "./backup-variables";
+import { BackupStatusCache } from "./backup-variables";
 import { ProcedureClaimTracker } from "./claims";
 import type { GuardianConfig, GuardianCredentials } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
@@ -26,9 +26,9 @@ import { MonitoringGapMonitor } from "./monitoring-gaps";
 import { NomadClient } from "../shared/nomad";
 import { HealthObserver } from "./observer";
 import { OutageMonitor } from "./outages";
-import type { Message } from "./paging/conditions";
+import type { AlertMessage } from "./paging/conditions";
 import { Outbox } from "./paging/outbox";
-import { isInEffect, type PageReport } from "./paging/silences";
+import { isSilenceActive, type OpenPagesResponse } from "./paging/silences";
 import { PageStore } from "./paging/store";
 import { closeUnmonitoredPages } from "./unmonitored-pages";
 import { PositionMonitor } from "./position-monitor";
@@ -42,7 +42,7 @@ import { HALT_CHECK_INTERVAL_MS, TradingHaltEnforcer } from "./trading-halt";
 import { TriggerEvaluator } from "./trigger-evaluator";
 import { TriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
-import { AppWorkMonitor } from "./app-work";
+import { AppHealthMonitor } from "./app-work";
 
 /** The kinds of alert that the ledger records too, for `gvfx status --since`. */
 const RECORDED_KINDS = ["outage", "one-worker", "kill-switch", "trading-halt", "monitoring-gap"];
@@ -57,7 +57,7 @@ export class Guardian {
   private readonly pages: PageStore;
   private readonly state: GuardianState;
   private readonly heartbeat: HeartbeatSender;
-  private readonly backupVariables: BackupVariables;
+  private readonly backupVariables: BackupStatusCache;
   private readonly backup: BackupMonitor;
   private readonly duplicateWorkerGuard: DuplicateWorkerGuard;
   private readonly claims: ProcedureClaimTracker;
@@ -65,7 +65,7 @@ export class Guardian {
   private readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
   private readonly gaps: MonitoringGapMonitor;
-  private readonly appWork: AppWorkMonitor;
+  private readonly appWork: AppHealthMonitor;
   private readonly positions: PositionMonitor;
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
@@ -116,7 +116,7 @@ export class Guardian {
     this.tradingHalt = new TradingHaltEnforcer(haltSettings, switches, runtime, pages, memory);
     this.duplicateWorkerGuard = new DuplicateWorkerGuard(settings.sources, apiToken, pages, now);
     this.positions = new PositionMonitor(settings.positions, apiToken, observer, runtime, pages, memory);
-    this.appWork = new AppWorkMonitor(settings.appWork, observer, runtime, pages, memory);
+    this.appWork = new AppHealthMonitor(settings.appWork, observer, runtime, pages, memory);
     const isHalted = (): boolean => this.tradingHalt.halt !== undefined;
     const describePositions = (): string | undefined => this.positions.describeKnownPositions();
     const findDataNode = (): string | undefined => this.storage.findDataNode();
@@ -126,7 +126,7 @@ export class Guardian {
     );
     const { backup, backupStream } = settings;
     const paths = [backup.variable, backupStream.variable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE];
-    const variables = (this.backupVariables = new BackupVariables(paths, nomad, runtime.log));
+    const variables = (this.backupVariables = new BackupStatusCache(paths, nomad, runtime.log));
     this.backup = new BackupMonitor({ ...backup, namespace }, variables, now, pages);
     const streamSettings = { ...backupStream, namespace, backupVariable: backup.variable };
     this.backupStream = new BackupStreamMonitor(streamSettings, variables, now, pages);
@@ -203,7 +203,7 @@ export class Guardian {
     void this.signalHeartbeat();
   }
 
-  private send({ facts, ...message }: Message, update?: PageUpdate): void {
+  private send({ facts, ...message }: AlertMessage, update?: PageUpdate): void {
     const { environment, namespace, mode } = this.settings;
     const { kind, severity, summary } = message;
     this.runtime.log(severity === "critical" ? "error" : severity, summary);
@@ -316,12 +316,12 @@ export class Guardian {
   }
 
   /** The list is incomplete until the previous guardian's pages have been read. */
-  reportOpenPages(): PageReport {
+  reportOpenPages(): OpenPagesResponse {
     const { backlog, failure } = this.outbox;
     return {
       pages: this.pages.list(),
       isComplete: this.state.hasLoaded(),
-      silences: this.pages.silences.filter((silence) => isInEffect(silence, this.runtime.now())),
+      silences: this.pages.silences.filter((silence) => isSilenceActive(silence, this.runtime.now())),
       ...(failure && { undelivered: { count: backlog.waiting.length, error: failure } }),
     };
   }

@@ -4,10 +4,15 @@
  */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
-import { abandonRun, CLEARED_BY_SCRIPT, listRecentRuns, type IngestLock } from "../shared/ingest-locks";
+import {
+  markIngestionRunAbandoned,
+  FIX_LOCKS_ERROR_SUMMARY,
+  listRecentIngestionRuns,
+  type IngestLock,
+} from "../shared/ingest-locks";
 import type { NomadClient } from "../shared/nomad";
 import type { AllocationWithPorts } from "../shared/nomad-types";
-import { identifyIngest, WORK_REPORT_PATH, type WorkReport } from "../shared/work-report";
+import { formatIngestId, WORK_REPORT_PATH, type WorkReport } from "../shared/work-report";
 import { isRunningAllocation } from "./allocations";
 
 export interface LockReaperSettings {
@@ -44,16 +49,16 @@ export class IngestLockReaper {
   async check(): Promise<IngestLock[]> {
     const { convex } = this.settings;
     // Read the ingestion runs before the allocations' reports, so that each run's holder already reports it.
-    const runs = await listRecentRuns(convex);
+    const runs = await listRecentIngestionRuns(convex);
     const dead = await this.findDead(runs.filter(({ status }) => status === "running"));
     // A run may have finished between the two reads, so only one that is still open in the next check is released.
     const released = dead.filter(({ id }) => this.suspects.has(id));
     this.suspects = new Set(dead.map(({ id }) => id));
-    for (const run of released) await abandonRun(convex, run, RELEASED_SUMMARY);
+    for (const run of released) await markIngestionRunAbandoned(convex, run, RELEASED_SUMMARY);
     // Change the runs that the app's fix_locks.ts marked as failed to abandoned, which ends the five-minute backoff.
     for (const run of runs)
-      if (run.status === "failed" && run.error_summary === CLEARED_BY_SCRIPT)
-        await abandonRun(convex, run, CLEARED_BY_SCRIPT);
+      if (run.status === "failed" && run.error_summary === FIX_LOCKS_ERROR_SUMMARY)
+        await markIngestionRunAbandoned(convex, run, FIX_LOCKS_ERROR_SUMMARY);
     return released;
   }
 
@@ -72,13 +77,13 @@ export class IngestLockReaper {
     );
     this.problems = Object.assign(silent.size > 0 ? this.problems : {}, ...reports.map(({ problems }) => problems));
     this.marketData = reports.find(({ marketData }) => marketData)?.marketData;
-    const openIngests = new Set(open.map(identifyIngest));
+    const openIngests = new Set(open.map(formatIngestId));
     for (const ingest of this.holders.keys()) if (!openIngests.has(ingest)) this.holders.delete(ingest);
 
-    const unclaimed = open.filter((run) => !reports.some(({ held }) => held.includes(identifyIngest(run))));
+    const unclaimed = open.filter((run) => !reports.some(({ held }) => held.includes(formatIngestId(run))));
     const haveAllAnswered = unclaimed.length > 0 && silent.size === 0 && !(await this.mayLegacyHoldLocks());
     return unclaimed.filter((run) => {
-      const holder = this.holders.get(identifyIngest(run));
+      const holder = this.holders.get(formatIngestId(run));
       if (holder) return !silent.has(holder);
       return haveAllAnswered && !reports.some(({ acquiring }) => acquiring.includes(run.source_type));
     });

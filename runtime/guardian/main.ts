@@ -13,7 +13,7 @@ import { ALERT_SECRETS } from "../shared/alert-destination";
 import { describeError } from "../shared/errors";
 import { requireEnvVariable } from "../shared/environment";
 import { readNomadConnection } from "../shared/nomad";
-import { createNodeReader } from "./monitoring-gaps";
+import { createNodeBootInfoReader } from "./monitoring-gaps";
 import { startHttpServer } from "./server";
 import { Guardian } from "./guardian";
 import type { GuardianConfig } from "./config";
@@ -42,7 +42,7 @@ async function main(): Promise<void> {
       apiToken: requireEnvVariable("API_TOKEN"),
       alertSecrets: process.env,
       writer: (process.env.NOMAD_ALLOC_ID ?? String(process.pid)).slice(0, 8),
-      readNode: createNodeReader(process.env.NODE_NAME ?? "unknown"),
+      readNode: createNodeBootInfoReader(process.env.NODE_NAME ?? "unknown"),
       nomad: readNomadConnection(),
       consul: {
         address: requireEnvVariable("CONSUL_HTTP_ADDR"),

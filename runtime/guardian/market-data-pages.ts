@@ -3,7 +3,7 @@
  * that the preload needs.
  */
 import type { MarketDataReport } from "../../contracts/market-data-report";
-import { joinFirst, type Condition } from "./paging/conditions";
+import { joinWithLimit, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 export type MarketDataCondition = "differing" | "missing" | "refused";
@@ -35,7 +35,7 @@ export function findMarketDataFaults(report: MarketDataReport, gvfx = "gvfx"): M
   const faults: MarketDataFault[] = [];
   if (comparison?.differing.length) {
     const { differing, example } = comparison;
-    const series = joinFirst(differing, MAX_NAMED_SERIES, ", ");
+    const series = joinWithLimit(differing, MAX_NAMED_SERIES, ", ");
     faults.push({
       condition: "differing",
       what: `stored market data differs from the exchange's in ${series}${example ? ` (${example})` : ""}`,
@@ -85,7 +85,7 @@ export function reportMarketData(
     const summary = `${what.charAt(0).toUpperCase()}${what.slice(1)}. Fix: ${help}`;
     const severity = condition === "differing" && report.isRepairOff ? "warning" : "critical";
     const delayMs = condition === "refused" ? REFUSAL_CONFIRMED_MS : 0;
-    const conditions = keys[condition].map((key): Condition => ({ key, severity, summary, delayMs }));
+    const conditions = keys[condition].map((key): AlertCondition => ({ key, severity, summary, delayMs }));
     pages.report(`market-data:${condition}`, conditions, {
       kind: "market-data",
       format: () => ({ summary, facts: { condition } }),

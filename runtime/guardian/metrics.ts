@@ -3,7 +3,7 @@ import type { ComparedPosition } from "../shared/position-comparison";
 import type { TradingHalt } from "./halt-record";
 import type { OpenPage } from "./paging/conditions";
 import type { TriggerResult } from "./verdict";
-import type { AgentRun } from "./agent-runs";
+import type { TradingAgentRun } from "./agent-runs";
 
 /** Help texts of the backup metrics. Timestamps are in seconds since the Unix epoch. */
 const BACKUP_HELP: Readonly<Record<string, string>> = {
@@ -59,7 +59,7 @@ export interface MetricsSnapshot {
   /** IDs of the reported outage causes and symptoms. */
   outages?: readonly string[];
   /** The trading agent's runs that are not stopped. Absent while they cannot be read. */
-  agentRuns?: readonly AgentRun[];
+  agentRuns?: readonly TradingAgentRun[];
   /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
   tradingHalt?: TradingHalt | null;
   positions?: PositionMetrics;
@@ -74,7 +74,7 @@ const formatLabels = (labels: Readonly<Record<string, string>>): string =>
     .map(([name, value]) => `${name}=${quote(value)}`)
     .join(",");
 
-function agentRunSample({ id, pair, mode, status, pause }: AgentRun): [string, number] {
+function agentRunSample({ id, pair, mode, status, pause }: TradingAgentRun): [string, number] {
   return [formatLabels({ run: id, pair, mode, status, paused_by: pause?.by ?? "" }), 1];
 }
 

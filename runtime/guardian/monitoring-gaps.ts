@@ -21,14 +21,14 @@ const MAX_FAILOVER_GAP_MS = 180_000;
 const FAILOVER_PAGE_WAIT_MS = 40_000;
 
 /** The node that the guardian runs on. Unlike its clock, its uptime is never stepped. */
-export interface NodeState {
+export interface NodeBootInfo {
   node: string;
   /** Changes with each boot. Undefined if the kernel does not provide it. */
   bootId?: string;
   uptimeMs: number;
 }
 
-export interface Checkpoint extends NodeState {
+export interface GuardianCheckpoint extends NodeBootInfo {
   at: number;
   /** End of the planned downtime that was in effect. */
   downtimeUntil?: number;
@@ -36,14 +36,14 @@ export interface Checkpoint extends NodeState {
   stopped?: boolean;
 }
 
-export interface GapSources {
-  readNode(): NodeState;
+export interface MonitoringGapDependencies {
+  readNode(): NodeBootInfo;
   /** Returns the stored state, or undefined before the first guardian has written it. */
   readStoredState(): Promise<string | undefined>;
   findDowntimeEnd(): number | undefined;
 }
 
-export function createNodeReader(node: string): () => NodeState {
+export function createNodeBootInfoReader(node: string): () => NodeBootInfo {
   let bootId: string | undefined;
   try {
     bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
@@ -55,17 +55,17 @@ export function createNodeReader(node: string): () => NodeState {
 
 export class MonitoringGapMonitor {
   /** The checkpoint to store. It stays at a gap's start until the gap is evaluated, so a restart still reports it. */
-  checkpoint: Checkpoint | undefined;
+  checkpoint: GuardianCheckpoint | undefined;
   /** Whether the stored checkpoint has been read, and may therefore be overwritten. */
   hasRead = false;
   /** When this guardian started, or resumed after a suspension. Undefined once the preceding gap is evaluated. */
-  private resumed: Checkpoint | undefined;
-  private lastCheck: Checkpoint;
+  private resumed: GuardianCheckpoint | undefined;
+  private lastCheck: GuardianCheckpoint;
   private isReading = false;
   private readError = "";
 
   constructor(
-    private readonly sources: GapSources,
+    private readonly sources: MonitoringGapDependencies,
     private readonly runtime: ClockAndLogger,
     private readonly pages: Pick<PageStore, "notify" | "listOpenKeys" | "hasSilence">,
   ) {
@@ -94,7 +94,7 @@ export class MonitoringGapMonitor {
     if (!this.resumed) this.checkpoint = { ...this.sample(), stopped: true };
   }
 
-  private sample(): Checkpoint {
+  private sample(): GuardianCheckpoint {
     return { ...this.sources.readNode(), at: this.runtime.now(), downtimeUntil: this.sources.findDowntimeEnd() };
   }
 
@@ -103,7 +103,7 @@ export class MonitoringGapMonitor {
     this.isReading = true;
     try {
       const state = await this.sources.readStoredState();
-      this.checkpoint = tryParseJson<{ checkpoint?: Checkpoint }>(state ?? "{}")?.checkpoint;
+      this.checkpoint = tryParseJson<{ checkpoint?: GuardianCheckpoint }>(state ?? "{}")?.checkpoint;
       this.hasRead = true;
     } catch (error) {
       if (describeError(error) !== this.readError)
@@ -115,7 +115,7 @@ export class MonitoringGapMonitor {
   }
 
   /** Sends a notice about a gap, unless it is short or explained. Returns false to wait for a lost node's page. */
-  private judgeGap(before: Checkpoint, after: Checkpoint, waitedMs: number): boolean {
+  private judgeGap(before: GuardianCheckpoint, after: GuardianCheckpoint, waitedMs: number): boolean {
     const { gapMs, rebooted } = measureGap(before, after);
     const isPatched = before.node === after.node && this.pages.hasSilence(`${OUTAGE_PAGE}:node:${after.node}`);
     if (rebooted && isPatched) return true;
@@ -149,7 +149,7 @@ export class MonitoringGapMonitor {
  * Returns whether a checkpoint must be renewed. It must after a clock step, which a guardian on another node would
  * mistake for a gap.
  */
-function isOutdated(stored: Checkpoint, current: Checkpoint): boolean {
+function isOutdated(stored: GuardianCheckpoint, current: GuardianCheckpoint): boolean {
   const ages = [current.uptimeMs - stored.uptimeMs, Math.abs(current.at - stored.at)];
   return Math.max(...ages) >= CHECKPOINT_INTERVAL_MS || stored.downtimeUntil !== current.downtimeUntil;
 }
@@ -158,7 +158,7 @@ function isOutdated(stored: Checkpoint, current: Checkpoint): boolean {
  * Measures the gap between two checkpoints: by uptime within one boot, and otherwise by the wall clock. `rebooted`
  * refers to the node of `after`.
  */
-function measureGap(before: Checkpoint, after: Checkpoint): { gapMs: number; rebooted: boolean } {
+function measureGap(before: GuardianCheckpoint, after: GuardianCheckpoint): { gapMs: number; rebooted: boolean } {
   if (after.bootId !== undefined && before.bootId === after.bootId)
     return { gapMs: after.uptimeMs - before.uptimeMs, rebooted: false };
   const gapMs = after.at - before.at;

@@ -4,15 +4,21 @@
  */
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { OutageDetectionSettings } from "./config";
-import { blocksMarketData, isCause, judgeNomadWorkerHealth, listOutageFindings, stopsApp } from "./findings";
+import {
+  blocksMarketData,
+  isInfrastructureFinding,
+  judgeNomadWorkerHealth,
+  listOutageFindings,
+  isAppStoppingFinding,
+} from "./findings";
 import type { OutageFinding } from "./findings";
 import type { CutoverLedgerWriter } from "./ledger";
-import type { NodeState } from "./monitoring-gaps";
+import type { NodeBootInfo } from "./monitoring-gaps";
 import type { HealthCheckResults, HealthObserver } from "./observer";
-import { OUTAGE_PAGE, type Condition, type Message, type PageRecord } from "./paging/conditions";
-import type { PlannedState } from "./paging/inhibition";
+import { OUTAGE_PAGE, type AlertCondition, type AlertMessage, type PageRecord } from "./paging/conditions";
+import type { PlannedInhibitingState } from "./paging/inhibition";
 import type { PageStore } from "./paging/store";
-import type { MonitorMemory } from "./state";
+import type { PersistedMonitorState } from "./state";
 
 /** The kill switch has its own page, because the operator may leave it on for days. */
 const KILL_SWITCH_PAGE = "outage:kill-switch";
@@ -22,18 +28,18 @@ const NODE_RECOVERY_MS = 180_000;
 export interface OutageContext {
   readonly observer: HealthObserver;
   readonly pages: PageStore;
-  readonly memory: MonitorMemory;
+  readonly memory: PersistedMonitorState;
   readonly ledger: Pick<CutoverLedgerWriter, "append">;
   isHalted(): boolean;
-  readNode(): NodeState;
+  readNode(): NodeBootInfo;
   findDataNode(): string | undefined;
   /** Returns the text about open trading positions for an outage page, if there is any. */
   describePositions(): string | undefined;
 }
 
 const listIds = (ids: readonly string[]): { causes: string; symptoms: string } => ({
-  causes: ids.filter(isCause).join(" "),
-  symptoms: ids.filter((id) => !isCause(id)).join(" "),
+  causes: ids.filter(isInfrastructureFinding).join(" "),
+  symptoms: ids.filter((id) => !isInfrastructureFinding(id)).join(" "),
 });
 
 export class OutageMonitor {
@@ -104,7 +110,7 @@ export class OutageMonitor {
   private reportOutage(complete: boolean): void {
     const { pages } = this.context;
     const { resolveAfterMs } = this.settings;
-    const conditions = this.findings.map(({ id, text, confirmed }): Condition => ({
+    const conditions = this.findings.map(({ id, text, confirmed }): AlertCondition => ({
       key: id,
       severity: "critical",
       summary: text,
@@ -118,14 +124,15 @@ export class OutageMonitor {
       describeRecovery: (_, page) => (complete ? this.formatResolution(page) : undefined),
     });
     const open = pages.listOpenKeys(OUTAGE_PAGE);
-    if (open.length === 0 || open.some(stopsApp)) return void (this.hasStopped = open.length > 0);
-    if (!this.hasStopped || this.findings.length === 0 || this.findings.some(({ id }) => stopsApp(id))) return;
+    if (open.length === 0 || open.some(isAppStoppingFinding)) return void (this.hasStopped = open.length > 0);
+    if (!this.hasStopped || this.findings.length === 0 || this.findings.some(({ id }) => isAppStoppingFinding(id)))
+      return;
     this.hasStopped = false;
     const summary = `The app has recovered, but the cause remains. ${this.findings.map(({ text }) => text).join(". ")}.`;
     pages.comment(OUTAGE_PAGE, { severity: "warning", summary, facts: listIds(open) });
   }
 
-  private formatPage(conditions: readonly Condition[], page: PageRecord): Partial<Message> {
+  private formatPage(conditions: readonly AlertCondition[], page: PageRecord): Partial<AlertMessage> {
     const ids = conditions.map(({ key = "" }) => key);
     // Omit the open positions if only the frontend is down, because trading does not depend on it.
     const positions = ids.join() === "frontend" ? [] : [this.context.describePositions() ?? []].flat();
@@ -137,7 +144,7 @@ export class OutageMonitor {
     };
   }
 
-  private formatResolution({ kind, since, history }: PageRecord): Partial<Message> {
+  private formatResolution({ kind, since, history }: PageRecord): Partial<AlertMessage> {
     const resolved = `Resolved after ${Math.round((this.now() - since) / 1_000)} s: ${history.join(", ")}.`;
     return { summary: kind === "one-worker" ? "A worker runs again." : resolved, facts: listIds(history) };
   }
@@ -149,7 +156,7 @@ export class OutageMonitor {
     const resolution = isLegacy
       ? "No longer checked: the kill switch, because legacy runs the worker."
       : "Resolved: the kill switch is off.";
-    const condition: Condition = { severity: "critical", summary, delayMs, facts: listIds(["kill-switch"]) };
+    const condition: AlertCondition = { severity: "critical", summary, delayMs, facts: listIds(["kill-switch"]) };
     this.context.pages.report(KILL_SWITCH_PAGE, reason ? [condition] : [], {
       kind: "kill-switch",
       resolveAfterMs,
@@ -162,12 +169,12 @@ export class OutageMonitor {
    * Returns the planned states that inhibit alerts while a silenced node reboots. They last NODE_RECOVERY_MS, or for
    * the data node's whole downtime, because its jobs cannot move to the other node.
    */
-  private trackReboots(now: number): PlannedState[] {
+  private trackReboots(now: number): PlannedInhibitingState[] {
     const own = this.context.readNode();
     const down = this.findings.map(({ id }) => id).filter((id) => id.startsWith("node:"));
     for (const id of own.uptimeMs < NODE_RECOVERY_MS ? [...down, `node:${own.node}`] : down)
       this.reboots.set(id, { since: this.reboots.get(id)?.since ?? now, seenAt: now });
-    return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedState[] => {
+    return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedInhibitingState[] => {
       if (Math.abs(now - seenAt) > NODE_RECOVERY_MS) this.reboots.delete(id);
       if (!this.context.pages.hasSilence(`${OUTAGE_PAGE}:${id}`)) return [];
       if (id === `node:${this.context.findDataNode()}`) return ["silenced-data-node"];
@@ -186,7 +193,7 @@ export class OutageMonitor {
     );
   }
 
-  private trackLegacyWorker(seen: HealthCheckResults): MonitorMemory["legacy"] {
+  private trackLegacyWorker(seen: HealthCheckResults): PersistedMonitorState["legacy"] {
     const { owner, leaseHeld = false, fresh = false, dataChangedAt } = seen;
     const { memory } = this.context;
     const owns = owner === "legacy";

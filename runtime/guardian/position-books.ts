@@ -1,16 +1,16 @@
 /** Pages for each position whose size in the app differs from the exchange's, and for each unsettled order. */
 import {
-  describeDifference,
+  describePositionMismatch,
   describeUnsettledOrder,
-  formatSize,
+  formatPositionSize,
   RECONCILE_RUNBOOK,
   toExchangeSymbol,
   type ComparedPosition,
   type PositionComparison,
 } from "../shared/position-comparison";
-import { joinFirst, type Condition } from "./paging/conditions";
+import { joinWithLimit, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
-import { isComplete } from "./position-readings";
+import { isPositionComparisonComplete } from "./position-readings";
 
 const BOOKS_PAGE = "positions:books";
 /** How long a size difference must last before it pages. The exchange's positions may lag behind a fill. */
@@ -21,16 +21,16 @@ const isOrder = (key: string = ""): boolean => key.startsWith("order:");
 const sideOf = (key: string): string => key.split(":", 2).join(" ");
 
 /** Converts a size difference to an alert condition. Its direction is part of the key, and its size is the level. */
-function toCondition(position: ComparedPosition, delayMs: number): Condition {
+function toCondition(position: ComparedPosition, delayMs: number): AlertCondition {
   const excess = (position.exchange ?? 0) - (position.app ?? 0);
   const key = `${position.symbol}:${position.side}:${excess > 0 ? "unrecorded" : "missing"}`;
-  const level = Number(formatSize(Math.abs(excess)));
-  return { key, severity: "critical", level, summary: describeDifference(position), delayMs };
+  const level = Number(formatPositionSize(Math.abs(excess)));
+  return { key, severity: "critical", level, summary: describePositionMismatch(position), delayMs };
 }
 
-function formatFaults(conditions: readonly Condition[]): string {
+function formatFaults(conditions: readonly AlertCondition[]): string {
   const join = (orders: boolean, limit: number): string =>
-    joinFirst(
+    joinWithLimit(
       conditions.filter(({ key }) => isOrder(key) === orders).map(({ summary }) => summary),
       limit,
       "; ",
@@ -43,13 +43,17 @@ function formatFaults(conditions: readonly Condition[]): string {
  * Updates the page for position differences and unsettled orders.
  * @param exclude the symbols that are not compared, and must therefore not be reported as resolved
  */
-export function reportBooks(pages: PageStore, comparison: PositionComparison, exclude: readonly string[]): void {
+export function reportPositionMismatches(
+  pages: PageStore,
+  comparison: PositionComparison,
+  exclude: readonly string[],
+): void {
   const { positions, unsettled, errors } = comparison;
   const differences = positions
     .filter(({ verdict }) => verdict === "differs")
     // An unsettled order confirms the difference that it has left, so both share a message.
     .map((it) => toCondition(it, unsettled.some(({ symbol }) => symbol === it.symbol) ? 0 : CONFIRM_AFTER_MS));
-  const orders = unsettled.map((order): Condition => ({
+  const orders = unsettled.map((order): AlertCondition => ({
     key: `order:${order.symbol}:${order.kind}:${order.tradeId}`,
     severity: "critical",
     summary: describeUnsettledOrder(order),
@@ -58,7 +62,10 @@ export function reportBooks(pages: PageStore, comparison: PositionComparison, ex
   const unequal = positions.filter(({ verdict }) => verdict !== "equal").map(({ symbol, side }) => `${symbol} ${side}`);
   const hasEnded = (key: string): boolean => {
     if (isOrder(key)) return errors.app === undefined;
-    return isComplete(comparison) && (key ? !unequal.includes(sideOf(key)) : unequal.length + unsettled.length === 0);
+    return (
+      isPositionComparisonComplete(comparison) &&
+      (key ? !unequal.includes(sideOf(key)) : unequal.length + unsettled.length === 0)
+    );
   };
   pages.report(BOOKS_PAGE, [...differences, ...orders], {
     kind: "positions",
@@ -68,13 +75,13 @@ export function reportBooks(pages: PageStore, comparison: PositionComparison, ex
       if (exclude.map(toExchangeSymbol).includes(symbol))
         return `No longer compared: ${symbol}, which positions.exclude lists. It may still differ.`;
       const symbols = [...new Set(history.map((it) => it.split(":")[Number(isOrder(it))]))].sort();
-      const names = joinFirst(symbols, MAX_NAMED.symbols, ", ") || "the app's books";
+      const names = joinWithLimit(symbols, MAX_NAMED.symbols, ", ") || "the app's books";
       return hasEnded(key) ? `Resolved: no difference or unsettled order remains in ${names}.` : undefined;
     },
   });
 }
 
 /** Returns the sides with a confirmed difference, such as "XAUT-USDT long". */
-export function listDifferingSides(pages: PageStore): string[] {
+export function listMismatchedPositions(pages: PageStore): string[] {
   return [...new Set(pages.listOpenKeys(BOOKS_PAGE).flatMap((key) => (isOrder(key) ? [] : [sideOf(key)])))];
 }

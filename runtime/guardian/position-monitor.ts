@@ -1,18 +1,22 @@
 /** Compares the app's positions with the exchange's through each API replica (docs/guides/trading.md#positions). */
 import { describeError } from "../shared/errors";
 import type { AllocationWithPorts } from "../shared/nomad-types";
-import { formatSize, toExchangeSymbol, type PositionComparison } from "../shared/position-comparison";
+import { formatPositionSize, toExchangeSymbol, type PositionComparison } from "../shared/position-comparison";
 import { isRunningAllocation } from "./allocations";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { PositionSettings } from "./config";
 import type { PositionMetrics } from "./metrics";
 import type { HealthObserver } from "./observer";
-import { joinFirst } from "./paging/conditions";
+import { joinWithLimit } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
-import { listDifferingSides, reportBooks } from "./position-books";
-import { isComplete, readReplica, type ReplicaReading } from "./position-readings";
-import { RejectionTracker } from "./position-rejections";
-import type { KnownPositions, MonitorMemory } from "./state";
+import { listMismatchedPositions, reportPositionMismatches } from "./position-books";
+import {
+  isPositionComparisonComplete,
+  readPositionsFromReplica,
+  type ReplicaPositionsResult,
+} from "./position-readings";
+import { ExchangeRejectionMonitor } from "./position-rejections";
+import type { LastKnownExchangePositions, PersistedMonitorState } from "./state";
 import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 30_000;
@@ -25,14 +29,14 @@ const MAX_NAMED_POSITIONS = 16;
 const MAX_ERROR_LENGTH = 200;
 
 export class PositionMonitor {
-  private readonly state: NonNullable<MonitorMemory["positions"]>;
-  private readonly rejections: RejectionTracker;
+  private readonly state: NonNullable<PersistedMonitorState["positions"]>;
+  private readonly rejections: ExchangeRejectionMonitor;
   private readonly checkIfDue: () => Promise<void>;
   private lacksTrades = false;
   private replicas: AllocationWithPorts[] = [];
   /** The most complete comparison of the last check. */
   private latest: PositionComparison | undefined;
-  private known: KnownPositions | undefined;
+  private known: LastKnownExchangePositions | undefined;
   private comparedAt: number | undefined;
 
   /** @param settings undefined if the environment does not compare positions */
@@ -42,10 +46,10 @@ export class PositionMonitor {
     private readonly observer: HealthObserver,
     private readonly runtime: ClockAndLogger,
     private readonly pages: PageStore,
-    memory: MonitorMemory,
+    memory: PersistedMonitorState,
   ) {
     this.state = memory.positions ??= {};
-    this.rejections = new RejectionTracker(pages, runtime.now);
+    this.rejections = new ExchangeRejectionMonitor(pages, runtime.now);
     this.checkIfDue = createThrottledCheck(["positions"], CHECK_INTERVAL_MS, runtime.now, () =>
       this.compare().catch((error: unknown) => {
         this.latest = undefined;
@@ -67,11 +71,13 @@ export class PositionMonitor {
     if (this.lacksTrades) return this.stop("the platform's database does not hold the trades");
     const replicas = await this.listReplicas(settings);
     const readings = await Promise.all(
-      replicas.map((replica) => readReplica(replica, { apiToken, exclude: settings.exclude }, this.runtime.now)),
+      replicas.map((replica) =>
+        readPositionsFromReplica(replica, { apiToken, exclude: settings.exclude }, this.runtime.now),
+      ),
     );
     if (this.pauseInDowntime()) return;
     // Assume that an unresponsive replica has the exchange's API key, unless no replica had it before.
-    const lacksKey = ({ hasNoKey, comparison }: ReplicaReading): boolean =>
+    const lacksKey = ({ hasNoKey, comparison }: ReplicaPositionsResult): boolean =>
       hasNoKey || (this.state.hasKey === false && !comparison);
     if (readings.some(({ hasNoKey }) => hasNoKey) && readings.every(lacksKey)) {
       this.stop("the API has no key for the exchange");
@@ -83,7 +89,8 @@ export class PositionMonitor {
     for (const { comparison, receivedAt } of readings.toSorted((a, b) => a.receivedAt - b.receivedAt))
       if (comparison) this.record(comparison, receivedAt, settings);
     this.rejections.update(readings, this.state.isLive !== false);
-    if (!this.latest || !isComplete(this.latest)) return this.reportUnread(readings, "no replica of the API runs");
+    if (!this.latest || !isPositionComparisonComplete(this.latest))
+      return this.reportUnread(readings, "no replica of the API runs");
     this.pages.resolve("positions:unread", "Resolved: the positions are compared again.");
   }
 
@@ -122,9 +129,9 @@ export class PositionMonitor {
     const { state } = this;
     state.hasKey = true;
     state.isLive = comparison.isLive ?? state.isLive;
-    reportBooks(this.pages, comparison, exclude);
-    if (isComplete(comparison)) this.comparedAt = at;
-    if (isComplete(comparison) || !this.latest) this.latest = comparison;
+    reportPositionMismatches(this.pages, comparison, exclude);
+    if (isPositionComparisonComplete(comparison)) this.comparedAt = at;
+    if (isPositionComparisonComplete(comparison) || !this.latest) this.latest = comparison;
     if (comparison.errors.exchange !== undefined) return;
     const positions = comparison.positions.flatMap(({ symbol, side, exchange: size }) =>
       size ? [{ symbol, side, size }] : [],
@@ -135,7 +142,7 @@ export class PositionMonitor {
   }
 
   /** Warns that the positions cannot be compared. @param otherCause the cause to name if no reading has an error */
-  private reportUnread(readings: readonly ReplicaReading[], otherCause: string): void {
+  private reportUnread(readings: readonly ReplicaPositionsResult[], otherCause: string): void {
     const causes = readings.flatMap(({ error, comparison }) => [
       ...(error ? [error] : []),
       ...Object.entries(comparison?.errors ?? {}).map(([source, text]) => `the ${source}: ${text}`),
@@ -148,7 +155,7 @@ export class PositionMonitor {
         : "run gvfx trading status, and compare them at the exchange";
     const summary =
       `The positions could not be compared for ${WARN_AFTER_MS / 60_000} minutes, ` +
-      `so a difference would go unnoticed (${joinFirst(texts, 2, "; ")}). Fix: ${fix}`;
+      `so a difference would go unnoticed (${joinWithLimit(texts, 2, "; ")}). Fix: ${fix}`;
     const facts = { condition: "unread" };
     this.pages.raise("positions:unread", "positions", { severity: "warning", summary, facts, delayMs: WARN_AFTER_MS });
   }
@@ -163,19 +170,19 @@ export class PositionMonitor {
     const time = `${new Date(known.at).toISOString().slice(0, 19).replace("T", " ")} UTC${scope}`;
     const open = known.positions
       .filter(({ symbol }) => !excluded.includes(symbol))
-      .map(({ symbol, side, size }) => `${symbol} ${side} ${formatSize(size)}`);
+      .map(({ symbol, side, size }) => `${symbol} ${side} ${formatPositionSize(size)}`);
     if (open.length === 0) return `No position was open at the exchange at ${time}.`;
-    const list = joinFirst(open, MAX_NAMED_POSITIONS, ", ");
+    const list = joinWithLimit(open, MAX_NAMED_POSITIONS, ", ");
     return `Open positions at ${time}: ${list}. They can be closed only at the exchange.`;
   }
 
   collectMetrics(): PositionMetrics {
     const { latest, comparedAt, state } = this;
-    const differing = listDifferingSides(this.pages);
+    const differing = listMismatchedPositions(this.pages);
     return {
       isEnabled: this.settings && !this.lacksTrades ? state.hasKey : false,
       positions: latest?.positions ?? [],
-      differing: differing.length > 0 || (latest && isComplete(latest)) ? differing : undefined,
+      differing: differing.length > 0 || (latest && isPositionComparisonComplete(latest)) ? differing : undefined,
       unsettled: latest && latest.errors.app === undefined ? latest.unsettled.length : undefined,
       ageSeconds: comparedAt === undefined ? undefined : Math.max(0, this.runtime.now() - comparedAt) / 1_000,
     };

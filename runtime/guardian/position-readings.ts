@@ -5,7 +5,7 @@ import { sendHttpRequest, tryParseJson } from "../shared/http";
 import type { AllocationWithPorts } from "../shared/nomad-types";
 import { comparePositions, type PositionComparison } from "../shared/position-comparison";
 
-export interface ReplicaReading {
+export interface ReplicaPositionsResult {
   readonly allocation: string;
   readonly node: string;
   /** When the response arrived, by the guardian's clock. */
@@ -19,15 +19,16 @@ export interface ReplicaReading {
   readonly isOutdated?: boolean;
 }
 
-export const isComplete = ({ errors }: PositionComparison): boolean => Object.keys(errors).length === 0;
+export const isPositionComparisonComplete = ({ errors }: PositionComparison): boolean =>
+  Object.keys(errors).length === 0;
 
 /** Requests the positions from one API replica, and compares them. Never throws: a failure is part of the result. */
-export async function readReplica(
+export async function readPositionsFromReplica(
   { ID, NodeName, AllocatedResources }: AllocationWithPorts,
   { apiToken, exclude }: { apiToken: string; exclude: readonly string[] },
   now: () => number,
-): Promise<ReplicaReading> {
-  const finish = (result: Partial<ReplicaReading>): ReplicaReading => ({
+): Promise<ReplicaPositionsResult> {
+  const finish = (result: Partial<ReplicaPositionsResult>): ReplicaPositionsResult => ({
     allocation: ID,
     node: NodeName ?? "an unknown node",
     receivedAt: now(),

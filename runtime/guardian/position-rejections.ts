@@ -1,9 +1,9 @@
 /** Reports that the exchange rejects a replica's key, address or clock. It would reject an order for the same reason. */
 import type { Rejection } from "../../contracts/positions";
 import { REJECTION_FIXES } from "../shared/position-comparison";
-import type { Condition } from "./paging/conditions";
+import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
-import type { ReplicaReading } from "./position-readings";
+import type { ReplicaPositionsResult } from "./position-readings";
 
 const SUBJECTS: Readonly<Record<Rejection, string>> = { key: "API key", address: "public address", clock: "clock" };
 /** How long a node must be without a replica before its rejection is forgotten. A deploy takes less. */
@@ -11,10 +11,10 @@ const NODE_VACATED_AFTER_MS = 300_000;
 /** How long a rejection must last. Shorter than the check interval, so the second rejection in a row pages. */
 const CONFIRM_AFTER_MS = 10_000;
 
-const isAccepted = ({ comparison }: ReplicaReading): boolean =>
+const isAccepted = ({ comparison }: ReplicaPositionsResult): boolean =>
   comparison !== undefined && comparison.errors.exchange === undefined;
 
-export class RejectionTracker {
+export class ExchangeRejectionMonitor {
   /** When each node last ran an API replica. */
   private readonly occupiedAt = new Map<string, number>();
   private readonly startedAt: number;
@@ -27,12 +27,17 @@ export class RejectionTracker {
   }
 
   /** @param readings one for each running replica */
-  update(readings: readonly ReplicaReading[], isLive: boolean): void {
+  update(readings: readonly ReplicaPositionsResult[], isLive: boolean): void {
     for (const { node } of readings) this.occupiedAt.set(node, this.now());
     const severity = isLive ? "critical" : "warning";
     for (const [rejection, subject] of Object.entries(SUBJECTS) as [Rejection, string][]) {
       const nodes = readings.filter(({ comparison }) => comparison?.rejected === rejection).map(({ node }) => node);
-      const conditions = nodes.map((key): Condition => ({ key, severity, summary: key, delayMs: CONFIRM_AFTER_MS }));
+      const conditions = nodes.map((key): AlertCondition => ({
+        key,
+        severity,
+        summary: key,
+        delayMs: CONFIRM_AFTER_MS,
+      }));
       this.pages.report(`positions:${rejection}`, conditions, {
         kind: "positions",
         format: (open) => ({
@@ -51,7 +56,7 @@ export class RejectionTracker {
    * Returns whether the exchange accepts a node's requests again. Other nodes' results count only once this node runs
    * no API replica, because each has its own address and clock.
    */
-  private hasRecovered(node: string, readings: readonly ReplicaReading[]): boolean {
+  private hasRecovered(node: string, readings: readonly ReplicaPositionsResult[]): boolean {
     const isVacated = !node || this.now() - (this.occupiedAt.get(node) ?? this.startedAt) >= NODE_VACATED_AFTER_MS;
     const evidence = isVacated ? readings : readings.filter((it) => it.node === node);
     return evidence.length > 0 && evidence.every(isAccepted);

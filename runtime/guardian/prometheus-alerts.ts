@@ -1,6 +1,6 @@
 /** Reports Prometheus' alerts as conditions. The alerts of one rule that differ only in feed and pair form one page. */
 import { tryParseJson } from "../shared/http";
-import type { Condition } from "./paging/conditions";
+import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /** How long a stale-feed alert waits to be grouped with others: two of Prometheus' evaluations. */
@@ -96,14 +96,14 @@ export class PrometheusAlertMonitor {
         ...(title && {
           hasCommonCause: true,
           minIntervalMs: GROUP_INTERVAL_MS,
-          format: (feeds: readonly Condition[]) => ({ summary: `${title}: ${nameFeeds(feeds)}. ${help}` }),
+          format: (feeds: readonly AlertCondition[]) => ({ summary: `${title}: ${nameFeeds(feeds)}. ${help}` }),
         }),
       });
     }
   }
 }
 
-function toCondition({ key, labels, annotations = {} }: ReceivedAlert): Condition {
+function toCondition({ key, labels, annotations = {} }: ReceivedAlert): AlertCondition {
   const worseAt = annotations.worse_at?.split(" ").map(Number) ?? [];
   const { alertname, severity, feed, pair: _, ...facts } = labels;
   const direction = worseAt[0] > worseAt[worseAt.length - 1] ? -1 : 1;
@@ -118,7 +118,7 @@ function toCondition({ key, labels, annotations = {} }: ReceivedAlert): Conditio
 }
 
 /** Names feeds with the same pairs together: "ticker, trades of BTC-USDT, ETH-USDT; funding of BTC-USDT". */
-function nameFeeds(conditions: readonly Condition[]): string {
+function nameFeeds(conditions: readonly AlertCondition[]): string {
   const series = conditions.map(({ key = "" }) => key.split(":"));
   const feedsByPairs = new Map<string, string[]>();
   for (const feed of new Set(series.map(([name]) => name).sort())) {

@@ -1,9 +1,9 @@
 /** Reports a failed run of a periodic job, unless the run has reported the failure and its cause itself. */
 import type { ClockAndLogger } from "./clock-and-logger";
-import { type EndedRun, findLastRuns, type RunAllocation } from "./failed-runs";
+import { type EndedRun, findLastEndedRuns, type RunAllocation } from "./failed-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
-import { identifyCause, type Severity } from "./paging/conditions";
+import { fingerprintFailureCause, type Severity } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /** Interval between checks. Well below the two minutes within which a failed backup must page. */
@@ -59,12 +59,12 @@ export class PeriodicRunMonitor {
     const allocations = await this.nomad.listPeriodicAllocations<RunAllocation>(ids);
     const unplaced = await this.findUnplaced(ids);
     const placed = ids.filter((id) => !unplaced.some(({ job }) => job === id));
-    for (const { job, problem, isReported, hasOwnError } of [...unplaced, ...findLastRuns(allocations, placed)]) {
+    for (const { job, problem, isReported, hasOwnError } of [...unplaced, ...findLastEndedRuns(allocations, placed)]) {
       const id = `failed-run:${job}`;
       if (problem === undefined) this.pages.resolve(id, `Resolved: a run of ${job} has completed`);
       else if (!(isReported && hasOwnError))
         this.pages.raise(id, "failed-run", {
-          key: identifyCause(problem.replace(/^.*? failed on \S+ /, "")),
+          key: fingerprintFailureCause(problem.replace(/^.*? failed on \S+ /, "")),
           severity: isReported ? "warning" : this.jobs[job],
           summary: `${problem}. See: gvfx logs ${job}`,
           facts: { job },

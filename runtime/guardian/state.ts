@@ -8,7 +8,7 @@ import { describeError } from "../shared/errors";
 import { tryParseJson } from "../shared/http";
 import type { NomadClient } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { convertEarlierPages, type EarlierState } from "./paging/earlier-pages";
+import { migrateOldFormatPages, type OldFormatPagingState } from "./paging/earlier-pages";
 import { isCritical, type Outbox } from "./paging/outbox";
 import type { StoredPage } from "./paging/page";
 import { parseSilences, SILENCES_VARIABLE } from "./paging/silences";
@@ -18,7 +18,7 @@ import type { PageStore } from "./paging/store";
 const MAX_STATE_BYTES = 60_000;
 const SHORTENED_SUMMARY_LENGTH = 150;
 
-export interface KnownPositions {
+export interface LastKnownExchangePositions {
   at: number;
   positions: Position[];
 }
@@ -27,7 +27,7 @@ export interface KnownPositions {
  * Monitor state that cannot be rebuilt after a restart. Each change is a write to Nomad, so no field may change with
  * every check.
  */
-export interface MonitorMemory {
+export interface PersistedMonitorState {
   /**
    * Whether the legacy worker has been seen holding the lease, and delivering market data. It may run without the
    * lease, so losing either counts as an outage only after it has been seen.
@@ -40,7 +40,7 @@ export interface MonitorMemory {
    * log. Only releases up to 1.2.0 set `paged`.
    */
   pauses?: Record<string, { since: string; paged?: boolean }>;
-  positions?: { isLive?: boolean; known?: KnownPositions; hasKey?: boolean };
+  positions?: { isLive?: boolean; known?: LastKnownExchangePositions; hasKey?: boolean };
   /**
    * By declared job, the launch times of the failed runs already reported, and of the last one that paged. Nomad
    * garbage-collects a run after hours.
@@ -48,12 +48,12 @@ export interface MonitorMemory {
   runs?: Record<string, { handled: readonly number[]; lastFailed?: number }>;
 }
 
-interface StoredState extends MonitorMemory, EarlierState {
+interface StoredState extends PersistedMonitorState, OldFormatPagingState {
   paging?: { pages: StoredPage[]; alerts: Alert[] };
 }
 
 export class GuardianState {
-  readonly memory: MonitorMemory = {};
+  readonly memory: PersistedMonitorState = {};
   /** The variable's content, or undefined until it has been read. */
   private stored: string | undefined;
   private saving: Promise<void> | undefined;
@@ -108,7 +108,7 @@ export class GuardianState {
     Object.assign(memory, { announced, runs, ...memory, legacy: legacy ?? memory.legacy });
     memory.pauses = { ...pauses, ...memory.pauses };
     memory.positions = Object.assign(memory.positions ?? {}, { isLive, known, hasKey, ...memory.positions });
-    this.pages.restore(paging?.pages ?? convertEarlierPages(state, this.runtime.now()));
+    this.pages.restore(paging?.pages ?? migrateOldFormatPages(state, this.runtime.now()));
     this.outbox.backlog.waiting.unshift(...(paging?.alerts ?? []));
   }
 

@@ -1,14 +1,14 @@
 /** Reports a restore rehearsal that failed or is overdue, and a disk that is full soon. Neither is an outage. */
 import { REHEARSAL_JOB, REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE, type Disk } from "../../contracts/disk-usage";
-import type { BackupVariables } from "./backup-variables";
-import { identifyCause, type Condition } from "./paging/conditions";
+import type { BackupStatusCache } from "./backup-variables";
+import { fingerprintFailureCause, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import {
   assessDiskTrends,
   describeDiskTrend,
   DISK_ALERT_DAYS,
-  DISK_FIX,
+  DISK_FULL_FIX_HINT,
   isFullSoon,
   type DiskLimits,
   type DiskTrend,
@@ -32,7 +32,7 @@ export interface StorageMonitorSettings {
 export class StorageMonitor {
   constructor(
     private readonly settings: StorageMonitorSettings,
-    private readonly variables: BackupVariables,
+    private readonly variables: BackupStatusCache,
     private readonly now: () => number,
     private readonly pages: PageStore,
   ) {}
@@ -47,14 +47,14 @@ export class StorageMonitor {
     const failure = this.variables.get(REHEARSAL_STATUS_VARIABLE)?.[`${repository}Failure`] ?? "no cause was recorded";
     const facts = { repository };
     // A failure is new only if its task or step differs. The details after those vary from run to run.
-    const failed: Condition = {
-      key: identifyCause(failure.split(": ", 2).join()),
+    const failed: AlertCondition = {
+      key: fingerprintFailureCause(failure.split(": ", 2).join()),
       severity: "critical",
       summary: `${subject} failed: ${failure}. See ${REHEARSAL_GUIDE}`,
       facts: { ...facts, source: REHEARSAL_JOB },
     };
     const summary = `${problem}. Fix: see ${REHEARSAL_GUIDE}`;
-    const late: Condition = { key: "overdue", severity: "warning", summary, facts, ...AFTER_CATCHING_UP };
+    const late: AlertCondition = { key: "overdue", severity: "warning", summary, facts, ...AFTER_CATCHING_UP };
     this.pages.report(`storage:${repository}`, state === "failed" ? [failed] : overdue ? [late] : [], {
       kind: "backup",
       describeRecovery: () => (state === "passed" ? `Resolved: ${subject} passes again` : undefined),
@@ -64,7 +64,7 @@ export class StorageMonitor {
   private reportDisk(trend: DiskTrend): void {
     const { disk, state, daysUntilFull = Infinity } = trend;
     const summary = describeDiskTrend(trend);
-    const raise = (condition: string, fix: string, more: Partial<Condition>): void =>
+    const raise = (condition: string, fix: string, more: Partial<AlertCondition>): void =>
       this.pages.raise(`storage:${disk}:${condition}`, "disk", {
         severity: "warning",
         summary: `${summary}. Fix: ${fix}`,
@@ -74,7 +74,7 @@ export class StorageMonitor {
     if (state === "unmeasured") return raise("unmeasured", "gvfx logs backup-stream", AFTER_CATCHING_UP);
     this.pages.resolve(`storage:${disk}:unmeasured`, `Resolved: the ${disk} disk is measured again`);
     const level = DISK_WORSE_DAYS.filter((days) => daysUntilFull <= days).length;
-    if (isFullSoon(trend)) raise("filling", DISK_FIX, { level });
+    if (isFullSoon(trend)) raise("filling", DISK_FULL_FIX_HINT, { level });
     else if (daysUntilFull > DISK_RESOLVE_DAYS) this.pages.resolve(`storage:${disk}:filling`, `Resolved: ${summary}`);
   }
 

@@ -9,7 +9,7 @@ import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 import type { MetricsSnapshot } from "./metrics";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { identifyCause, type Condition } from "./paging/conditions";
+import { fingerprintFailureCause, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 export interface SystemJobSettings {
@@ -194,7 +194,7 @@ export class SystemJobRescheduler {
       const hasNotHelped = retry.tries >= alertAfter && this.now() >= retry.dueAt;
       if (!hasNotHelped && openKey === undefined) return [];
       // A garbage-collected allocation is no new cause.
-      const cause = placement.allocation && identifyCause(describeAllocationFailure(placement.allocation));
+      const cause = placement.allocation && fingerprintFailureCause(describeAllocationFailure(placement.allocation));
       const key = (cause === undefined && openKey) || `${placement.name}:${cause ?? ""}`;
       return [{ key, ...this.describeFailure(id, placement, retry) }];
     });
@@ -205,7 +205,7 @@ export class SystemJobRescheduler {
     });
   }
 
-  private describeFailure(id: string, placement: MissingPlacement, retry: NodeRetryState): Condition {
+  private describeFailure(id: string, placement: MissingPlacement, retry: NodeRetryState): AlertCondition {
     const { namespace } = this.settings;
     const tried = retry.evaluationError
       ? `could not be evaluated in ${retry.tries} attempts (${retry.evaluationError}). Fix: nomad job eval -namespace ${namespace} -force-reschedule ${id}`

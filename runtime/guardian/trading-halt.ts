@@ -20,7 +20,7 @@ import { describeError } from "../shared/errors";
 import type { KvEntry, CutoverSwitches } from "./cutover-switches";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { PageStore } from "./paging/store";
-import type { MonitorMemory } from "./state";
+import type { PersistedMonitorState } from "./state";
 
 /**
  * Check interval during a halt. A caller that bypasses the gateway and clears the kill switch can trade for about this
@@ -50,7 +50,7 @@ export class TradingHaltEnforcer {
     private readonly consul: Pick<CutoverSwitches, "request">,
     private readonly runtime: ClockAndLogger,
     private readonly pages: Pick<PageStore, "notify">,
-    private readonly memory: MonitorMemory,
+    private readonly memory: PersistedMonitorState,
   ) {}
 
   /**

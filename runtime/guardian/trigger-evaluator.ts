@@ -4,7 +4,7 @@ import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName }
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { MetricsSnapshot } from "./metrics";
-import type { Condition } from "./paging/conditions";
+import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import type { SwitchTracker } from "./switch-tracker";
 import {
@@ -66,7 +66,7 @@ export class TriggerEvaluator {
     // Nomad's services are not sampled while traffic goes to legacy.
     if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.switches.last?.traffic.value === "legacy")
       return this.pages.resolve(id, { summary: `No longer checked: ${name}, because traffic goes to legacy.`, facts });
-    const conditions: Condition[] = [];
+    const conditions: AlertCondition[] = [];
     if (verdict === "inconclusive" && previous !== "none" && previous !== "fail")
       conditions.push({ key: verdict, severity: "warning", summary, facts });
     // Errors that a data plane outage explains require no rollback, and have that outage's page.

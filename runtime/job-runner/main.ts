@@ -10,8 +10,8 @@ import { requireEnvVariable } from "../shared/environment";
 import { describeError } from "../shared/errors";
 import { readWorkReport, WORK_FOLDER_VARIABLE } from "../shared/work-report";
 import { acquireRunLock } from "./run-lock";
-import { hasStarted, recordStart } from "./run-starts";
-import { openSession } from "./session";
+import { hasRunStarted, recordRunStart } from "./run-starts";
+import { openPostgresSession } from "./session";
 
 const STOPPED_STATUS = 128 + constants.signals.SIGTERM;
 
@@ -39,11 +39,11 @@ function fail({ status, cause }: RunnerFailure, error?: unknown): never {
 /** Waits until this run may start its command, and records that it does. */
 async function claimRun(url: string, job: string, run: string): Promise<void> {
   const onLost = (): never => fail(RUNNER_FAILURES.lockLost);
-  const session = await openSession(url, () => child && onLost());
+  const session = await openPostgresSession(url, () => child && onLost());
   // Check once before waiting for the lock, which a lost node's session may still hold.
-  if (await hasStarted(session, run)) fail(RUNNER_FAILURES.alreadyStarted);
+  if (await hasRunStarted(session, run)) fail(RUNNER_FAILURES.alreadyStarted);
   await acquireRunLock(session, job, onLost);
-  if (!(await recordStart(session, run))) fail(RUNNER_FAILURES.alreadyStarted);
+  if (!(await recordRunStart(session, run))) fail(RUNNER_FAILURES.alreadyStarted);
 }
 
 /**

@@ -1,5 +1,5 @@
 /** A Postgres advisory lock between a job's runs. Nomad's prohibit_overlap covers neither a forced run nor a lost node. */
-import type { Session } from "./session";
+import type { PostgresSession } from "./session";
 
 const POLL_MS = 2_000;
 /** Time without a response from Postgres after which the holder gives up, well before Postgres frees its lock. */
@@ -7,7 +7,7 @@ const HOLDER_TIMEOUT_MS = 30_000;
 const SERVER_TIMEOUT_MS = 90_000;
 
 /** Waits for the lock, and holds it until the process exits. */
-export async function acquireRunLock(session: Session, job: string, onLost: () => void): Promise<void> {
+export async function acquireRunLock(session: PostgresSession, job: string, onLost: () => void): Promise<void> {
   await session.unsafe(`SET idle_session_timeout = ${SERVER_TIMEOUT_MS}`);
   for (let attempt = 0; ; attempt++) {
     const [{ locked }] = await session.unsafe("SELECT pg_try_advisory_lock(hashtextextended($1, 0)) AS locked", [job]);

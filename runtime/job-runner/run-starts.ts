@@ -2,14 +2,14 @@
  * Records in Postgres which runs have started. Nomad starts a run's task again when its node is lost or restarts,
  * whatever the job's restart and reschedule policies say.
  */
-import type { Session } from "./session";
+import type { PostgresSession } from "./session";
 
 /** In a separate schema. One named after the database role would be on the app's search path. */
 const TABLE = "gvfx_jobs.starts";
 /** How long a run's start is recorded. Longer than any run may last. */
 const RETENTION = "30 days";
 
-export async function hasStarted(session: Session, run: string): Promise<boolean> {
+export async function hasRunStarted(session: PostgresSession, run: string): Promise<boolean> {
   const [{ found }] = await session.unsafe(`SELECT to_regclass('${TABLE}') IS NOT NULL AS found`);
   // Two jobs' first runs may coincide, and IF NOT EXISTS alone does not prevent a conflict.
   if (!found)
@@ -22,7 +22,7 @@ export async function hasStarted(session: Session, run: string): Promise<boolean
 }
 
 /** Returns false if the run had already started. */
-export async function recordStart(session: Session, run: string): Promise<boolean> {
+export async function recordRunStart(session: PostgresSession, run: string): Promise<boolean> {
   await session.unsafe(`DELETE FROM ${TABLE} WHERE started_at < now() - interval '${RETENTION}'`);
   const insert = `INSERT INTO ${TABLE} (run) VALUES ($1) ON CONFLICT DO NOTHING RETURNING run`;
   return (await session.unsafe(insert, [run])).length > 0;

@@ -3,7 +3,8 @@
 /** Tolerated difference between two machines' clocks, one of which may be the operator's laptop. */
 const MAX_CLOCK_SKEW_MS = 60_000;
 
-export const CLOCK_FIX = "compare `date -u` on the app nodes and on your machine, and correct the wrong clock";
+export const CLOCK_SKEW_FIX_HINT =
+  "compare `date -u` on the app nodes and on your machine, and correct the wrong clock";
 
 /** Returns whether a time is further ahead than clock skew explains. Its age is then unknown, so it is never fresh. */
 export function isInFuture(at: number, now: number): boolean {

@@ -21,7 +21,7 @@ const OUTLIERS = 2;
 const STALE_AFTER_MS = 15 * 60_000;
 
 export const DISK_ALERT_DAYS = 14;
-export const DISK_FIX =
+export const DISK_FULL_FIX_HINT =
   "set or shorten marketDataRetention, or enlarge the disk (docs/guides/maintenance.md#disk-space)";
 export const DISK_TITLES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
 
@@ -58,7 +58,7 @@ export function parseDiskUsage(text: string | undefined, node: string): DiskUsag
 }
 
 /** Returns the peaks with one more measurement. Drops later cycles, which a clock step has left. */
-export function addToPeaks(
+export function addDiskUsageToPeaks(
   peaks: DiskUsage["peaks"],
   usedBytes: number,
   now: number,

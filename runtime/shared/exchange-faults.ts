@@ -5,7 +5,7 @@ import { tryParseJson } from "./http";
 
 export type ExchangeFault = NonNullable<MarketDataReport["exchangeFaults"]>[number];
 
-export interface Refusal extends Pick<ExchangeFault, "kind" | "message"> {
+export interface ExchangeRefusal extends Pick<ExchangeFault, "kind" | "message"> {
   /** Set if the exchange would refuse an order for the same reason. */
   readonly rejected?: Rejection;
   /** The end of a ban, in epoch milliseconds. */
@@ -13,7 +13,7 @@ export interface Refusal extends Pick<ExchangeFault, "kind" | "message"> {
 }
 
 /** BingX's codes and HTTP statuses. Those that only an order can receive are left out. */
-const CODES: Readonly<Record<Exclude<Refusal["kind"], "unknown">, readonly number[]>> = {
+const CODES: Readonly<Record<Exclude<ExchangeRefusal["kind"], "unknown">, readonly number[]>> = {
   // The symbol is paused, not yet launched, offline, nonexistent, suspended, or outside its trading hours.
   symbol: [109415, 109417, 109418, 109425, 101415, 110280, 101413, 104424],
   // Too many requests, too many errors, and risk control.
@@ -37,12 +37,13 @@ const BAN_MINUTES: Readonly<Record<number, number | undefined>> = { 418: 5, 1094
 const [MIN_BAN_MS, MAX_BAN_MS] = [60_000, 86_400_000];
 
 /** Classifies a response of the exchange. Returns undefined if it is a success. */
-export function classifyReply(status: number, text: string, now: number): Refusal | undefined {
+export function classifyExchangeResponse(status: number, text: string, now: number): ExchangeRefusal | undefined {
   const body = tryParseJson<{ code?: unknown; msg?: unknown } | null>(text);
   if (body?.code === 0) return undefined;
   const [code, detail] = [Number(body?.code) || status, String(body?.msg ?? "")];
   const end = /\b(?:after|until)\b\D{0,10}(\d{13})\b/.exec(detail)?.[1];
-  const listed = Object.entries(CODES).find(([, codes]) => codes.includes(code))?.[0] as Refusal["kind"] | undefined;
+  const listed = Object.entries(CODES).find(([, codes]) => codes.includes(code))?.[0] as
+    ExchangeRefusal["kind"] | undefined;
   if (listed === "ban" || CODES.ban.includes(status) || (!listed && end)) {
     const lengthMs = end ? Number(end) + 1_000 - now : 60_000 * (BAN_MINUTES[code] ?? BAN_MINUTES[status] ?? 0);
     const until = now + Math.min(Math.max(lengthMs, MIN_BAN_MS), MAX_BAN_MS);

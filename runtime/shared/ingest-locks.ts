@@ -19,7 +19,7 @@ export interface IngestLock {
 /** Triggers of the worker's runs. The runs of every other process on Nomad are recorded as "manual". */
 export const WORKER_TRIGGERS: readonly string[] = ["schedule", "retry"];
 /** Error summary of the runs that the app's scripts/fix_locks.ts marks as failed. */
-export const CLEARED_BY_SCRIPT = "manually cleared hung lock";
+export const FIX_LOCKS_ERROR_SUMMARY = "manually cleared hung lock";
 
 const TIMEOUT_MS = 5_000;
 /** The app's maximum page size. The worker takes half an hour, the default lifetime of a lock, to start as many runs. */
@@ -34,7 +34,10 @@ async function callConvex<Value>(url: string, path: string, args: object): Promi
   return answer.value;
 }
 
-export async function listRecentRuns(convex: string, filter: { source_type?: string } = {}): Promise<IngestLock[]> {
+export async function listRecentIngestionRuns(
+  convex: string,
+  filter: { source_type?: string } = {},
+): Promise<IngestLock[]> {
   const args = { ...filter, page_size: PAGE_SIZE };
   return (await callConvex<{ data: IngestLock[] }>(`${convex}/api/query`, "ingestion_runs:list", args)).data;
 }
@@ -43,7 +46,7 @@ export async function listRecentRuns(convex: string, filter: { source_type?: str
  * Releases an ingest lock by marking its run as "abandoned". After "failed", the app would not poll the exchange for
  * five minutes.
  */
-export async function abandonRun(convex: string, run: IngestLock, summary: string): Promise<void> {
+export async function markIngestionRunAbandoned(convex: string, run: IngestLock, summary: string): Promise<void> {
   await callConvex(`${convex}/api/mutation`, "ingestion_runs:complete", {
     id: run.id,
     status: "abandoned",

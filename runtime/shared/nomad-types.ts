@@ -52,12 +52,12 @@ export interface TaskEvent {
   Details?: Record<string, string> | null;
 }
 
-export type DescribedEvent = TaskEvent & { DisplayMessage?: string | null };
+export type TaskEventWithMessage = TaskEvent & { DisplayMessage?: string | null };
 
 export interface TaskState {
   State?: string;
   Failed?: boolean;
-  Events?: readonly DescribedEvent[] | null;
+  Events?: readonly TaskEventWithMessage[] | null;
 }
 
 /** An entry of Nomad's allocation list. */

@@ -106,12 +106,12 @@ function compareSide(
   return { symbol, side, app, exchange, verdict: !isExplained ? "differs" : isStill ? "equal" : "in-flight" };
 }
 
-export const formatSize = (size: number): string => size.toFixed(9).replace(/\.?0+$/, "");
+export const formatPositionSize = (size: number): string => size.toFixed(9).replace(/\.?0+$/, "");
 
-export function describeDifference({ symbol, side, app, exchange }: ComparedPosition): string {
-  return `${symbol} ${side} is ${formatSize(exchange ?? 0)} at the exchange and ${formatSize(app ?? 0)} in the app`;
+export function describePositionMismatch({ symbol, side, app, exchange }: ComparedPosition): string {
+  return `${symbol} ${side} is ${formatPositionSize(exchange ?? 0)} at the exchange and ${formatPositionSize(app ?? 0)} in the app`;
 }
 
 export function describeUnsettledOrder({ kind, symbol, side, size, tradeId }: PendingOrder): string {
-  return `the ${kind === "exit" ? "close" : "entry"} of trade ${tradeId} (${symbol} ${side} ${formatSize(size)}) is unsettled`;
+  return `the ${kind === "exit" ? "close" : "entry"} of trade ${tradeId} (${symbol} ${side} ${formatPositionSize(size)}) is unsettled`;
 }

@@ -12,12 +12,12 @@ export const WORK_FOLDER_VARIABLE = "GVFX_WORK_FOLDER";
 /** Environment variable that names the worker's entry point. Only the worker's job may contain that path. */
 export const WORKER_ENTRY_VARIABLE = "GVFX_WORKER_ENTRY";
 /** Environment variable that turns the repair of stored market data off when it is "off". */
-export const REPAIR_VARIABLE = "GVFX_MARKET_REPAIR";
+export const MARKET_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
 /** How long a dead process's record is kept. By then, the app has expired its locks. */
 const DEAD_RECORD_RETENTION_MS = 3_600_000;
 
 export interface WorkReport {
-  /** The ingests that are in progress, as named by `identifyIngest`. */
+  /** The ingests that are in progress, as named by `formatIngestId`. */
   held: string[];
   /** The ingests that ended without releasing their locks. */
   dropped: string[];
@@ -30,7 +30,7 @@ export interface WorkReport {
 }
 
 /** Names the ingest that a run belongs to. One ingest takes a lock per feed, all with the same start time. */
-export function identifyIngest(run: { source_type: string; started_at: string }): string {
+export function formatIngestId(run: { source_type: string; started_at: string }): string {
   return `${run.source_type}/${run.started_at}`;
 }
 

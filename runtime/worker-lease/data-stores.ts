@@ -10,7 +10,7 @@ import type { ProtocolEventWithoutTimestamp, LeaseClient } from "./consul";
 import { sendHttpRequest } from "../shared/http";
 import type { LeaseLogger } from "./log";
 import { describeError } from "../shared/errors";
-import { abandonRun, listRecentRuns, WORKER_TRIGGERS } from "../shared/ingest-locks";
+import { markIngestionRunAbandoned, listRecentIngestionRuns, WORKER_TRIGGERS } from "../shared/ingest-locks";
 
 const STORE_TIMEOUT_MS = 1_000;
 /** Values that the app interprets as false in an environment flag. */
@@ -130,11 +130,11 @@ function findPostgresProblem(url: string): Promise<string | undefined> {
  * the number of closed runs.
  */
 async function closeAbandonedRuns(convex: string, now: number): Promise<number> {
-  const data = await listRecentRuns(convex, { source_type: "bingx" });
+  const data = await listRecentIngestionRuns(convex, { source_type: "bingx" });
   const mayBeNew = (startedAt: number) => !(startedAt < now || startedAt > now + MAX_CLOCK_SKEW_MS);
   const abandoned = data.filter(
     (run) => run.status === "running" && WORKER_TRIGGERS.includes(run.trigger) && !mayBeNew(Date.parse(run.started_at)),
   );
-  await Promise.all(abandoned.map((run) => abandonRun(convex, run, CLOSED_RUN_SUMMARY)));
+  await Promise.all(abandoned.map((run) => markIngestionRunAbandoned(convex, run, CLOSED_RUN_SUMMARY)));
   return abandoned.length;
 }

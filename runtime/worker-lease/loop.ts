@@ -5,7 +5,7 @@ import type { KillTimerFence } from "./fence";
 import {
   initialProtocolState,
   msUntilKillDeadline,
-  step,
+  applyProtocolEvent,
   type ProtocolState,
   type ProtocolEffect,
   type ProtocolSettings,
@@ -133,7 +133,7 @@ export class LeaseLoop {
   private advance(outcome: ProtocolEventWithoutTimestamp) {
     const before = this.state;
     const at = this.now();
-    const { state, effects } = step(this.settings, before, { ...outcome, at });
+    const { state, effects } = applyProtocolEvent(this.settings, before, { ...outcome, at });
     this.state = state;
     this.tickedAt = at;
     if (outcome.type in this.counts) this.counts[outcome.type as keyof LeaseLoop["counts"]] += 1;

@@ -119,7 +119,7 @@ export function msUntilKillDeadline({ timing }: ProtocolSettings, state: Protoco
 }
 
 /** Applies one event to the state `before`, and returns the next state and the effects to perform. */
-export function step(
+export function applyProtocolEvent(
   settings: ProtocolSettings,
   before: ProtocolState,
   event: ProtocolEvent,

@@ -17,7 +17,7 @@ import type { CommandIo } from "../command/io";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { collectFileReferences } from "./hcl/file-references";
 import { renderJobHcl } from "./hcl/job";
-import { referenceLockFile, withDigestPlaceholders } from "./hcl/lock-references";
+import { insertLockFileDigestLookups, withDigestPlaceholders } from "./hcl/lock-references";
 
 const JOB_FOLDER = "deploy/nomad";
 
@@ -56,7 +56,7 @@ export function renderCommand(environment: () => Environment, io: CommandIo = {}
         const references = collectFileReferences(hclFolder);
         for (const job of renderJobs(env, withDigestPlaceholders(lock))) {
           const file = join(hclFolder, `${job.ID}.nomad.hcl`);
-          writeFileSync(file, referenceLockFile(renderJobHcl(job, references), imageLockPath(env)));
+          writeFileSync(file, insertLockFileDigestLookups(renderJobHcl(job, references), imageLockPath(env)));
           // Keep HCL paths off standard output: scripts pass the paths printed there to `nomad job run -json`.
           say(file);
         }

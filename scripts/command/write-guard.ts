@@ -6,12 +6,12 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { UserError } from "./errors";
 
 /** Thrown when a procedure tries to change something after its claim was revoked. */
-export class ClaimRevoked extends UserError {}
+export class ClaimRevokedError extends UserError {}
 
 export interface WriteGuard {
-  /** Aborted with a ClaimRevoked error when the claim is revoked. */
+  /** Aborted with a ClaimRevokedError error when the claim is revoked. */
   readonly revoked: AbortSignal;
-  /** Renews the claim unless that was done recently. @throws ClaimRevoked */
+  /** Renews the claim unless that was done recently. @throws ClaimRevokedError */
   check(): Promise<void>;
   /** Renews the claim, and returns how often this process has been suspended or unable to reach Consul. */
   countLapses(): Promise<number>;
@@ -34,12 +34,12 @@ export function withWriteGuard<T>(find: () => WriteGuard | undefined, work: () =
 export const withoutWriteGuard = <T>(work: () => T): T => storage.run(() => undefined, work);
 
 /** Calls `change` once the write guard has confirmed the claim, or synchronously if there is no guard. */
-export function guarded<T>(change: () => Promise<T>): Promise<T> {
+export function runGuardedWrite<T>(change: () => Promise<T>): Promise<T> {
   return currentWriteGuard()?.check().then(change) ?? change();
 }
 
 /** Returns a signal that is also aborted when the claim is revoked. */
-export function untilRevoked(signal: AbortSignal | undefined): AbortSignal | undefined {
+export function withClaimRevokedSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
   const revoked = currentWriteGuard()?.revoked;
   return revoked && signal ? AbortSignal.any([signal, revoked]) : (revoked ?? signal);
 }

@@ -33,7 +33,7 @@ import {
 import { permitVolumeInitialization, createFirstBootClients, type FirstBootClients } from "./first-deploy/volumes";
 import { refuseDuringRestore, createLockedApplyRunner } from "./claim";
 import { openRegistryAsOperator } from "./images/command";
-import { reviewPostgresImage } from "./postgres-image";
+import { checkPostgresImageCompatibility } from "./postgres-image";
 import { describeMissingSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
 import { parseStackNames } from "./stack-names";
@@ -116,7 +116,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             ...io,
             permitFirstBoot: () => tryPermitFirstBoot(env, volumes(connection), write),
             reviewPostgresImage: (change) =>
-              reviewPostgresImage(env, change, {
+              checkPostgresImageCompatibility(env, change, {
                 onDataNode: volumes(connection).onDataNode,
                 openRegistry: (host) => openRegistryAsOperator(connection, host),
               }),

@@ -54,7 +54,7 @@ export function findPostgresImageChange(stack: string, plan: unknown): ImageChan
  * @returns a message for the operator
  * @throws ProblemError if a version differs
  */
-export async function reviewPostgresImage(
+export async function checkPostgresImageCompatibility(
   env: Environment,
   change: ImageChange,
   clients: PostgresImageClients,

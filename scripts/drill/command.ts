@@ -17,7 +17,7 @@ import type { openRecoveryLab } from "./recovery/lab";
 import { DRILL_SUMMARY_PATH, serializeReportSummary } from "./report/json";
 import { hasRunPassed } from "./result";
 import { ResultFolder } from "./result-folder";
-import { runSingletonDrill, writeReport } from "./singleton";
+import { runSingletonDrill, writeDrillReportFiles } from "./singleton";
 
 interface DrillDependencies extends CommandIo {
   /** Whether to show a live progress line. @default true if standard output is a terminal, outside CI */
@@ -116,7 +116,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       run(({ write }, path: string | undefined, { record }: { record: boolean }) => {
         const folder = path === undefined ? ResultFolder.newest() : new ResultFolder(path);
         const report = folder.read();
-        write(writeReport(folder.path, report));
+        write(writeDrillReportFiles(folder.path, report));
         if (!record) return;
         writeFileSync(DRILL_SUMMARY_PATH, serializeReportSummary(report));
         write(`${DRILL_SUMMARY_PATH}; now: npm run docs`);

@@ -14,7 +14,7 @@ import { DockerClient } from "../systems/docker";
 import { listLabMachines, findPublishedPortAddress, type LabMachineDefinition } from "../systems/lab/machines";
 import { readSecretValue } from "../systems/secrets";
 import { createLabClients } from "../systems/lab/clients";
-import { collectStatus } from "../lab/status/collect";
+import { collectLabStatus } from "../lab/status/collect";
 import { Terraform } from "../systems/terraform/terraform";
 import { measureWorkerUptime } from "./analysis";
 import { setUpCase, type CaseSetupContext } from "./case-setup";
@@ -228,7 +228,7 @@ async function platformProblems(
   running: (policy: "lease") => readonly RunningWorker[],
 ): Promise<string[]> {
   const [status, deployment] = await Promise.all([
-    collectStatus(env, lab, { engine }),
+    collectLabStatus(env, lab, { engine }),
     operator.deployment(JOBS.worker).catch((error: Error) => `not known: ${error.message}`),
   ]);
   const workers = running("lease");

@@ -12,7 +12,7 @@ import type { HeartbeatTickReader } from "./tick-reader";
 import type { HeartbeatTickStore } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
-export interface EvidenceSources {
+export interface DrillObservationSources {
   readonly clock: Pick<DrillClock, "now" | "toWall" | "fromWall">;
   readonly record: HeartbeatTickStore;
   readonly reader: Pick<HeartbeatTickReader, "waitUntilCaughtUp">;
@@ -36,7 +36,7 @@ const LOG_BYTES = 400_000;
 /** Number of recent allocations whose logs are read, each from its own node. Covers all that one case can create. */
 const MAX_ALLOCATION_LOGS = 8;
 
-export async function startDrillCaseObservation(sources: EvidenceSources): Promise<DrillCaseObservation> {
+export async function startDrillCaseObservation(sources: DrillObservationSources): Promise<DrillCaseObservation> {
   const { clock, record, reader, between, exchange, database, gateways, token } = sources;
   const from = clock.now();
   between.begin(from);
@@ -88,7 +88,11 @@ export async function startDrillCaseObservation(sources: EvidenceSources): Promi
  * Returns the lease wrappers' phase changes between two times. The verdict does not depend on them, so an unreadable
  * log is skipped.
  */
-async function readLeasePhases({ jobs, clock, say }: EvidenceSources, from: number, to: number): Promise<LeasePhase[]> {
+async function readLeasePhases(
+  { jobs, clock, say }: DrillObservationSources,
+  from: number,
+  to: number,
+): Promise<LeasePhase[]> {
   const allocations = (await jobs.allocations(JOBS.worker))
     .sort((a, b) => b.createdAt - a.createdAt)
     .slice(0, MAX_ALLOCATION_LOGS);

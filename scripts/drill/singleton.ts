@@ -5,7 +5,7 @@ import type { Environment, Lab } from "../../environments/schema";
 import type { DrillCase } from "./case";
 import { DRILL_CASES } from "./cases";
 import { carryOverValidRuns, withoutRunsOfCases } from "./resume";
-import { currentCommit, collectDrillHostInfo, timingSettings } from "./run-conditions";
+import { currentCommit, collectDrillHostInfo, listLeaseAndNomadDurations } from "./run-conditions";
 import { runDrill } from "./drill";
 import { openDrillLab, type OpenedDrillLab } from "./local-lab";
 import type { DrillProgressDisplay } from "./progress";
@@ -52,7 +52,7 @@ export async function runSingletonDrill(
     earlier &&
     carryOverValidRuns(withoutRunsOfCases(earlier.read(), again), {
       commit: await currentCommit(),
-      values: timingSettings(env),
+      values: listLeaseAndNomadDurations(env),
     });
   const opened = await open(env, lab, { signal, say: (line) => progress.say(line) });
   try {
@@ -72,7 +72,7 @@ export async function runSingletonDrill(
       keep: (now) => folder.write(now),
       today: () => new Date(),
     });
-    writeReport(folder.path, finished);
+    writeDrillReportFiles(folder.path, finished);
     return { report: finished, folder: folder.path };
   } finally {
     await opened.close();
@@ -87,7 +87,12 @@ async function newReport(
   return {
     createdAt: new Date().toISOString(),
     commit: await currentCommit(),
-    settings: { environment: env.name, cases: cases.map(({ id }) => id), repetitions, values: timingSettings(env) },
+    settings: {
+      environment: env.name,
+      cases: cases.map(({ id }) => id),
+      repetitions,
+      values: listLeaseAndNomadDurations(env),
+    },
     machine: collectDrillHostInfo(engineVersion),
     ...(realConvex && { realConvex }),
     runs: [],
@@ -96,7 +101,7 @@ async function newReport(
 }
 
 /** Writes report.html and report.json, and returns the path of report.html. */
-export function writeReport(folder: string, report: DrillReport): string {
+export function writeDrillReportFiles(folder: string, report: DrillReport): string {
   const page = join(folder, "report.html");
   writeFileSync(page, renderDrillReportPage(report));
   writeFileSync(join(folder, "report.json"), serializeFullReport(report));

@@ -5,7 +5,7 @@ import { pollUntil } from "../command/poll";
 import { createCommandHints } from "../systems/connect";
 import type { CommandHints, Connection } from "../systems/connection";
 import { observePlatform } from "./status/observation";
-import { assessJobs, platformProblems, type ObservedPlatform, type StatusProblem } from "./status/report";
+import { assessJobs, findPlatformProblems, type ObservedPlatform, type StatusProblem } from "./status/report";
 import { createPlatformStatusClients } from "./status/sources";
 
 /**
@@ -24,7 +24,7 @@ export function findDeployProblems(seen: ObservedPlatform, hints: CommandHints):
   // deploy.
   const isLegacys = "value" in seen.lease && seen.lease.value.owner === "legacy" && seen.lease.value.verdict !== "two";
   const lease = isLegacys ? ({ error: "legacy owns the worker", unchecked: true } as const) : seen.lease;
-  return [...platformProblems({ ...seen, lease }, assessJobs(seen), hints), ...unchecked];
+  return [...findPlatformProblems({ ...seen, lease }, assessJobs(seen), hints), ...unchecked];
 }
 
 /**

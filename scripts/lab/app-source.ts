@@ -9,7 +9,7 @@ import type { Environment, Lab } from "../../environments/schema";
 import { DockerClient } from "../systems/docker";
 import { run } from "../systems/run";
 import { parseList } from "../command/options";
-import { listBrowserArguments } from "../deploy/images/build";
+import { listChromiumBuildArguments } from "../deploy/images/build";
 
 /** Tag of images that were built from a checkout. */
 export const APP_SOURCE_TAG = "app-source";
@@ -113,7 +113,7 @@ export async function buildAppImages(
     ...["--api-base-url", serviceUrl(env, "api")],
     // A lab has no GPU, and may be unable to reach Google Fonts.
     ...["--build-arg", "TORCH=cpu", "--build-arg", "FONTS=system"],
-    ...listBrowserArguments(env),
+    ...listChromiumBuildArguments(env),
     ...(source.caFile ? ["--ca-file", source.caFile] : []),
   ];
   await run(process.execPath, ["images/build.mjs", ...options], { onLine, log: ".gvfx/lab/logs/app-images.log" });

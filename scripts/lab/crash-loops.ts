@@ -3,7 +3,7 @@ import { containerName } from "../../constructs/lab/names";
 import { run } from "../systems/run";
 
 /** Checks that no lab container is crash-looping. @throws Error with the end of that container's log */
-export async function refuseCrashLoops(prefix: string = containerName("")): Promise<void> {
+export async function requireNoCrashLoopingContainer(prefix: string = containerName("")): Promise<void> {
   const filters = ["--filter", `name=^${prefix}`, "--filter", "status=restarting"];
   const [name] = (await run("docker", ["ps", ...filters, "--format", "{{.Names}}"])).output.split("\n");
   if (!name) return;

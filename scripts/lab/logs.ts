@@ -10,10 +10,10 @@ import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machi
 import { createLabClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
 import { printJobLogs } from "../health/logs-and-exec/job-logs";
-import { LOG_UNITS, parseLineCount } from "../health/logs-and-exec/options";
+import { LOGGED_SYSTEMD_UNITS, parseLineCount } from "../health/logs-and-exec/options";
 import { resolveJobName } from "../health/logs-and-exec/tasks";
 
-type SystemdLogUnit = (typeof LOG_UNITS)[number];
+type SystemdLogUnit = (typeof LOGGED_SYSTEMD_UNITS)[number];
 
 interface LogOptions {
   readonly follow: boolean;
@@ -100,7 +100,9 @@ export function registerLogsCommand(lab: Command, environment: () => Environment
     .argument("<machine|job>", "for example server-1, consul-2, gvfx-api")
     .option("-f, --follow", "follow new output", false)
     .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(parseLineCount).default(100))
-    .addOption(new Option("--unit <unit>", "systemd unit on server-1, server-2 or the witness").choices(LOG_UNITS))
+    .addOption(
+      new Option("--unit <unit>", "systemd unit on server-1, server-2 or the witness").choices(LOGGED_SYSTEMD_UNITS),
+    )
     .action(
       createCommandActionFactory(environment, io, { interrupt: {} })(
         ({ env, write, signal }, name: string, options: Omit<LogOptions, "signal">) =>

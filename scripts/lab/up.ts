@@ -34,7 +34,7 @@ import { createWorkerLeaseClients, leaseCommandHints } from "../worker/lease-acc
 import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
 import { openProcedureClaims } from "../procedure/open-claims";
-import { refuseCrashLoops } from "./crash-loops";
+import { requireNoCrashLoopingContainer } from "./crash-loops";
 
 interface LabDeployOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
@@ -69,9 +69,9 @@ export async function deployLab(
     title: `${stack}: ${title}`,
     run: async ({ report }) => {
       // Deploy the lab stack even if a container is crash-looping, because that deploy may fix it.
-      if (stack !== "lab") await refuseCrashLoops();
+      if (stack !== "lab") await requireNoCrashLoopingContainer();
       await deployStack(env, stack, { terraform, say: report, notify: write, warn }).catch(async (error: unknown) => {
-        await refuseCrashLoops().catch((crash: Error) => warn(crash.message));
+        await requireNoCrashLoopingContainer().catch((crash: Error) => warn(crash.message));
         throw error;
       });
     },

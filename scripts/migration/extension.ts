@@ -6,7 +6,7 @@ import { moveCommands } from "./data-move/command";
 import { registerLedgerClaimReader } from "./hooks";
 import { renderMigrationRunbooks } from "./runbooks";
 
-export const migration = {
+export const migrationCliExtension = {
   createCommands(environment: () => Environment): Record<"data" | "migration", readonly Command[]> {
     registerLedgerClaimReader();
     return { data: moveCommands(environment), migration: [cutoverCommand(environment)] };

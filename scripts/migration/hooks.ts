@@ -18,7 +18,7 @@ export function registerLedgerClaimReader(): void {
 export function addMigrationHooks(program: Command, environment: () => Environment): void {
   registerLedgerClaimReader();
   program.hook("postAction", async (_, command) => {
-    const env = loadMigratingEnvironment(environment);
+    const env = loadEnvironmentIfMigrating(environment);
     if (env) await (await import("./checklist/next-step")).printNextStep(command, env);
   });
 }
@@ -27,7 +27,7 @@ export function addMigrationHooks(program: Command, environment: () => Environme
  * Returns the environment if it is still being migrated. Returns undefined for a lab, an example, an invalid
  * environment file, and once legacy is retired.
  */
-export function loadMigratingEnvironment(load: () => Environment): Environment | undefined {
+export function loadEnvironmentIfMigrating(load: () => Environment): Environment | undefined {
   try {
     const env = requireNoClusterPlaceholders(load(), "");
     return env.legacy.retired || isDisposableEnvironment(env) ? undefined : env;

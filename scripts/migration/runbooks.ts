@@ -3,7 +3,7 @@ import type { Environment } from "../../environments/schema";
 import { renderChecklistPage } from "./checklist/page";
 import { cutoverSettings, type CutoverSettings } from "./cutover/settings";
 import { cutoverSteps } from "./cutover/steps/all";
-import { COMPARISON_TIMEOUT } from "./cutover/steps/watch";
+import { MARKET_DATA_COMPARISON_TIMEOUT } from "./cutover/steps/watch";
 import { ROLLBACK_TRIGGER_DESCRIPTIONS } from "./cutover/triggers";
 import { WORKER_DOWNTIME_BUDGET_TEXT, WORKER_DOWNTIME_BUDGET } from "./cutover/watch-progress";
 import { moveSettings } from "./data-move/settings";
@@ -85,7 +85,7 @@ function renderCutoverRunbook(env: Environment): string {
     `| the guardian is down | the watch pauses ${WORKER_DOWNTIME_BUDGET} after its last entry, ` +
       `and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
     "| the worker's rows differ from the exchange's after its repairs, or the app lacks a function of the preload | the command stops within a minute, and fails until that is fixed |",
-    `| the worker has no current comparison with the exchange when the watch ends | the command waits for one, and stops after ${COMPARISON_TIMEOUT} |`,
+    `| the worker has no current comparison with the exchange when the watch ends | the command waits for one, and stops after ${MARKET_DATA_COMPARISON_TIMEOUT} |`,
     "| the guardian is too old to record the worker's state | the command stops; the watch restarts when the cutover stack is deployed |",
     "",
     "The command checks the worker's process, the lease, new rows and the comparison itself when the watch ends, and again just before it stops legacy.",

@@ -1,6 +1,6 @@
 /** Decides from a claim's renewals whether its process may still change anything. */
 import { setMaxListeners } from "node:events";
-import { ClaimRevoked, type WriteGuard } from "../command/write-guard";
+import { ClaimRevokedError, type WriteGuard } from "../command/write-guard";
 
 /** How long a command retries Consul after this computer wakes from sleep, before it gives up its claim. */
 const RECONNECT_MS = 60_000;
@@ -45,7 +45,7 @@ export class ClaimGuard implements WriteGuard {
 
   revoke(reason: string): void {
     this.controller.abort(
-      new ClaimRevoked(
+      new ClaimRevokedError(
         `${reason}\nIt stopped without cleanup or rollback, which could undo newer work.\n` +
           "Fix: see what is unfinished, and how to resume it: gvfx status",
       ),

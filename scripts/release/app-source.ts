@@ -9,11 +9,11 @@ import { dirname, join, resolve } from "node:path";
 import type { EnvDeclarations } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { pluralize } from "../command/format";
-import { abbreviateCommit, DATA_MOVE_FUNCTIONS } from "../systems/app/release-history";
-import { extractFunctions, type GitRunner } from "../systems/app/repository";
+import { abbreviateCommit, FUNCTIONS_SOURCE_DATA_MOVE } from "../systems/app/release-history";
+import { extractConvexFunctions, type GitRunner } from "../systems/app/repository";
 import { readFunctionsFolderName } from "../systems/convex/cli";
 import { reviewCommit } from "./commit-review";
-import { reviewContracts, REVIEWED_FOLDERS, type SourceFiles } from "./contract-review";
+import { findUndeclaredVariablesAndRoutes, REVIEWED_FOLDERS, type SourceFiles } from "./contract-review";
 import { copyFunctionPackages } from "./function-packages";
 import type { AppCommit } from "./operations";
 
@@ -81,7 +81,7 @@ export class AppSource {
     const before = running ? await this.readSource(running).catch(() => none) : none;
     return [
       ...(await reviewCommit((...args) => this.git(...args), wanted, running)),
-      ...reviewContracts(await this.readSource(wanted.commit), before, this.options.declared),
+      ...findUndeclaredVariablesAndRoutes(await this.readSource(wanted.commit), before, this.options.declared),
     ];
   }
 
@@ -119,7 +119,7 @@ export class AppSource {
   /** Returns the folder from which a release's functions are deployed. */
   functionsFolder(functions: string): string {
     const { store, dataMoveFolder } = this.options;
-    return (functions === DATA_MOVE_FUNCTIONS ? dataMoveFolder : undefined) ?? join(store, functions);
+    return (functions === FUNCTIONS_SOURCE_DATA_MOVE ? dataMoveFolder : undefined) ?? join(store, functions);
   }
 
   /** Copies a commit's Convex functions from the checkout, unless they are cached already. */
@@ -129,7 +129,7 @@ export class AppSource {
     if (existsSync(folder)) {
       // Version 1.0.0 kept a link to the checkout's packages.
       const modules =
-        functions === DATA_MOVE_FUNCTIONS
+        functions === FUNCTIONS_SOURCE_DATA_MOVE
           ? undefined
           : await readlink(join(folder, "node_modules")).catch(() => undefined);
       return modules === undefined ? undefined : this.keepPackages(folder, dirname(modules), functions);
@@ -148,7 +148,7 @@ export class AppSource {
       );
     // Rename a complete copy into place, so that an interrupted one is never deployed.
     const partial = `${folder}.partial`;
-    await extractFunctions(git, checkout, functions, partial);
+    await extractConvexFunctions(git, checkout, functions, partial);
     await writeFile(join(partial, SQL_SCHEMA_FILE), await this.readSqlSchema(functions));
     await this.keepPackages(partial, resolve(checkout), functions);
     await rename(partial, folder);

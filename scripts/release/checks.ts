@@ -4,11 +4,11 @@ import { NO_RETRY_HEADER } from "../../contracts/http";
 import { Duration } from "../../contracts/units";
 import { pass } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
-import { apiAddresses, readApiToken } from "../data/backfill/backfill-access";
+import { resolveAppApiUrls, readApiToken } from "../data/backfill/backfill-access";
 import { readWorkerReport } from "../data/backfill/worker-report";
 import { frontendAddresses, resolveSmokeOptions, rlServiceAddresses } from "../health/acceptance/options";
 import { runAcceptanceChecks, type AcceptanceCheck, type CheckResult } from "../health/acceptance/result";
-import { POLLED_ROW_TIMEOUT, smokeChecks } from "../health/acceptance/smoke";
+import { POLLED_FEED_WRITE_TIMEOUT, smokeChecks } from "../health/acceptance/smoke";
 import { readGatewayRequestCounts } from "../systems/app/gateway";
 import type { AppImages } from "../systems/app/release-history";
 import { sendAppRequest } from "../systems/app/request";
@@ -21,14 +21,20 @@ import type { WatchedGateway } from "./error-rate";
 import {
   checkMarketDataReport,
   findRegressions,
-  isComparisonAwaited,
-  isHeldByExchange,
+  isFirstComparisonPending,
+  isBlockedByExchangeFault,
   isInBaseline,
-  isReportedFault,
+  isConfirmedMarketDataFailure,
 } from "./market-data-checks";
-import { checkWorkerStable, checkWorkerWrites, findWorkerStart, WORKER_STABLE, WORKER_WRITES } from "./worker-checks";
+import {
+  checkWorkerStable,
+  checkWorkerWrites,
+  findWorkerStart,
+  WORKER_STABLE_CHECK_ID,
+  WORKER_WRITES_CHECK_ID,
+} from "./worker-checks";
 import { errorMessage } from "../command/format";
-import { NotObserved } from "../procedure/observe";
+import { InconclusiveResultError } from "../procedure/observe";
 
 /** Timeout for a deployment. Exceeds Nomad's own deadlines, unless replicas take long to drain. */
 const DEPLOYMENT_TIMEOUT = Duration.hours(1);
@@ -44,14 +50,14 @@ type Polling = Pick<PollOptions, "signal" | "clock">;
  * apply, its plan can be empty while Nomad is still deploying.
  * @throws Error that names each job that does not
  */
-export async function waitForImages(
+export async function waitUntilAllocationsRunImages(
   readJobs: () => Promise<readonly AppJobImages[]>,
   images: AppImages,
   polling: Polling,
 ): Promise<string> {
   const read = (): Promise<readonly AppJobImages[]> =>
     readJobs().catch((cause: unknown) => {
-      throw new NotObserved(`the app's jobs cannot be read: ${errorMessage(cause)}`, { cause });
+      throw new InconclusiveResultError(`the app's jobs cannot be read: ${errorMessage(cause)}`, { cause });
     });
   const poll = (
     timeout: Duration,
@@ -78,9 +84,9 @@ export async function waitForImages(
   return `${jobs.flatMap(({ allocations }) => allocations).length} run the images`;
 }
 
-export async function openGateways(connection: Connection): Promise<WatchedGateway[]> {
+export async function createWatchedGateways(connection: Connection): Promise<WatchedGateway[]> {
   const token = await readApiToken(connection, "nomad");
-  const [apis, frontends] = [apiAddresses(connection, "nomad"), frontendAddresses(connection, "nomad")];
+  const [apis, frontends] = [resolveAppApiUrls(connection, "nomad"), frontendAddresses(connection, "nomad")];
   const read = (url: string, bearer?: string): Promise<unknown> =>
     sendAppRequest(url, {
       side: "nomad",
@@ -107,7 +113,7 @@ export async function openGateways(connection: Connection): Promise<WatchedGatew
  * @param since when the release's deploy began. If omitted, the worker is checked for recent crashes, and rows of any
  *   age count
  */
-export async function runSmokeOnce(
+export async function runReleaseSmokeChecks(
   connection: Connection,
   readWorkers: () => Promise<readonly AllocationListEntry[]>,
   signal: AbortSignal,
@@ -119,12 +125,12 @@ export async function runSmokeOnce(
   const convex = createConvexQueryClient(convexAddress(connection, "nomad"), signal);
   const checks: AcceptanceCheck[] = [
     {
-      id: WORKER_STABLE,
+      id: WORKER_STABLE_CHECK_ID,
       title: "the worker keeps running",
       run: async () => checkWorkerStable(await readWorkers(), Date.now(), since),
     },
     {
-      id: WORKER_WRITES,
+      id: WORKER_WRITES_CHECK_ID,
       title: "the running worker writes every feed",
       run: async () => {
         const started = since === undefined ? 0 : findWorkerStart(await readWorkers());
@@ -145,7 +151,7 @@ export async function runSmokeOnce(
 }
 
 /** Reads and judges the running worker's market data report. */
-export async function runReportChecks(
+export async function runMarketDataReportChecks(
   connection: Connection,
   readWorkers: () => Promise<readonly AllocationListEntry[]>,
   signal: AbortSignal,
@@ -168,21 +174,24 @@ export async function waitForSmokeChecks(
     const regressions = findRegressions(checks, failing);
     return (
       checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
-      regressions.some(isReportedFault) ||
+      regressions.some(isConfirmedMarketDataFailure) ||
       // Keep waiting for a check that an exchange fault blocks, because the exchange may recover in time.
       (regressions.length === 0 &&
-        !isComparisonAwaited(checks) &&
-        !checks.some((check) => isHeldByExchange(check) && !isInBaseline(check, failing)))
+        !isFirstComparisonPending(checks) &&
+        !checks.some((check) => isBlockedByExchangeFault(check) && !isInBaseline(check, failing)))
     );
   };
   // Wait for a pending first comparison, which may show that the exchange, not the release, stops new rows.
   const isSettled = (checks: readonly CheckResult[]): boolean =>
     isFinal(checks) ||
     findRegressions(checks, failing).some(
-      ({ id }) => ![WORKER_WRITES, "fresh", ...(isComparisonAwaited(checks) ? ["alive"] : [])].includes(id),
+      ({ id }) =>
+        ![WORKER_WRITES_CHECK_ID, "fresh", ...(isFirstComparisonPending(checks) ? ["alive"] : [])].includes(id),
     );
   const poll = (isDone: typeof isFinal, ms: number): Promise<CheckResult[]> =>
     pollUntil(runOnce, isDone, { ...polling, ms, everyMs: POLL_INTERVAL.milliseconds });
   const checks = await poll(isFinal, SETTLE_TIMEOUT.milliseconds);
-  return isSettled(checks) ? checks : poll(isSettled, POLLED_ROW_TIMEOUT.milliseconds - SETTLE_TIMEOUT.milliseconds);
+  return isSettled(checks)
+    ? checks
+    : poll(isSettled, POLLED_FEED_WRITE_TIMEOUT.milliseconds - SETTLE_TIMEOUT.milliseconds);
 }

@@ -23,7 +23,11 @@ const NEXT_HANDLER = /export (?:async function|function|const) (POST|PUT|PATCH|D
  * @param running the source of the serving release. Its variables are not reported again, since it runs without them
  * @returns warnings
  */
-export function reviewContracts(files: SourceFiles, running: SourceFiles, declared: EnvDeclarations = {}): string[] {
+export function findUndeclaredVariablesAndRoutes(
+  files: SourceFiles,
+  running: SourceFiles,
+  declared: EnvDeclarations = {},
+): string[] {
   const known = new Set([...contractOf(declared).map(({ key }) => key), ...listVariables(running)]);
   const variables = [...new Set(listVariables(files))].filter((key) => !known.has(key));
   const describeRoutes = (service: GatewayService, routes: readonly string[], effect: string): string | false => {

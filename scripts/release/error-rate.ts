@@ -5,8 +5,8 @@ import { errorMessage } from "../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { RequestCounts, RequestCountsByService } from "../systems/app/gateway";
-import type { Report } from "./operations";
-import { NotObserved } from "../procedure/observe";
+import type { ReportStepProgress } from "./operations";
+import { InconclusiveResultError } from "../procedure/observe";
 
 const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];
 const SAMPLE_INTERVAL = Duration.seconds(2);
@@ -159,12 +159,12 @@ interface ErrorRateLimits {
 
 /**
  * Fails as soon as a service exceeds its limit, and at the end if a service did not respond.
- * @throws NotObserved if the gateways stay unreadable
+ * @throws InconclusiveResultError if the gateways stay unreadable
  */
 export async function watchErrorRate(
   options: ErrorRateOptions,
   { maxErrorRate, before, findOtherFailure }: ErrorRateLimits,
-  report: Report,
+  report: ReportStepProgress,
 ): Promise<CheckOutcome> {
   const sampler = new RequestSampler(options);
   const logs = "read the service's log with gvfx logs";
@@ -189,7 +189,8 @@ export async function watchErrorRate(
     return findExcess(inheritedLimit) ?? findOtherFailure?.();
   });
   if (regression) return fail(regression, logs);
-  if (sampler.isOffline()) throw new NotObserved(`the release could not be watched: ${sampler.formatErrors()}`);
+  if (sampler.isOffline())
+    throw new InconclusiveResultError(`the release could not be watched: ${sampler.formatErrors()}`);
   const unobserved = SERVICES.filter(
     (service) => sampler.total(service).attempts < MIN_ATTEMPTS || sampler.total(service, RECENT_WINDOW).attempts === 0,
   );

@@ -17,7 +17,7 @@ import { ProblemError } from "../../contracts/problem";
 import { quoted } from "../../contracts/shell";
 import { readText } from "../../contracts/text-file";
 import { listImports } from "../../images/imports.cjs";
-import { KEPT_PACKAGES_MARKER, readFunctionsFolderName } from "../systems/convex/cli";
+import { RELEASE_PACKAGES_MARKER_FILE, readFunctionsFolderName } from "../systems/convex/cli";
 
 interface PackageSource {
   readonly checkout: string;
@@ -74,7 +74,7 @@ export function copyFunctionPackages(folder: string, source: PackageSource): voi
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(relative(dirname(link), workspace), link);
   }
-  writeFileSync(join(staged, KEPT_PACKAGES_MARKER), "");
+  writeFileSync(join(staged, RELEASE_PACKAGES_MARKER_FILE), "");
   rmSync(modules, { force: true });
   renameSync(staged, modules);
 }

@@ -13,7 +13,7 @@ import {
 /** Number of releases that are kept: about 40 KB, of the 512 KB that a Consul value may have. */
 const MAX_RELEASES = 50;
 
-export type Author = Pick<Release, "at" | "by">;
+export type ReleaseAuthorAndTime = Pick<Release, "at" | "by">;
 export type PendingRelease = NonNullable<ReleaseHistory["pending"]>;
 
 export function nextReleaseId({ releases, pending }: ReleaseHistory): number {
@@ -29,7 +29,7 @@ export function recordDeployedImages(
   history: ReleaseHistory,
   images: AppImages,
   dataMoveFunctions: string | undefined,
-  author: Author,
+  author: ReleaseAuthorAndTime,
 ): ReleaseHistory {
   const serving = findServingRelease(history);
   // Do not record the images of an unfinished release, which must not become a rollback target.

@@ -18,7 +18,7 @@ import { formatImageSource, type AppImages } from "../systems/app/release-histor
 import type { Connection } from "../systems/connection";
 import { DockerClient } from "../systems/docker";
 import type { RegistryClient } from "../systems/registry";
-import type { Report } from "./operations";
+import type { ReportStepProgress } from "./operations";
 
 /** Local tag of the newest release's images. It keeps their layers as the build cache, and leaves older ones prunable. */
 const CACHE_TAG = "gvfx-release";
@@ -29,7 +29,7 @@ type AppImage = AppImages[AppImageRole];
 interface ReleaseBuild extends BuildFlags {
   /** A clean checkout of the commit. */
   readonly folder: string;
-  readonly report: Report;
+  readonly report: ReportStepProgress;
   readonly signal: AbortSignal;
 }
 

@@ -4,13 +4,17 @@
  */
 import { Duration } from "../../contracts/units";
 import { inconclusive } from "../command/outcome";
-import type { ReportReading } from "../data/backfill/worker-report";
-import { EXCHANGE_HINT } from "../health/acceptance/exchange-faults";
-import { failMissingFunctions, judgeExchangeComparison, PAUSED_HINT } from "../health/acceptance/market-data-report";
+import type { MarketDataReportOrError } from "../data/backfill/worker-report";
+import { EXCHANGE_OUTAGE_FIX } from "../health/acceptance/exchange-faults";
+import {
+  createMissingAppExportsFailure,
+  checkMarketDataMatchesExchange,
+  CANDLE_FEED_PAUSED_FIX,
+} from "../health/acceptance/market-data-report";
 import type { CheckResult } from "../health/acceptance/result";
-import { listChecksHeldByLock, WORKER_WRITES } from "./worker-checks";
+import { listChecksBlockedByIngestLock, WORKER_WRITES_CHECK_ID } from "./worker-checks";
 
-export const EXCHANGE_COMPARISON = "exchange-comparison";
+export const EXCHANGE_COMPARISON_CHECK_ID = "exchange-comparison";
 /** ID prefix of the check for a missing app function. With one check each, a newly missing one is a regression. */
 const MISSING_FUNCTION = "app-function:";
 /** Prefix that marks a check as inconclusive in the baseline (the results from before the release). */
@@ -26,24 +30,28 @@ const WAIT_HINT = "wait for the worker's first comparison";
  * Judges the running worker's report. A release that leaves the worker's image unchanged does not restart it.
  * @param taskStarted when the running worker's task started, in epoch milliseconds; Infinity if none runs
  */
-export function checkMarketDataReport(reading: ReportReading, taskStarted: number, now: number): CheckResult[] {
+export function checkMarketDataReport(
+  reading: MarketDataReportOrError,
+  taskStarted: number,
+  now: number,
+): CheckResult[] {
   const report = reading instanceof Error ? undefined : reading;
   const isPredecessors = report !== undefined && report.startedAt < taskStarted - START_EVENT_DELAY.milliseconds;
   const outcome = isPredecessors
     ? inconclusive("only the previous worker has reported", "gvfx lease status")
-    : judgeExchangeComparison(reading, now);
+    : checkMarketDataMatchesExchange(reading, now);
   const isAwaited =
     outcome.verdict === "inconclusive" &&
-    outcome.fix !== PAUSED_HINT &&
+    outcome.fix !== CANDLE_FEED_PAUSED_FIX &&
     now - taskStarted < FIRST_COMPARISON_TIMEOUT.milliseconds;
   return [
     ...(isPredecessors ? [] : (report?.missing ?? [])).map((name) => ({
       id: MISSING_FUNCTION + name,
       title: "the app has the preload's functions",
-      outcome: failMissingFunctions([name]),
+      outcome: createMissingAppExportsFailure([name]),
     })),
     {
-      id: EXCHANGE_COMPARISON,
+      id: EXCHANGE_COMPARISON_CHECK_ID,
       title: "stored market data equals the exchange's",
       outcome: isAwaited ? inconclusive(outcome.detail, WAIT_HINT) : outcome,
     },
@@ -51,26 +59,28 @@ export function checkMarketDataReport(reading: ReportReading, taskStarted: numbe
 }
 
 const findComparisonHint = (checks: readonly CheckResult[]): string | undefined => {
-  const outcome = checks.find(({ id }) => id === EXCHANGE_COMPARISON)?.outcome;
+  const outcome = checks.find(({ id }) => id === EXCHANGE_COMPARISON_CHECK_ID)?.outcome;
   return outcome?.verdict === "inconclusive" ? outcome.fix : undefined;
 };
 
 /** Returns whether the worker is new, and may still finish its first comparison. */
-export const isComparisonAwaited = (checks: readonly CheckResult[]): boolean =>
+export const isFirstComparisonPending = (checks: readonly CheckResult[]): boolean =>
   findComparisonHint(checks) === WAIT_HINT;
 
 /** Returns whether a check is inconclusive because of a fault at the exchange. */
-export const isHeldByExchange = ({ outcome }: CheckResult): boolean =>
-  outcome.verdict === "inconclusive" && outcome.fix === EXCHANGE_HINT;
+export const isBlockedByExchangeFault = ({ outcome }: CheckResult): boolean =>
+  outcome.verdict === "inconclusive" && outcome.fix === EXCHANGE_OUTAGE_FIX;
 
 /** Returns whether a check failed on a fault that the worker has already confirmed, so that waiting cannot help. */
-export const isReportedFault = ({ id, outcome }: CheckResult): boolean =>
-  outcome.verdict === "fail" && (id === EXCHANGE_COMPARISON || id.startsWith(MISSING_FUNCTION));
+export const isConfirmedMarketDataFailure = ({ id, outcome }: CheckResult): boolean =>
+  outcome.verdict === "fail" && (id === EXCHANGE_COMPARISON_CHECK_ID || id.startsWith(MISSING_FUNCTION));
 
 /** Returns the baseline: IDs of the checks that do not pass before a release, and so are no regression after it. */
 export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
   return checks
-    .filter(({ id, outcome }) => (id === EXCHANGE_COMPARISON ? outcome.verdict === "fail" : outcome.verdict !== "pass"))
+    .filter(({ id, outcome }) =>
+      id === EXCHANGE_COMPARISON_CHECK_ID ? outcome.verdict === "fail" : outcome.verdict !== "pass",
+    )
     .map(({ id, outcome }) => (outcome.verdict === "fail" ? id : INCONCLUSIVE + id));
 }
 
@@ -85,10 +95,10 @@ export const isInBaseline = ({ id, outcome }: CheckResult, failedBefore: readonl
 export function findRegressions(checks: readonly CheckResult[], failedBefore: readonly string[]): CheckResult[] {
   const hint = findComparisonHint(checks);
   const excused = [
-    ...listChecksHeldByLock(checks),
-    ...(hint === undefined ? [] : [EXCHANGE_COMPARISON]),
-    ...(hint === PAUSED_HINT ? [WORKER_WRITES, "fresh"] : []),
-    ...checks.filter(isHeldByExchange).map(({ id }) => id),
+    ...listChecksBlockedByIngestLock(checks),
+    ...(hint === undefined ? [] : [EXCHANGE_COMPARISON_CHECK_ID]),
+    ...(hint === CANDLE_FEED_PAUSED_FIX ? [WORKER_WRITES_CHECK_ID, "fresh"] : []),
+    ...checks.filter(isBlockedByExchangeFault).map(({ id }) => id),
   ];
   return checks.filter(
     (check) => check.outcome.verdict !== "pass" && !excused.includes(check.id) && !isInBaseline(check, failedBefore),

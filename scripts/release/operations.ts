@@ -11,7 +11,7 @@ export interface AppCommit {
 }
 
 /** Displays what a step is doing. */
-export type Report = (line: string) => void;
+export type ReportStepProgress = (line: string) => void;
 
 interface AppDeploy {
   /** Whether the operator confirms the plan. An automatic rollback asks nobody. */
@@ -38,23 +38,23 @@ export interface ReleaseOperations {
   /** Returns warnings about the Convex functions' indexes. @throws ProblemError if the functions cannot be deployed */
   reviewFunctions(functions: string): Promise<string[]>;
   /** Returns a commit's images in the registry. It builds those that are not there, and keeps unchanged serving ones. */
-  prepareImages(commit: string, serving: AppImages, report: Report): Promise<AppImages>;
+  prepareImages(commit: string, serving: AppImages, report: ReportStepProgress): Promise<AppImages>;
   /** Pulls the images onto the app nodes. @returns warnings @throws Error if an available node cannot pull one */
-  pullImages(images: AppImages, report: Report): Promise<string[]>;
+  pullImages(images: AppImages, report: ReportStepProgress): Promise<string[]>;
   /** Writes the images to the lock file. */
   pinImages(images: AppImages): void;
   /** Caches a release's Convex functions on this machine, so that deploying them needs no checkout. */
   fetchFunctions(functions: string): Promise<void>;
   /** Describes how the Convex and Postgres schemas of two releases differ. */
   listSchemaChanges(from: string, to: string): string[];
-  deployFunctions(functions: string, report: Report): Promise<void>;
+  deployFunctions(functions: string, report: ReportStepProgress): Promise<void>;
   /** Plans the app stack with the images, shows the plan, and applies it. @returns false if it was declined */
   deployApp(images: AppImages, deploy: AppDeploy): Promise<boolean>;
   /** Waits until every allocation of the app runs the images. @returns a summary @throws Error if one does not */
   waitForImages(images: AppImages): Promise<string>;
   measureBaseline(): Promise<ReleaseBaseline>;
   /** Watches the error rate and the worker. The result is inconclusive if the release is no worse than its baseline. */
-  watchErrorRate(baseline: ReleaseBaseline, report: Report): Promise<CheckOutcome>;
+  watchErrorRate(baseline: ReleaseBaseline, report: ReportStepProgress): Promise<CheckOutcome>;
   /**
    * Runs the smoke checks. After a rollback, they wait neither for the restored worker's first poll nor for its
    * comparison with the exchange.

@@ -22,7 +22,7 @@ import { deployOneStack } from "../deploy/stacks";
 import { describeDueRenewal } from "../keys/rotation/certificates";
 import { openStoredClaims } from "../procedure/open-claims";
 import type { CheckResult } from "../health/acceptance/result";
-import { DATA_MOVE_FUNCTIONS, openReleaseHistory, type AppImages } from "../systems/app/release-history";
+import { FUNCTIONS_SOURCE_DATA_MOVE, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
 import type { NomadRole } from "../systems/connection";
 import { createConvexAccess } from "../systems/convex/access";
@@ -37,15 +37,21 @@ import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { isYes } from "../command/terminal";
 import type { AppSource } from "./app-source";
-import { openGateways, runReportChecks, runSmokeOnce, waitForImages, waitForSmokeChecks } from "./checks";
+import {
+  createWatchedGateways,
+  runMarketDataReportChecks,
+  runReleaseSmokeChecks,
+  waitUntilAllocationsRunImages,
+  waitForSmokeChecks,
+} from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
 import { createFunctionOperations } from "./functions";
 import { ReleaseImages } from "./images";
 import { listBaselineFailures } from "./market-data-checks";
 import { pullImages } from "./pull";
-import { checkWorkerStable, WORKER_STABLE } from "./worker-checks";
+import { checkWorkerStable, WORKER_STABLE_CHECK_ID } from "./worker-checks";
 import type { ReleaseOperations } from "./operations";
-import { observe } from "../procedure/observe";
+import { runDetectingSleepOrDisconnect } from "../procedure/observe";
 
 /** How long error rates are measured before a release. Gives each service 16 probes on an idle platform. */
 const BASELINE_DURATION = Duration.seconds(15);
@@ -90,8 +96,8 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     );
   };
   const runAllChecks = async (since?: number): Promise<CheckResult[]> => [
-    ...(await runSmokeOnce(connection, readWorkers, signal, since)),
-    ...(await runReportChecks(connection, readWorkers, signal)),
+    ...(await runReleaseSmokeChecks(connection, readWorkers, signal, since)),
+    ...(await runMarketDataReportChecks(connection, readWorkers, signal)),
   ];
   /**
    * Refuses a release during an unfinished data move or restore, whose half-copied data new Convex functions would
@@ -133,7 +139,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     findDataMoveFunctions() {
       const { app } = env.dataMove;
-      return app?.from === "folder" ? DATA_MOVE_FUNCTIONS : app?.revision;
+      return app?.from === "folder" ? FUNCTIONS_SOURCE_DATA_MOVE : app?.revision;
     },
     reviewCommit: (wanted, running) => source.review(wanted, running),
     ...createFunctionOperations(convex, source, context),
@@ -190,9 +196,9 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       await begin();
       return true;
     },
-    waitForImages: (images) => waitForImages(readJobs, images, { signal }),
+    waitForImages: (images) => waitUntilAllocationsRunImages(readJobs, images, { signal }),
     async measureBaseline() {
-      const gateways = await openGateways(connection);
+      const gateways = await createWatchedGateways(connection);
       const [errorRates, checks] = await Promise.all([
         measureErrorRates({ gateways, duration: BASELINE_DURATION, signal }),
         runAllChecks(),
@@ -201,17 +207,17 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     async watchErrorRate({ errorRates: before, failingChecks }, report) {
       const { watch: duration, maxErrorRate } = env.rollout;
-      const gateways = await observe(() => openGateways(connection), 2);
+      const gateways = await runDetectingSleepOrDisconnect(() => createWatchedGateways(connection), 2);
       const findOtherFailure = async (): Promise<string | undefined> => {
         // Ignore a failed read, because the smoke checks later read the same task events.
         const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);
-        return verdict !== "fail" || failingChecks.includes(WORKER_STABLE) ? undefined : detail;
+        return verdict !== "fail" || failingChecks.includes(WORKER_STABLE_CHECK_ID) ? undefined : detail;
       };
       return watchErrorRate({ gateways, duration, signal }, { maxErrorRate, before, findOtherFailure }, report);
     },
     runSmokeChecks(failing, after) {
       const runOnce = (): Promise<CheckResult[]> =>
-        after === "release" ? runAllChecks(deployBegan) : runSmokeOnce(connection, readWorkers, signal);
+        after === "release" ? runAllChecks(deployBegan) : runReleaseSmokeChecks(connection, readWorkers, signal);
       return waitForSmokeChecks(runOnce, failing, { signal });
     },
   };

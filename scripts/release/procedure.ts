@@ -24,14 +24,14 @@ import {
   nextReleaseId,
   recordDeployedImages,
   selectRollbackTarget,
-  type Author,
+  type ReleaseAuthorAndTime,
   type PendingRelease,
 } from "./history";
 import { findRegressions, isInBaseline } from "./market-data-checks";
-import type { AppCommit, ReleaseOperations, Report } from "./operations";
+import type { AppCommit, ReleaseOperations, ReportStepProgress } from "./operations";
 import { ProblemError } from "../../contracts/problem";
 import { currentWriteGuard } from "../command/write-guard";
-import { NotObserved, observe } from "../procedure/observe";
+import { InconclusiveResultError, runDetectingSleepOrDisconnect } from "../procedure/observe";
 
 /** Length at which the reason for a rollback is cut in the history. */
 const MAX_FAILURE_LENGTH = 300;
@@ -40,7 +40,7 @@ const CHECK_ATTEMPTS = 2;
 const HEALTHY_BASELINE: ReleaseBaseline = { errorRates: {}, failingChecks: [] };
 
 interface ReleaseContext {
-  readonly author: Author;
+  readonly author: ReleaseAuthorAndTime;
   /** The CLI's invocation, for messages. */
   readonly gvfx: string;
   readonly write: (text: string) => void;
@@ -139,11 +139,11 @@ export class ReleaseProcedure {
     const { operations, context } = this;
     let warnings: string[];
     try {
-      if (!(await observe(() => this.deploy(release)))) return { outcome: "declined" };
+      if (!(await runDetectingSleepOrDisconnect(() => this.deploy(release)))) return { outcome: "declined" };
       warnings = await this.verify(release, release.baseline!);
     } catch (error) {
       // Do not roll back before the plan was approved: that would apply a plan that nobody has seen.
-      if (context.signal.aborted || !this.began || error instanceof NotObserved) throw error;
+      if (context.signal.aborted || !this.began || error instanceof InconclusiveResultError) throw error;
       await currentWriteGuard()?.check();
       context.write(
         `${formatRelease(release)} failed: ${errorMessage(error)}\nRolling back to ${formatRelease(serving)}`,
@@ -181,14 +181,17 @@ export class ReleaseProcedure {
   private async verify({ images }: Release, baseline: ReleaseBaseline): Promise<string[]> {
     const { operations } = this;
     const warnings: string[] = [];
-    await observe(() => this.step("Check the allocations", () => operations.waitForImages(images)), CHECK_ATTEMPTS);
+    await runDetectingSleepOrDisconnect(
+      () => this.step("Check the allocations", () => operations.waitForImages(images)),
+      CHECK_ATTEMPTS,
+    );
     await this.step("Watch the error rate and the worker", async (report) => {
       const { verdict, detail } = await operations.watchErrorRate(baseline, report);
       if (verdict === "fail") throw new Error(detail);
       if (verdict === "inconclusive") warnings.push(detail);
       return detail;
     });
-    return [...warnings, ...(await observe(() => this.verifySmoke(baseline), CHECK_ATTEMPTS))];
+    return [...warnings, ...(await runDetectingSleepOrDisconnect(() => this.verifySmoke(baseline), CHECK_ATTEMPTS))];
   }
 
   private async verifySmoke(baseline: ReleaseBaseline): Promise<string[]> {
@@ -338,7 +341,7 @@ export class ReleaseProcedure {
     this.history = history;
   }
 
-  private async step<T>(title: string, run: (report: Report) => Promise<T>): Promise<T> {
+  private async step<T>(title: string, run: (report: ReportStepProgress) => Promise<T>): Promise<T> {
     const { reporter, signal } = this.context;
     let result!: T;
     await runProcedure(

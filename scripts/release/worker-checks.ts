@@ -3,14 +3,14 @@ import { mayBeEmpty, type Feed } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { pluralize } from "../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
-import { excuseExchangeFaults } from "../health/acceptance/exchange-faults";
+import { markInconclusiveOnExchangeFault } from "../health/acceptance/exchange-faults";
 import { WORKER_LOG_HINT } from "../health/acceptance/market-data-report";
 import { LIVE_FEEDS, readNewestRowTimes, type SmokeOptions } from "../health/acceptance/smoke";
 import { listJobFailures } from "../systems/nomad/failing-tasks";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 
-export const WORKER_STABLE = "worker-stable";
-export const WORKER_WRITES = "worker-writes";
+export const WORKER_STABLE_CHECK_ID = "worker-stable";
+export const WORKER_WRITES_CHECK_ID = "worker-writes";
 
 /**
  * The feeds that need the worker's REST cycle, which runs under the app's ingest lock. The app subscribes to trades,
@@ -21,9 +21,9 @@ const BASELINE_WINDOW = Duration.minutes(15);
 const LOCK_HINT = "wait until the lock is released";
 
 /** Returns the ids of the checks that cannot pass while the app's ingest lock holds the polled feeds back. */
-export function listChecksHeldByLock(checks: readonly { readonly outcome: CheckOutcome }[]): string[] {
+export function listChecksBlockedByIngestLock(checks: readonly { readonly outcome: CheckOutcome }[]): string[] {
   const isHeld = checks.some(({ outcome }) => outcome.verdict === "inconclusive" && outcome.fix === LOCK_HINT);
-  return isHeld ? [WORKER_WRITES, "fresh"] : [];
+  return isHeld ? [WORKER_WRITES_CHECK_ID, "fresh"] : [];
 }
 
 /**
@@ -75,5 +75,5 @@ export async function checkWorkerWrites(
   const [lock] = silent.every((feed) => POLLED_FEEDS.includes(feed)) ? await options.data.lockRuns() : [];
   return lock && !lock.finished && (lock.startedAt < started || lock.trigger === "manual")
     ? inconclusive(`${detail}: an earlier worker or a backfill holds the app's ingest lock`, LOCK_HINT)
-    : excuseExchangeFaults(fail(detail, WORKER_LOG_HINT), (await options.exchangeFaults?.()) ?? [], pairs);
+    : markInconclusiveOnExchangeFault(fail(detail, WORKER_LOG_HINT), (await options.exchangeFaults?.()) ?? [], pairs);
 }

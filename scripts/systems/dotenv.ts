@@ -1,6 +1,6 @@
 /** The parser of hand-written .env files, for secrets, settings and the data move. */
 
-export interface Assignment {
+export interface DotenvAssignment {
   readonly key: string;
   readonly value: string;
   /** Raw value, including quotes, without a trailing comment. */
@@ -10,7 +10,7 @@ export interface Assignment {
 }
 
 export interface ParsedDotenvFile {
-  readonly assignments: readonly Assignment[];
+  readonly assignments: readonly DotenvAssignment[];
   /** Numbers, starting at 1, of the lines that are not an assignment, a comment or blank. */
   readonly unparsedLines: readonly number[];
 }
@@ -29,7 +29,7 @@ const CLOSED_VALUE = new RegExp(String.raw`^((?:${QUOTED_PART.source}|[^"'\x60\\
  */
 export function parseDotenv(text: string): ParsedDotenvFile {
   const lines = text.replace(/^\uFEFF/, "").split(/\r\n|\r|\n/);
-  const assignments: Assignment[] = [];
+  const assignments: DotenvAssignment[] = [];
   const strays: number[] = [];
   for (let at = 0; at < lines.length; at += 1) {
     const line = lines[at].trim();

@@ -9,7 +9,7 @@ import { OPEN_PAGES_PATH } from "../../runtime/guardian/paging/conditions";
 import {
   parseSilences,
   SILENCES_VARIABLE,
-  type PageReport,
+  type OpenPagesResponse,
   type Silence,
 } from "../../runtime/guardian/paging/silences";
 import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
@@ -135,10 +135,10 @@ export async function readMarketDataReport(
  * Returns the guardian's open pages (alerts) and silences.
  * @throws Error if the guardian is unreachable, or has not yet loaded the pages that were open before it started
  */
-export async function readPageReport(
+export async function readOpenPagesAndSilences(
   connection: AllocationAccess & Pick<Connection, "env">,
   signal?: AbortSignal,
-): Promise<PageReport> {
+): Promise<OpenPagesResponse> {
   const gvfx = gvfxInvocation(connection.env.name);
   const guardians = await locateAllocations(connection, JOBS.guardian, { signal });
   if (guardians.length === 0) throw new Error(`${JOBS.guardian} is not running. Fix: ${gvfx} deploy cutover`);

@@ -9,7 +9,7 @@ import { NODE_KEEPALIVE_IDLE_MS } from "../../contracts/keepalive";
 import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { findProxy } from "./proxy";
-import { guarded } from "../command/write-guard";
+import { runGuardedWrite } from "../command/write-guard";
 
 /**
  * Default connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds.
@@ -121,7 +121,9 @@ export interface ClockOffset {
 
 /** Sends one HTTP request. @throws Unreachable when there is no HTTP response */
 export function request(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
-  return (options.method ?? "GET") === "GET" ? sendRequest(url, options) : guarded(() => sendRequest(url, options));
+  return (options.method ?? "GET") === "GET"
+    ? sendRequest(url, options)
+    : runGuardedWrite(() => sendRequest(url, options));
 }
 
 function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse> {

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
-import { guarded, untilRevoked } from "../command/write-guard";
+import { runGuardedWrite, withClaimRevokedSignal } from "../command/write-guard";
 
 export interface RunOptions {
   readonly cwd?: string;
@@ -51,7 +51,9 @@ export class RunFailed extends Error {
  * @throws Error when the program is not installed
  */
 export function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
-  return guarded(() => runProgram(program, args, { ...options, signal: untilRevoked(options.signal) }));
+  return runGuardedWrite(() =>
+    runProgram(program, args, { ...options, signal: withClaimRevokedSignal(options.signal) }),
+  );
 }
 
 async function runProgram(program: string, args: readonly string[], options: RunOptions): Promise<RunResult> {

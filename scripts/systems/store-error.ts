@@ -12,7 +12,7 @@ const vaultErrorSchema = z.object({ errors: z.array(z.string()) });
  * Returns the reason in a failed response as one line, or an empty string if it gives none.
  * @param sent secret values of the request, which are masked if the server repeats them
  */
-export function readStoreReason({ status, text }: HttpResponse, sent: readonly string[] = []): string {
+export function extractServerErrorMessage({ status, text }: HttpResponse, sent: readonly string[] = []): string {
   // Quote only Vault's `errors` or a failure's plain text. Any other response body may contain secrets.
   const json = parseJson(text);
   const errors = vaultErrorSchema.safeParse(json).data?.errors.join("; ");
@@ -28,9 +28,13 @@ export function readStoreReason({ status, text }: HttpResponse, sent: readonly s
 }
 
 /** Returns the response if its status is 200. @throws UnexpectedResponse with the server's reason otherwise */
-export function requireStoreSuccess(response: HttpResponse, what: string, sent?: readonly string[]): HttpResponse {
+export function requireStatus200WithReason(
+  response: HttpResponse,
+  what: string,
+  sent?: readonly string[],
+): HttpResponse {
   const { status } = response;
   if (status === 200) return response;
-  const reason = readStoreReason(response, sent);
+  const reason = extractServerErrorMessage(response, sent);
   throw new UnexpectedResponse(status, what, reason ? `${what} answered with status ${status}: ${reason}` : undefined);
 }

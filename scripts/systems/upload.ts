@@ -5,7 +5,7 @@ import { quoted } from "../../contracts/shell";
 
 const PART_BYTES = 8 * 2 ** 20;
 
-export interface Upload {
+export interface LocalFileWithChecksum {
   readonly file: string;
   readonly sha256: string;
 }
@@ -16,7 +16,7 @@ export interface Upload {
  */
 export async function uploadFile(
   runOnNode: (script: string) => Promise<string[]>,
-  { file, sha256 }: Upload,
+  { file, sha256 }: LocalFileWithChecksum,
   path: string,
 ): Promise<void> {
   const run = (script: string): Promise<string[]> =>

@@ -11,7 +11,7 @@ import {
   type RequestOptions,
   type TransportOptions,
 } from "./http";
-import { requireStoreSuccess } from "./store-error";
+import { requireStatus200WithReason } from "./store-error";
 
 export interface VaultHealth {
   readonly initialized: boolean;
@@ -111,7 +111,7 @@ export class VaultClient {
   async health(): Promise<VaultHealth> {
     const sentAt = Date.now();
     const response = await this.send("/v1/sys/health");
-    if (!HEALTH_STATUSES.includes(response.status)) requireStoreSuccess(response, "Vault's health");
+    if (!HEALTH_STATUSES.includes(response.status)) requireStatus200WithReason(response, "Vault's health");
     const health = healthSchema.parse(parseJsonBody(response, "Vault's health"));
     return {
       initialized: health.initialized,
@@ -221,7 +221,7 @@ export class VaultClient {
     const response = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
     // Callers recognize a conflict by its fixed message, which masking a short value could garble.
     const sent = response.text.includes(CHECK_AND_SET_FAILED) ? [] : Object.values({ ...before?.fields, ...fields });
-    requireStoreSuccess(response, `Writing Vault's secret ${path}`, sent);
+    requireStatus200WithReason(response, `Writing Vault's secret ${path}`, sent);
   }
 
   /** Lists the names in a folder of a KV version 2 mount. A subfolder's name ends with a slash. */
@@ -266,7 +266,7 @@ export class VaultClient {
 }
 
 function requireJson(response: HttpResponse, what: string): unknown {
-  return parseJsonBody(requireStoreSuccess(response, what), what);
+  return parseJsonBody(requireStatus200WithReason(response, what), what);
 }
 
 /** Returns a secret's string and number fields, converted to strings. */

@@ -19,7 +19,7 @@ import { connectToPlatformDatabase } from "../systems/platform-postgres";
 import { readSecretValue } from "../systems/secrets";
 import type { CutoverSide } from "../systems/sides";
 import { createConsulHaltStore, type HaltStore } from "./halt-store";
-import { readAgentStatus, type AgentStatus } from "./agent";
+import { readTradingAgentStatus, type TradingAgentStatus } from "./agent";
 import { readPositionsStatus, type PositionsStatus } from "./positions";
 
 const API_TOKEN = "API_TOKEN";
@@ -43,7 +43,7 @@ export interface TradingHaltClients {
   listDatabases(dataMoved: boolean): readonly KillSwitchDatabase[];
   /** Describes the unfinished procedures during which trading must not resume. */
   listBlockers(): Promise<readonly string[]>;
-  readAgent(): Promise<AgentStatus>;
+  readAgent(): Promise<TradingAgentStatus>;
   readPositions(): Promise<PositionsStatus>;
 }
 
@@ -81,7 +81,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
       if (dataMoved) return [{ name, clients: [...viaGateways(), ...viaSql, ...viaLegacy] }];
       return [platform, { name: "legacy", clients: viaLegacy }];
     },
-    readAgent: () => readAgentStatus(connection),
+    readAgent: () => readTradingAgentStatus(connection),
     readPositions: () => readPositionsStatus(connection, "read-legacy"),
     async listBlockers() {
       const claims = await openStoredClaims(connection).all();

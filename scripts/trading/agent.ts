@@ -4,14 +4,14 @@ import { serviceUrl } from "../../constructs/jobs/app-environment";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";
 import {
-  adviseOnResume,
-  describeAgentRun,
+  formatResumeInstructions,
+  describeTradingAgentRun,
   markIdleRuns,
-  readAgentRuns,
-  type AgentRun,
+  readTradingAgentRuns,
+  type TradingAgentRun,
 } from "../../runtime/guardian/agent-runs";
 import { writeStderr } from "../command/output";
-import { createAppReader } from "../systems/app/reader";
+import { createAppApiReader } from "../systems/app/reader";
 import { connect } from "../systems/connect";
 import type { Connection } from "../systems/connection";
 import { createWorkerLeaseClients } from "../worker/lease-access";
@@ -19,19 +19,19 @@ import { fullSubcommandName } from "../command/invocation";
 import { refuseExampleEnvironment } from "../systems/example-guard";
 
 /** The trading agent's runs that are not stopped, and how to resume each paused one. */
-export type AgentStatus =
-  { readonly runs: readonly (AgentRun & { readonly resume?: string })[] } | { readonly error: string };
+export type TradingAgentStatus =
+  { readonly runs: readonly (TradingAgentRun & { readonly resume?: string })[] } | { readonly error: string };
 
 /** Reads the trading agent's runs, from the app's API on Nomad once Nomad owns the worker. Never rejects. */
-export async function readAgentStatus(connection: Connection): Promise<AgentStatus> {
+export async function readTradingAgentStatus(connection: Connection): Promise<TradingAgentStatus> {
   const { env } = connection;
   if (!inPostgres(env.tuning.api, STORE_SWITCHES.trading)) return { runs: [] };
   const owner = await readWorkerOwner(connection).catch(() => undefined);
   try {
-    const read = createAppReader(connection, owner === "nomad" ? owner : undefined);
-    const runs = await markIdleRuns(read, await readAgentRuns(read), Date.now());
+    const read = createAppApiReader(connection, owner === "nomad" ? owner : undefined);
+    const runs = await markIdleRuns(read, await readTradingAgentRuns(read), Date.now());
     const frontend = serviceUrl(env, "frontend");
-    return { runs: runs.map((run) => (run.pause ? { ...run, resume: adviseOnResume(run, frontend) } : run)) };
+    return { runs: runs.map((run) => (run.pause ? { ...run, resume: formatResumeInstructions(run, frontend) } : run)) };
   } catch (error) {
     return { error: `the agent's runs could not be read: ${(error as Error).message}` };
   }
@@ -41,11 +41,11 @@ async function readWorkerOwner(connection: Connection): Promise<string | undefin
   return (await createWorkerLeaseClients(connection).sources.readKeys()).owner?.value;
 }
 
-export function formatAgentStatus(agent: AgentStatus): string[] {
+export function formatTradingAgentStatus(agent: TradingAgentStatus): string[] {
   if ("error" in agent) return [`A run may be paused: ${agent.error}`];
   if (agent.runs.length === 0) return ["The agent has no run."];
   return agent.runs.flatMap((run) => [
-    `The agent's ${describeAgentRun(run)}.`,
+    `The agent's ${describeTradingAgentRun(run)}.`,
     ...(run.resume ? [`To resume it: ${run.resume}`] : []),
   ]);
 }
@@ -69,11 +69,11 @@ const REPORTING_COMMANDS = [
 export function reportPausedRunsAfterProcedures(
   program: Command,
   environment: () => Environment,
-  { read = readAgentStatus, write = writeStderr } = {},
+  { read = readTradingAgentStatus, write = writeStderr } = {},
 ): void {
   program.hook("postAction", async (_, command) => {
     if (!REPORTING_COMMANDS.includes(fullSubcommandName(command)) || command.opts().dryRun) return;
     const agent = await read(connect(refuseExampleEnvironment(command, environment())));
-    if ("error" in agent || agent.runs.some(({ pause }) => pause)) write(formatAgentStatus(agent).join("\n"));
+    if ("error" in agent || agent.runs.some(({ pause }) => pause)) write(formatTradingAgentStatus(agent).join("\n"));
   });
 }

@@ -14,8 +14,8 @@ import { saveTradingCommand } from "./emergency/save";
 import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from "./operations";
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./format-halt";
-import { formatAgentStatus, type AgentStatus } from "./agent";
-import { findPositionFaults, formatPositions, listUnreadPositions, type PositionsStatus } from "./positions";
+import { formatTradingAgentStatus, type TradingAgentStatus } from "./agent";
+import { findPositionFaults, formatPositions, listPositionReadErrors, type PositionsStatus } from "./positions";
 
 interface TradingDependencies extends CommandIo {
   /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
@@ -55,7 +55,7 @@ async function confirmPositions(
   { json, say, logError, now }: CommandContext,
   ask: TradingDependencies["ask"],
 ): Promise<void> {
-  const isConfirmed = findPositionFaults(positions).length + listUnreadPositions(positions).length === 0;
+  const isConfirmed = findPositionFaults(positions).length + listPositionReadErrors(positions).length === 0;
   (isConfirmed ? say : logError)(formatPositions(positions, now()).join("\n"));
   if (isConfirmed) return;
   if (!ask || json) logError("Warning: trading resumes, although its positions are not confirmed by the exchange.");
@@ -73,7 +73,7 @@ export function createTradingCommand(environment: () => Environment, io: Trading
     { env, printResult }: CommandContext,
     state: TradingHaltState,
     lines: readonly string[],
-    details: { agent?: AgentStatus; positions?: PositionsStatus } = {},
+    details: { agent?: TradingAgentStatus; positions?: PositionsStatus } = {},
   ): void =>
     printResult({ environment: env.name, verdict: judgeTradingHalt(state), ...state, ...details }, lines.join("\n"));
   const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS_HELP);
@@ -114,7 +114,7 @@ export function createTradingCommand(environment: () => Environment, io: Trading
         confirmPositions((positions = await clients.readPositions()), context, ask),
       );
       const agent = await clients.readAgent();
-      print(context, state, [formatResumeResult(state), ...formatAgentStatus(agent)], { agent, positions });
+      print(context, state, [formatResumeResult(state), ...formatTradingAgentStatus(agent)], { agent, positions });
       return resumeExitCode(state);
     }),
   );
@@ -133,7 +133,7 @@ export function createTradingCommand(environment: () => Environment, io: Trading
       ]);
       const lines = [
         formatTradingStatus(state),
-        ...formatAgentStatus(agent),
+        ...formatTradingAgentStatus(agent),
         ...formatPositions(positions, context.now()),
       ];
       print(context, state, lines, { agent, positions });

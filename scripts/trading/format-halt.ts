@@ -29,7 +29,7 @@ export function formatHaltHeadline(state: TradingHaltState): string {
 }
 
 /** Returns which of the gateway and the kill switch are not confirmed to stop orders. */
-export function listUnconfirmedHaltLayers(state: TradingHaltState): string[] {
+export function listUnconfirmedHaltMechanisms(state: TradingHaltState): string[] {
   return [
     ...(judgeGatewayHalt(state) === "halted" ? [] : ["the gateway"]),
     ...(judgeKillSwitchHalt(state) === "halted" ? [] : ["the kill switch"]),
@@ -71,7 +71,7 @@ function formatReport(
 
 function adviseOnPartialHalt(state: TradingHaltState): string[] {
   return [
-    `Not confirmed: ${listUnconfirmedHaltLayers(state).join(" and ")}. Orders may still get through. The guardian completes the halt when it can.`,
+    `Not confirmed: ${listUnconfirmedHaltMechanisms(state).join(" and ")}. Orders may still get through. The guardian completes the halt when it can.`,
     "Fix: repeat `gvfx trading halt` until it exits with 0. To be certain now, disable the API key at the exchange.",
   ];
 }

@@ -2,15 +2,15 @@
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import {
   comparePositions,
-  describeDifference,
+  describePositionMismatch,
   describeUnsettledOrder,
-  formatSize,
+  formatPositionSize,
   RECONCILE_RUNBOOK,
   REJECTION_FIXES,
   type PositionComparison,
 } from "../../runtime/shared/position-comparison";
 import { formatDuration, formatTable } from "../command/format";
-import { readPositions, readPositionsWithLegacyBooks } from "../systems/app/positions";
+import { readPositions, readPositionsUsingLegacyDatabase } from "../systems/app/positions";
 import type { Connection } from "../systems/connection";
 import { createConsulHaltStore } from "./halt-store";
 import { firstErrorLine } from "./first-error-line";
@@ -43,7 +43,7 @@ export async function readPositionsStatus(
       error: `Consul cannot tell whether the data has moved (${firstErrorLine(error)})`,
     }));
     if (!hasTrades && beforeMove === "skip") return { skipped: "the trades are in legacy's database" };
-    const reading = await (hasTrades ? readPositions : readPositionsWithLegacyBooks)(connection);
+    const reading = await (hasTrades ? readPositions : readPositionsUsingLegacyDatabase)(connection);
     if (!reading.hasKey) return { skipped: "the API has no exchange key" };
     const app = typeof hasTrades === "boolean" ? reading.app : hasTrades;
     return comparePositions({ ...reading, app }, positions?.exclude);
@@ -64,7 +64,7 @@ export function findPositionFaults(status: PositionsStatus): PositionFault[] {
   const { positions, unsettled, rejected, errors } = status;
   const more = unsettled.length - MAX_LISTED_ORDERS;
   const differences = [
-    ...positions.filter(({ verdict }) => verdict === "differs").map(describeDifference),
+    ...positions.filter(({ verdict }) => verdict === "differs").map(describePositionMismatch),
     ...unsettled.slice(0, MAX_LISTED_ORDERS).map(describeUnsettledOrder),
     ...(more > 0 ? [`${more} newer orders are unsettled too (see --json)`] : []),
   ].map((what) => ({ page: "positions:books", what, help: `follow ${RECONCILE_RUNBOOK}` }));
@@ -74,7 +74,7 @@ export function findPositionFaults(status: PositionsStatus): PositionFault[] {
 }
 
 /** Returns a message for each failed read of the positions. `findPositionFaults` reports a rejection instead. */
-export function listUnreadPositions(status: PositionsStatus): string[] {
+export function listPositionReadErrors(status: PositionsStatus): string[] {
   if ("skipped" in status) return [];
   if ("error" in status) return [`the positions could not be read: ${status.error}`];
   const { app, exchange } = status.errors;
@@ -89,7 +89,7 @@ export function formatPositionTable(status: PositionsStatus, now: Date): string[
   if ("skipped" in status) return [`Positions are not compared, because ${status.skipped}.`];
   if ("error" in status) return ["Positions are UNKNOWN."];
   const { at, positions } = status;
-  const formatSide = (size: number | null): string => (size === null ? "not read" : formatSize(size));
+  const formatSide = (size: number | null): string => (size === null ? "not read" : formatPositionSize(size));
   const remarks = { equal: "", unread: "", "in-flight": "an order is in flight", differs: "DIFFERS" };
   const rows = positions.map((it) => [
     it.symbol,
@@ -115,7 +115,7 @@ function summarize({ positions, unsettled, errors }: PositionComparison): string
 /** Returns the table, followed by each fault and what could not be read. */
 export function formatPositions(status: PositionsStatus, now: Date): string[] {
   const faults = findPositionFaults(status);
-  const sentences = [...faults.map(({ what }) => what), ...listUnreadPositions(status)];
+  const sentences = [...faults.map(({ what }) => what), ...listPositionReadErrors(status)];
   return [
     ...formatPositionTable(status, now),
     ...sentences.map((text) => text[0].toUpperCase() + text.slice(1)),

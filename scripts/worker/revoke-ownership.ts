@@ -6,7 +6,7 @@ import type { Duration } from "../../contracts/units";
 import { HANDOVER_TIMEOUT, LEASE_POLL_INTERVAL, sleepUnlessAborted, type HandoverOptions } from "./handover";
 import type { LeaseStateApi } from "./sources";
 
-export interface RevokeOptions extends Pick<HandoverOptions, "signal" | "now" | "wait"> {
+export interface RevokeOwnershipOptions extends Pick<HandoverOptions, "signal" | "now" | "wait"> {
   /** Time allowed from the owner change until the lease is released. @default 60 s */
   readonly timeout?: Duration;
 }
@@ -35,7 +35,12 @@ type RevokeResult =
  */
 export async function revokeWorkerOwnership(
   sources: LeaseStateApi,
-  { timeout = HANDOVER_TIMEOUT, signal, now = () => performance.now(), wait = sleepUnlessAborted }: RevokeOptions = {},
+  {
+    timeout = HANDOVER_TIMEOUT,
+    signal,
+    now = () => performance.now(),
+    wait = sleepUnlessAborted,
+  }: RevokeOwnershipOptions = {},
 ): Promise<RevokeResult> {
   const began = now();
   const { owner } = await sources.readKeys();

@@ -7,14 +7,14 @@ import { STORE_SWITCHES } from "../../../contracts/app-store";
 import { silentProgress } from "../../../scripts/command/progress";
 import { buildImportModeSql } from "../../../scripts/data/convex/import-mode";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
-import { reduceSnapshot } from "../../../scripts/data/snapshot/reduce";
+import { copySnapshotWithEmptiedTables } from "../../../scripts/data/snapshot/reduce";
 import { formatImportCosts } from "../../../scripts/migration/data-move/bench-usage";
 import type { DataMoveStepResults } from "../../../scripts/migration/data-move/facts";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import type { DataMoveStepContext } from "../../../scripts/migration/data-move/step";
 import { createConvexAdminClient } from "../../../scripts/migration/data-move/adapters/convex-side";
 import { createCachingValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
-import { createGitRunner, extractFunctions } from "../../../scripts/systems/app/repository";
+import { createGitRunner, extractConvexFunctions } from "../../../scripts/systems/app/repository";
 import { formatBytes } from "../../../scripts/command/format";
 import { log } from "../../e2e/support/sequence";
 import { environment } from "../../jobs/support/example-environment";
@@ -102,13 +102,13 @@ export class TimedMove {
         snapshots: {
           ...double.snapshots,
           validate,
-          reduce: reduceSnapshot,
+          reduce: copySnapshotWithEmptiedTables,
           diff: async (a, b) =>
             (await diffSnapshots(a, b)).filter(({ added, removed, changed }) => added + removed + changed > 0),
         },
         app: {
           ...double.app,
-          place: (folder) => extractFunctions(createGitRunner(process.env, undefined), APP, "HEAD", folder),
+          place: (folder) => extractConvexFunctions(createGitRunner(process.env, undefined), APP, "HEAD", folder),
         },
         clock: { ...double.clock, now: () => new Date() },
       },

@@ -5,7 +5,7 @@ import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import {
-  apiAddresses,
+  resolveAppApiUrls,
   createBackfillConnections,
   ingestionRunTimeout,
 } from "../../../scripts/data/backfill/backfill-access";
@@ -16,15 +16,18 @@ import { environment as production } from "../../jobs/support/example-environmen
 const lab = loadEnvironment("lab");
 
 test("Nomad's API is reached through either node's gateway, legacy's on its host, and the lab's on loopback", () => {
-  expect(apiAddresses(connect(production), "nomad")).toEqual(["http://100.64.0.11:8787", "http://100.64.0.12:8787"]);
-  expect(apiAddresses(connect(production), "legacy")).toEqual(["http://100.64.0.31:8787"]);
-  expect(apiAddresses(connect(lab), "nomad")).toEqual(["http://127.0.0.1:18787", "http://127.0.0.1:28787"]);
-  expect(apiAddresses(connect(lab), "legacy")).toEqual(["http://127.0.0.1:18788"]);
+  expect(resolveAppApiUrls(connect(production), "nomad")).toEqual([
+    "http://100.64.0.11:8787",
+    "http://100.64.0.12:8787",
+  ]);
+  expect(resolveAppApiUrls(connect(production), "legacy")).toEqual(["http://100.64.0.31:8787"]);
+  expect(resolveAppApiUrls(connect(lab), "nomad")).toEqual(["http://127.0.0.1:18787", "http://127.0.0.1:28787"]);
+  expect(resolveAppApiUrls(connect(lab), "legacy")).toEqual(["http://127.0.0.1:18788"]);
   const hidden: Environment = {
     ...lab,
     lab: { ...lab.lab!, published: lab.lab!.published.filter(({ port }) => port !== 8787) },
   };
-  expect(() => apiAddresses(connect(hidden), "legacy")).toThrow(/ 8787 .* legacy.*lab\.published/);
+  expect(() => resolveAppApiUrls(connect(hidden), "legacy")).toThrow(/ 8787 .* legacy.*lab\.published/);
 });
 
 test("without a token, Nomad's API is not called, and the error says where to find the token", async () => {

@@ -6,7 +6,7 @@ import { edited } from "../../environments/support/edit";
 import {
   assessCandleCoverage,
   assessFeedCoverage,
-  coverageWindow,
+  computeCoverageWindow,
   type CoverageSettings,
   type RowTimestampsResult,
 } from "../../../scripts/data/backfill/assess";
@@ -27,14 +27,14 @@ function grid(stepMs: number, from: number): number[] {
   return Array.from({ length: Math.floor((NOW - first) / stepMs) + 1 }, (_, i) => first + i * stepMs);
 }
 const candles = (interval: string, stepMs: number): number[] =>
-  grid(stepMs, coverageWindow("candles", settings, NOW, interval).from);
+  grid(stepMs, computeCoverageWindow("candles", settings, NOW, interval).from);
 const whole = (): Map<string, RowTimestampsResult> =>
   new Map<string, RowTimestampsResult>([
     ["1m", candles("1m", MINUTE)],
     ["1h", candles("1h", 60 * MINUTE)],
   ]);
 const every = (stepMs: number, feed: "ticker" | "funding"): number[] =>
-  grid(stepMs, coverageWindow(feed, settings, NOW).from);
+  grid(stepMs, computeCoverageWindow(feed, settings, NOW).from);
 
 test("a full day of candles in every interval passes", () => {
   expect(assessCandleCoverage("BTC-USDT", whole(), settings, NOW)).toMatchObject({
@@ -122,7 +122,7 @@ test("a failure together with an inconclusive result is a failure, and both are 
 });
 
 test("an interval as long as the window is checked over two candles", () => {
-  const month = coverageWindow("candles", settings, NOW, "1M");
+  const month = computeCoverageWindow("candles", settings, NOW, "1M");
   expect(NOW - month.from).toBeGreaterThan(60 * 24 * 3_600_000);
   const cell = assessCandleCoverage(
     "BTC-USDT",

@@ -14,7 +14,7 @@ import { createConvexQueryClient } from "../../../scripts/systems/convex/queries
 import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
-import type { ReportReading } from "../../../scripts/data/backfill/worker-report";
+import type { MarketDataReportOrError } from "../../../scripts/data/backfill/worker-report";
 import { reportAt } from "../../health/acceptance/support/worker-report";
 import { nonEmpty } from "../../support/non-empty";
 import { startPlatform, TOKEN, type Platform } from "./support/platform";
@@ -32,7 +32,7 @@ const env: Environment = {
 let platform: Platform;
 let folder: string;
 let now: number;
-let workerReport: ReportReading;
+let workerReport: MarketDataReportOrError;
 let output: string[];
 let errorLines: string[];
 beforeEach(async () => {
@@ -150,7 +150,7 @@ describe("coverage", () => {
     ]);
   });
 
-  const withHole = (from: number): ReportReading => ({
+  const withHole = (from: number): MarketDataReportOrError => ({
     ...reportAt(now),
     repair: {
       percent: 100,

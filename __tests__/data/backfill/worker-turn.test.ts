@@ -1,7 +1,7 @@
 /** A backfill beside a double of the app's scheduler, second by second. */
 import { Duration } from "../../../contracts/units";
 import type { IngestionRun } from "../../../scripts/data/backfill/market-data";
-import { isWorkersTurn } from "../../../scripts/data/backfill/worker-turn";
+import { shouldWaitForWorkerPoll } from "../../../scripts/data/backfill/worker-turn";
 
 function simulate({ callSeconds = 8, from = 30, yields = true, workerStopsAt = Infinity }) {
   const runs: IngestionRun[] = [];
@@ -9,7 +9,7 @@ function simulate({ callSeconds = 8, from = 30, yields = true, workerStopsAt = I
   for (let second = 0, end = -60; second < 1_800; second++) {
     const isPoll = second % 60 === 0 && second - end >= 60 && second < workerStopsAt;
     const mayCall =
-      second >= Math.max(from, end) && !(yields && isWorkersTurn(runs, second * 1_000, Duration.minutes(1)));
+      second >= Math.max(from, end) && !(yields && shouldWaitForWorkerPoll(runs, second * 1_000, Duration.minutes(1)));
     if (!isPoll && !mayCall) continue;
     if (isPoll) polls.push(second);
     end = second + (isPoll ? 10 : callSeconds);

@@ -12,7 +12,7 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
 import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
-import type { S3Key } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
+import type { S3AccessKey } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
 import { parsed } from "../../command/support/parsed";
 import { environment } from "../../jobs/support/example-environment";
 import { describeUnless } from "../../systems/terraform/support/terraform";
@@ -46,7 +46,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
 
   const repositoryIn = (bucket: string) => `s3:${minio.url}/${bucket}/production`;
   const asAdministrator = (script: string) => runAsAdministrator(minio, script);
-  const asNode = ({ accessKeyId, secretAccessKey }: S3Key, script: string) =>
+  const asNode = ({ accessKeyId, secretAccessKey }: S3AccessKey, script: string) =>
     minio.runScript(
       `cd; echo junk >junk; export MC_REGION=${REGION}
       export MC_HOST_node=${minio.url.replace("//", `//${accessKeyId}:${secretAccessKey}@`)}; ${script}`,
@@ -58,7 +58,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
     );
 
   /** Runs a `gvfx data` command on blank nodes. */
-  async function gvfxData(args: readonly string[], bucket: string, key: S3Key) {
+  async function gvfxData(args: readonly string[], bucket: string, key: S3AccessKey) {
     const root = join(folder.root, `restore-${++restores}`);
     for (const each of ["server-1", "server-2", "engine", "programs"]) mkdirSync(join(root, each), { recursive: true });
     for (const double of ["docker.mjs", "mc.sh", "ssh.sh"])
@@ -140,7 +140,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
 
   test("is copied and pruned with the nodes' S3 key, and restores exactly after that key overwrote and deleted it", async () => {
     const task = new ResticTask(folder);
-    const runJob = (bucket: string, key: S3Key): void => {
+    const runJob = (bucket: string, key: S3AccessKey): void => {
       const { status } = task.start({
         S3_REPOSITORY: repositoryIn(bucket),
         S3_REGION: REGION,

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { OutageRetry } from "../../../runtime/backup/outage-retry";
+import { FailedBackupRunRetrier } from "../../../runtime/backup/outage-retry";
 import { RunFolder } from "./support/run-folder";
 
 test.each([
@@ -21,7 +21,7 @@ test.each([
   };
   let problem: string | undefined;
   const settings = { backupJob: "b", streamsFolder: join(volume.data, "stream") };
-  const retries = new OutageRetry(
+  const retries = new FailedBackupRunRetrier(
     settings,
     nomadDouble,
     () => ({ problem, base: "a" }),

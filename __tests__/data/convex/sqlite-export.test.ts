@@ -1,5 +1,5 @@
 import { estimateDataSize } from "../../../scripts/data/convex/size";
-import { planSqliteExport, requireSafeToRead } from "../../../scripts/data/convex/sqlite-export";
+import { planSqliteExport, requireSafeSqliteTableScan } from "../../../scripts/data/convex/sqlite-export";
 import { estimateTradingHalt, refineDataSize } from "../../../scripts/migration/data-move/estimate";
 import { Duration } from "../../../contracts/units";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
@@ -53,20 +53,22 @@ test.each([0, 999, 1_000, 1_001, 12_345])(
 
 test("an export that would take quadratic time is refused, and is accepted with the page size that the error suggests", async () => {
   const rows = { runs: 5, candles: 1_000_000 };
-  const error = await requireSafeToRead(convex(sqlite(), rows), { acceptLowMemory: true }).catch((it) => it);
+  const error = await requireSafeSqliteTableScan(convex(sqlite(), rows), { acceptLowMemory: true }).catch((it) => it);
   const exportPageSize = Number(/Fix: restart it with EXPORT_WORKER_PAGE_SIZE=(\d+)/.exec(error.message)![1]);
-  await expect(requireSafeToRead(convex(sqlite({ exportPageSize }), rows), {})).resolves.toBeUndefined();
+  await expect(requireSafeSqliteTableScan(convex(sqlite({ exportPageSize }), rows), {})).resolves.toBeUndefined();
 });
 
 test.each([1e9, undefined])("with %s bytes available, an export needs --accept-low-memory", async (availableBytes) => {
   const instance = convex(sqlite({ availableBytes, exportPageSize: 1e7 }), { runs: 5, candles: 3_000_000 });
-  await expect(requireSafeToRead(instance, {})).rejects.toThrow(/3000000 rows of candles .*--accept-low-memory/);
-  await expect(requireSafeToRead(instance, { acceptLowMemory: true })).resolves.toBeUndefined();
+  await expect(requireSafeSqliteTableScan(instance, {})).rejects.toThrow(
+    /3000000 rows of candles .*--accept-low-memory/,
+  );
+  await expect(requireSafeSqliteTableScan(instance, { acceptLowMemory: true })).resolves.toBeUndefined();
   expect(instance.read).toEqual([]);
 });
 
 describe("exporting 1 GB on a 16 GB Mac", () => {
-  const check = (backend: object) => requireSafeToRead(convex(sqlite(backend), { candles: 2_100_000 }), {});
+  const check = (backend: object) => requireSafeSqliteTableScan(convex(sqlite(backend), { candles: 2_100_000 }), {});
 
   test("needs only a restart with a larger page size if 14 GB of memory are available", async () => {
     await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(/SIZE=4200000 [^;]* GiB in total\. /);
@@ -109,9 +111,9 @@ test.each([
 
 test("a backend on a database server is not limited, and one that cannot be inspected gets a warning", async () => {
   const say = jest.fn();
-  await requireSafeToRead(convex({ store: "server" }, { candles: 1e9 }), { say });
+  await requireSafeSqliteTableScan(convex({ store: "server" }, { candles: 1e9 }), { say });
   expect(say).not.toHaveBeenCalled();
-  await requireSafeToRead(convex(new Error("no route"), { candles: 1e9 }), { say });
+  await requireSafeSqliteTableScan(convex(new Error("no route"), { candles: 1e9 }), { say });
   expect(say).toHaveBeenCalledWith(expect.stringMatching(/^Warning: .*no route/));
 });
 

@@ -1,7 +1,7 @@
 /** Write markers, against a server that responds like Convex's `/api/document_deltas`. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { createWriteMarker, findTablesWrittenSince } from "../../../scripts/data/convex/write-marker";
+import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../../scripts/data/convex/write-marker";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
 
 /** A timestamp that a float cannot represent. */
@@ -40,7 +40,7 @@ afterAll(() => new Promise((done) => server.close(done)));
 beforeEach(() => void ([log, fileIds, status, served, echoesCursor] = [["old", "old"], ["f1"], 200, 0, false]));
 
 test("exactly the documents and files written after the marker are reported", async () => {
-  const marker = await createWriteMarker(instance());
+  const marker = await createChangeLogCheckpoint(instance());
   expect(await findTablesWrittenSince(instance(), marker)).toEqual([]);
   log.push("trades", "candles");
   fileIds = ["f2"];
@@ -48,17 +48,17 @@ test("exactly the documents and files written after the marker are reported", as
 });
 
 test("a log that cannot be read is an error, not an absence of writes", async () => {
-  const marker = await createWriteMarker(instance());
+  const marker = await createChangeLogCheckpoint(instance());
   status = 404;
   await expect(findTablesWrittenSince(instance(), marker)).rejects.toThrow(/404/);
 });
 
 test("creating a marker reads no change, although the backend's clock is ahead", async () => {
-  await createWriteMarker(instance());
+  await createChangeLogCheckpoint(instance());
   expect(served).toBe(0);
 });
 
 test("a backend that does not report the end of its log yields no marker", async () => {
   echoesCursor = true;
-  await expect(createWriteMarker(instance())).rejects.toThrow(/end of its change log/);
+  await expect(createChangeLogCheckpoint(instance())).rejects.toThrow(/end of its change log/);
 });

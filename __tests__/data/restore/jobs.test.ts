@@ -5,7 +5,7 @@ import { postgresJob } from "../../../constructs/jobs/postgres";
 import { renderJob } from "../../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { Duration } from "../../../contracts/units";
-import { NomadDataJobControl, pinnedNode } from "../../../scripts/data/restore/swap/jobs";
+import { NomadDataJobControl, findPinnedNodeName } from "../../../scripts/data/restore/swap/jobs";
 import { problem } from "../../command/support/problem";
 import { environment } from "../../jobs/support/example-environment";
 import { ALLOCATION } from "../../systems/support/nomad-doubles";
@@ -90,11 +90,11 @@ const allocation = (ID: string, ClientStatus: string, changes: object = {}) => (
 });
 
 test("the node that a job is pinned to is read from both Nomad's job and the platform's rendered job", () => {
-  expect(pinnedNode(pinned("server-2"))).toBe("server-2");
+  expect(findPinnedNodeName(pinned("server-2"))).toBe("server-2");
   const rendered = renderJob(postgresJob(environment, UNPINNED_IMAGES)) as unknown as {
-    Job: Parameters<typeof pinnedNode>[0];
-  } & Parameters<typeof pinnedNode>[0];
-  expect(pinnedNode(rendered.Job ?? rendered)).toBe("server-1");
+    Job: Parameters<typeof findPinnedNodeName>[0];
+  } & Parameters<typeof findPinnedNodeName>[0];
+  expect(findPinnedNodeName(rendered.Job ?? rendered)).toBe("server-1");
 });
 
 test("lists each job with its state and node", async () => {

@@ -1,6 +1,6 @@
 import {
   chooseRestorePoint,
-  requireLastMark,
+  requireLastRecoveryPointOfStream,
   type RestorePointSelector,
 } from "../../../scripts/data/restore/select/points";
 import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
@@ -140,7 +140,8 @@ test("of the sources that end at a stalled mark, the newest is chosen, because i
 });
 
 test("unmarked WAL is replayed only after a stream's last mark", () => {
-  const check = (selector: RestorePointSelector) => () => requireLastMark(CATALOG, choose(selector), selector);
+  const check = (selector: RestorePointSelector) => () =>
+    requireLastRecoveryPointOfStream(CATALOG, choose(selector), selector);
   for (const selector of [{}, { to: minute(275) }, { at: minute(180) }, { snapshot: "4444" }])
     expect(check(selector)).not.toThrow();
   for (const selector of [{ to: minute(270) }, { at: minute(274) }, { snapshot: "cccc" }])

@@ -6,8 +6,8 @@ import { ingestedPairs } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { exchangeSymbol } from "../../../lab/doubles/backend/pairs";
-import { AGENT_PATH } from "../../../runtime/guardian/agent-runs";
-import { listRecentRuns, type IngestLock } from "../../../runtime/shared/ingest-locks";
+import { TRADING_AGENT_API_PATH } from "../../../runtime/guardian/agent-runs";
+import { listRecentIngestionRuns, type IngestLock } from "../../../runtime/shared/ingest-locks";
 import { INGEST_LOCK_FEED } from "../../../scripts/data/backfill/market-data";
 import { request } from "../../../scripts/systems/http";
 import { gvfx, runCli } from "./lab-cli";
@@ -35,7 +35,7 @@ export async function callApp(method: string, path: string, body?: object, timeo
 }
 
 export const readRun = async (): Promise<{ status: string; updated_at: string }> =>
-  (await callApp("GET", `${AGENT_PATH}/runs`))[0];
+  (await callApp("GET", `${TRADING_AGENT_API_PATH}/runs`))[0];
 /** The exit status is 3 if legacy's API was stopped without a cutover. */
 export const readTradingStatus = () => gvfx("trading status", { accept: [0, 3] });
 export const isAgentPage = ({ kind, severity }: ReceivedAlert) => kind === "agent" && severity === "critical";
@@ -54,9 +54,10 @@ export async function expectPauseReported(): Promise<void> {
   expect((await readRun()).status).toBe("paused");
 }
 
-export const listOpenLocks = async () => (await listRecentRuns(CONVEX)).filter(({ status }) => status === "running");
+export const listOpenLocks = async () =>
+  (await listRecentIngestionRuns(CONVEX)).filter(({ status }) => status === "running");
 export const readLockStatus = async ({ id }: IngestLock) =>
-  (await listRecentRuns(CONVEX)).find((run) => run.id === id)?.status;
+  (await listRecentIngestionRuns(CONVEX)).find((run) => run.id === id)?.status;
 
 export const delayBackfill = (ms: number) =>
   request(`${EXCHANGE}/lab/slow-candles?interval=${SLOW_INTERVAL}&ms=${ms}`, { method: "PUT" });
@@ -108,7 +109,12 @@ export async function startPaperAgent(pair: string): Promise<void> {
   const { id: riskLimitSetId } = await callApp("POST", "/risk-limits", { name: "lab", ...limits });
   // A run needs a model version. This one makes no decision, so it is not trained.
   await requestApp("INSERT INTO agent_versions (id, name) VALUES (gen_random_uuid(), 'untrained')");
-  await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair, riskLimitSetId, learningEnabled: false });
+  await callApp("POST", `${TRADING_AGENT_API_PATH}/start`, {
+    mode: "paper",
+    pair,
+    riskLimitSetId,
+    learningEnabled: false,
+  });
 }
 
 export async function awaitFreshFeeds(pair: string): Promise<void> {

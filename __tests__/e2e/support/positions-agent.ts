@@ -1,5 +1,5 @@
 /** Makes the app's real API place live orders. The RL service's double follows the signal that a decision is given. */
-import { AGENT_PATH } from "../../../runtime/guardian/agent-runs";
+import { TRADING_AGENT_API_PATH } from "../../../runtime/guardian/agent-runs";
 import { createFakeModelArtifact } from "../../../lab/doubles/rl-service/model";
 import { requestApp, eventually } from "./lab-fixture";
 import { requestApi } from "./order-attempts";
@@ -26,7 +26,7 @@ export async function callApi(method: "GET" | "POST" | "PUT" | "PATCH", path: st
 }
 
 async function listRuns(): Promise<{ id: string; pair: string; status: string }[]> {
-  return callApi("GET", `${AGENT_PATH}/runs`);
+  return callApi("GET", `${TRADING_AGENT_API_PATH}/runs`);
 }
 
 function enableSources(types: readonly string[], enabled: boolean): Promise<unknown> {
@@ -61,7 +61,12 @@ export async function startLiveRuns(pairs: readonly string[]): Promise<void> {
     await eventually(240, async () =>
       expect(await requestApp(`SELECT 1 FROM bingx_mark_index_prices WHERE pair = '${pair}' LIMIT 1`)).toEqual(["1"]),
     );
-    await callApi("POST", `${AGENT_PATH}/start`, { mode: "live", pair, riskLimitSetId, featureSetVersionId });
+    await callApi("POST", `${TRADING_AGENT_API_PATH}/start`, {
+      mode: "live",
+      pair,
+      riskLimitSetId,
+      featureSetVersionId,
+    });
   }
   // The start's quality gate would want a history of signals.
   await enableSources(["signals"], true);
@@ -84,7 +89,10 @@ export async function enter(pair: string, side: "long" | "short" = "long"): Prom
     timestamp: new Date(Date.now() - ageMs).toJSON(),
   }));
   const signals = [{ source: "news", timestamp: candles[1].timestamp, score: side === "long" ? 1 : -1 }];
-  const result = await callApi("POST", `${AGENT_PATH}/runs/${run.id}/decisions`, { market: { candles }, signals });
+  const result = await callApi("POST", `${TRADING_AGENT_API_PATH}/runs/${run.id}/decisions`, {
+    market: { candles },
+    signals,
+  });
   if (!result.tradeId) throw new Error(`the agent placed no order on ${pair}: ${JSON.stringify(result)}`);
   return readTrade(result.tradeId);
 }

@@ -1,13 +1,13 @@
 /** The real page store, with a double of the outbox that delivers at once. */
 import { PageStore } from "../../../runtime/guardian/paging/store";
-import type { MonitorMemory } from "../../../runtime/guardian/state";
+import type { PersistedMonitorState } from "../../../runtime/guardian/state";
 
 /** A message's kind, severity, summary and facts. */
 export type RecordedAlert = Record<string, string>;
 
 export class PageRecorder {
   pages!: PageStore;
-  memory: MonitorMemory = {};
+  memory: PersistedMonitorState = {};
 
   constructor(
     private readonly now: () => number,

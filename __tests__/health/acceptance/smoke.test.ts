@@ -2,7 +2,7 @@ import { Duration } from "../../../contracts/units";
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import { expectTranscript } from "../../command/support/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { describeTwoWorkers, selectPublicAddress } from "../../../scripts/health/acceptance/options";
+import { describeDuplicateWorkers, selectWorkerPublicAddress } from "../../../scripts/health/acceptance/options";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
 import { formatAcceptanceResult } from "../../../scripts/health/acceptance/report";
 import {
@@ -222,7 +222,7 @@ test("if the exchange has an allowlist, the worker's address must be on it", asy
 test("the checked public address is the running worker's, or the standby's before the handover", () => {
   const state = (childPid: number | null, address: string) => ({ childPid, publicAddress: { address } }) as never;
   const [standby, running] = [state(null, "198.51.100.7"), state(12, "198.51.100.8")];
-  const selected = [[standby], [standby, running], []].map((states) => selectPublicAddress(states)?.address);
+  const selected = [[standby], [standby, running], []].map((states) => selectWorkerPublicAddress(states)?.address);
   expect(selected).toEqual(["198.51.100.7", "198.51.100.8", undefined]);
 });
 
@@ -234,7 +234,7 @@ test("a legacy host that cannot be checked may run a second worker", async () =>
   const judge = async (unleased: LeaseStatus["seen"]["unleased"]) =>
     wrong(
       await smoke({
-        twoWorkers: async () => describeTwoWorkers({ verdict: "held", seen: { unleased } } as LeaseStatus),
+        twoWorkers: async () => describeDuplicateWorkers({ verdict: "held", seen: { unleased } } as LeaseStatus),
       }),
     );
   expect(await judge([])).toEqual({});

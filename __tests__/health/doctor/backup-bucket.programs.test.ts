@@ -3,8 +3,8 @@
  * shell.
  */
 import { parseS3Repository } from "../../../contracts/s3-repository";
-import { checkBucket, planBucketCheck } from "../../../scripts/health/doctor/checks/backup-bucket";
-import type { S3Key } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
+import { checkBucket, createBackupBucketCheckOrSkip } from "../../../scripts/health/doctor/checks/backup-bucket";
+import type { S3AccessKey } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
 import type { Connection } from "../../../scripts/systems/connection";
 import { run } from "../../../scripts/systems/run";
 import { existing } from "../../cluster/support/cluster";
@@ -18,7 +18,7 @@ const WRITER = { accessKeyId: MINIO_KEYS.AWS_ACCESS_KEY_ID, secretAccessKey: MIN
 const READER = { accessKeyId: MINIO_KEYS.BACKUP_STORE_KEY_ID, secretAccessKey: MINIO_KEYS.BACKUP_STORE_SECRET };
 const ROOT = { accessKeyId: MINIO_KEYS.MINIO_ROOT_USER, secretAccessKey: MINIO_KEYS.MINIO_ROOT_PASSWORD };
 
-const check = (repository: string, key: S3Key) =>
+const check = (repository: string, key: S3AccessKey) =>
   checkBucket({ repository, region: "us-east-1" }, key, async (script) => {
     expect(script).not.toContain(key.secretAccessKey);
     return (await run("sh", ["-s"], { input: script, env: { no_proxy: "*" } })).output.split("\n");
@@ -115,7 +115,7 @@ test.each([
     (input) => void (input.dataPlane.backup.s3 = { repository: "s3:http://127.0.0.1:1/b-1", region: "x" }),
   );
   const connectionDouble = { env, secrets: () => ({ read: async () => ({ fields }) }) } as unknown as Connection;
-  const { checks, skipped } = await planBucketCheck(connectionDouble);
+  const { checks, skipped } = await createBackupBucketCheckOrSkip(connectionDouble);
   expect([checks.length, skipped.length]).toEqual([count, 1 - count]);
 });
 

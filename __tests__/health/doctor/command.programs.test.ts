@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { onTailnet } from "../../../constructs/tailnet/policy";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { allChecks, doctorCommand, type DoctorDependencies } from "../../../scripts/health/doctor/command";
+import { listDoctorChecks, doctorCommand, type DoctorDependencies } from "../../../scripts/health/doctor/command";
 import type { CheckVerdict } from "../../../scripts/command/outcome";
 import { expectTranscript } from "../../command/support/transcript";
 import { pinned } from "../../jobs/support/example-environment";
@@ -211,10 +211,10 @@ describe("when everything matches the environment", () => {
       environment: "production",
       verdict: "pass",
       status: 0,
-      counts: { fail: 0, inconclusive: 0, pass: allChecks(env, { forDeploy: true }).length },
+      counts: { fail: 0, inconclusive: 0, pass: listDoctorChecks(env, { forDeploy: true }).length },
     });
     expect(report.checks.map((check) => check.id)).toEqual(
-      allChecks(env, { forDeploy: true }).map((check) => check.id),
+      listDoctorChecks(env, { forDeploy: true }).map((check) => check.id),
     );
     // The file used to time the disk was removed.
     expect(execFileSync("find", [files, "-name", ".gvfx-doctor*"], { encoding: "utf8" })).toBe("");
@@ -224,7 +224,7 @@ describe("when everything matches the environment", () => {
     nodes();
     const { text, status } = await run();
     const lines = text.split("\n");
-    for (const { title, target } of allChecks(env, { forDeploy: true })) {
+    for (const { title, target } of listDoctorChecks(env, { forDeploy: true })) {
       const from = lines.indexOf(target);
       expect(from).toBeGreaterThan(0);
       expect(lines.slice(from).find((line) => line.startsWith("  ✓ pass") && line.includes(title))).toBeDefined();
@@ -287,7 +287,7 @@ test("status 3 without credentials: checks that need them are inconclusive and n
   expect(report.counts.fail).toBe(0);
   const unseen = report.checks.filter((check) => check.verdict === "inconclusive");
   expect(unseen.map((check) => check.id)).toEqual(
-    [...allChecks(env, { forDeploy: true })]
+    [...listDoctorChecks(env, { forDeploy: true })]
       .filter((check) => check.needs.some((need) => /TOKEN|KEY|PASSWORD/.test(need)))
       .map((check) => check.id),
   );

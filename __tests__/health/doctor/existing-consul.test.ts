@@ -5,18 +5,24 @@ import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
 import { consulSettingsOutcome, consulTokensOutcome } from "../../../scripts/health/doctor/checks/node-consul";
 import type {
-  AgentConfig,
-  AgentProcess,
+  ConsulAgentRuntimeConfig,
+  ConsulAgentProcess,
   InspectedConsulAgent,
 } from "../../../scripts/health/doctor/existing-consul/agent";
 import { buildSettingsFixCommands } from "../../../scripts/health/doctor/existing-consul/fix";
-import { missingSettings, type ConsulAgentSettings } from "../../../scripts/health/doctor/existing-consul/settings";
+import {
+  findMissingConsulAgentSettings,
+  type ConsulAgentSettings,
+} from "../../../scripts/health/doctor/existing-consul/settings";
 import { colocated } from "../../environments/support/colocated";
 
 const env = parseEnvironment("production", colocated);
 const node = { name: "server-1", address: "100.64.0.11", role: "app" } as const;
 
-function agent(config: Partial<AgentConfig> = {}, process: Partial<AgentProcess> = {}): InspectedConsulAgent {
+function agent(
+  config: Partial<ConsulAgentRuntimeConfig> = {},
+  process: Partial<ConsulAgentProcess> = {},
+): InspectedConsulAgent {
   return {
     state: "readable",
     config: {
@@ -60,7 +66,7 @@ function agent(config: Partial<AgentConfig> = {}, process: Partial<AgentProcess>
 
 const BOTH = "127.0.0.1 100.64.0.11";
 
-test.each<[string, Partial<AgentConfig>, ConsulAgentSettings]>([
+test.each<[string, Partial<ConsulAgentRuntimeConfig>, ConsulAgentSettings]>([
   ["has everything", {}, {}],
   [
     "is a default client",
@@ -81,12 +87,12 @@ test.each<[string, Partial<AgentConfig>, ConsulAgentSettings]>([
   ["refuses the lease's TTL", { SessionTTLMin: "1m0s" }, { session_ttl_min: "10s" }],
   ["elects slowly", { ConsulRaftHeartbeatTimeout: "5s" }, { "performance.raft_multiplier": 1 }],
 ])("lists the missing settings of an agent that %s", (_what, config, settings) => {
-  expect(missingSettings(env, node, agent(config))).toEqual(settings);
+  expect(findMissingConsulAgentSettings(env, node, agent(config))).toEqual(settings);
 });
 
 test("a longer lease tolerates a slower election", () => {
   const patient = { ...env, lease: { ...env.lease, terminateAfter: Duration.seconds(18) } };
-  expect(missingSettings(patient, node, agent({ ConsulRaftHeartbeatTimeout: "5s" }))).toEqual({});
+  expect(findMissingConsulAgentSettings(patient, node, agent({ ConsulRaftHeartbeatTimeout: "5s" }))).toEqual({});
 });
 
 test("the fix commands overwrite no file, and add the missing systemd unit settings", () => {
@@ -111,7 +117,7 @@ sudo systemctl restart consul.service
 timeout 120 sh -c 'until curl http://127.0.0.1:8500/v1/status/leader -sf --noproxy 127.0.0.1 | grep :; do sleep 1; done'`);
 });
 
-test.each<[Partial<AgentConfig>, RegExp]>([
+test.each<[Partial<ConsulAgentRuntimeConfig>, RegExp]>([
   [{ Datacenter: "home" }, /consul\.datacenter to "home"/],
   [{ DNSDomain: "lan." }, /consul\.domain to "lan"/],
   [{ Version: "1.16.6" }, /Upgrade/],

@@ -2,7 +2,7 @@
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { checkNomadAdoptionPlan } from "../../../scripts/health/doctor/checks/adoption";
-import { checkNoForeignAgents } from "../../../scripts/health/doctor/checks/node-ownership";
+import { checkNoUnmanagedNomadOrConsul } from "../../../scripts/health/doctor/checks/node-ownership";
 import { checkRequiredPortsFree } from "../../../scripts/health/doctor/checks/node-ports";
 import type { ListeningSocket } from "../../../scripts/health/doctor/probe/facts";
 import { needsConsulFiles, buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
@@ -39,7 +39,7 @@ test("a witness that Vultr creates needs the gossip key from one of the nodes", 
 });
 
 test("the fix for a foreign Nomad names nomad.adopt", () => {
-  expect(checkNoForeignAgents(facts({ foreign: ["a running nomad agent (pid 7)"] }))).toMatchObject({
+  expect(checkNoUnmanagedNomadOrConsul(facts({ foreign: ["a running nomad agent (pid 7)"] }))).toMatchObject({
     verdict: "fail",
     fix: expect.stringContaining("nomad.adopt"),
   });

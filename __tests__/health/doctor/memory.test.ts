@@ -1,7 +1,7 @@
 import { isWarning } from "../../../scripts/health/doctor/check";
 import { memoryCheck, checkMemorySufficient } from "../../../scripts/health/doctor/checks/memory";
 import type { DoctorContext } from "../../../scripts/health/doctor/context";
-import { planMemory } from "../../../scripts/systems/app/memory-limits";
+import { planAppMemoryLimits } from "../../../scripts/systems/app/memory-limits";
 import { formatJsonReport, formatTextReport } from "../../../scripts/health/doctor/report";
 import { expectTranscript } from "../../command/support/transcript";
 import { doubledEnvironment } from "./doubles/environment";
@@ -20,7 +20,7 @@ test.each([
   (_title, environment, totals, warns, small) => {
     const outcome = checkMemorySufficient(environment, totals);
     expect([outcome.verdict, isWarning(outcome)]).toEqual(["pass", warns]);
-    expect(planMemory(environment, totals).smallNodes.map(({ name }) => name)).toEqual(small);
+    expect(planAppMemoryLimits(environment, totals).smallNodes.map(({ name }) => name)).toEqual(small);
   },
 );
 

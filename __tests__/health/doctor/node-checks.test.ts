@@ -7,11 +7,11 @@ import type { X509Certificate } from "node:crypto";
 import {
   requiredFreeSpace,
   diskSpaceOutcome,
-  syncLatencyOutcome,
+  checkDiskSyncWriteLatency,
   checkVolumesFolder,
 } from "../../../scripts/health/doctor/checks/node-disk";
 import {
-  agentCertificateOutcome,
+  checkNomadAgentCertificate,
   checkCertificateExpiry,
   gossipKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-files";
@@ -21,7 +21,7 @@ import {
   checkDockerDaemon,
   checkLoginHasRootAccess,
   checkNodePlatformAndTools,
-  agentVersionsOutcome,
+  checkNomadAndConsulVersions,
   hostKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-system";
 import type { CheckOutcome } from "../../../scripts/command/outcome";
@@ -77,18 +77,18 @@ describe("synchronous writes", () => {
     ["19, because the disk is too slow for more", "fail", Array<number>(19).fill(0.001)],
     ["none, because none was let", "inconclusive", []],
   ])("write latency samples (%s) give the verdict %s", (_what, expected, seconds) => {
-    expect(verdict(syncLatencyOutcome(dataNode, timed(seconds)))).toBe(expected);
+    expect(verdict(checkDiskSyncWriteLatency(dataNode, timed(seconds)))).toBe(expected);
   });
 
   test("the environment can accept a slower disk, up to its own limit", () => {
     const verdicts = [0.02, 0.021].map((seconds) =>
-      verdict(syncLatencyOutcome(dataNode, timed(Array<number>(100).fill(seconds)), Duration.ms(20))),
+      verdict(checkDiskSyncWriteLatency(dataNode, timed(Array<number>(100).fill(seconds)), Duration.ms(20))),
     );
     expect(verdicts).toEqual(["pass", "fail"]);
   });
 
   test("a disk that was not timed is inconclusive", () => {
-    expect(verdict(syncLatencyOutcome(dataNode, facts({ syncs: new Map() })))).toBe("inconclusive");
+    expect(verdict(checkDiskSyncWriteLatency(dataNode, facts({ syncs: new Map() })))).toBe("inconclusive");
   });
 });
 
@@ -251,7 +251,7 @@ describe("files that the operator places", () => {
     const certificates = new Map([[path, validTo === undefined ? [] : [{ validTo } as X509Certificate]]]);
     expect(
       verdict(
-        agentCertificateOutcome(
+        checkNomadAgentCertificate(
           env,
           withFile(path, file === "open" ? {} : file, { certificates }),
           new Date("2026-01-01T00:00:00Z"),
@@ -333,7 +333,7 @@ describe("platform and programs", () => {
     ["2.0.6", undefined, "fail"],
     [undefined, "1.21.5", "fail"],
   ])("Nomad %p and Consul %p installed on the node give the verdict %s", (nomad, consul, expected) => {
-    expect(verdict(agentVersionsOutcome(env, facts({ programs: { nomad, consul } })))).toBe(expected);
+    expect(verdict(checkNomadAndConsulVersions(env, facts({ programs: { nomad, consul } })))).toBe(expected);
   });
 
   test.each([

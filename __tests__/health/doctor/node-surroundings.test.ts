@@ -4,10 +4,10 @@ import {
   checkNodeTailnetAddress,
   checkTailscaleKeyExpiry,
   checkPublicAddressAllowlisted,
-  connectivityOutcome,
+  checkNodeReachesEndpoints,
   checkDnsRecursors,
 } from "../../../scripts/health/doctor/checks/node-network";
-import { checkNoForeignAgents } from "../../../scripts/health/doctor/checks/node-ownership";
+import { checkNoUnmanagedNomadOrConsul } from "../../../scripts/health/doctor/checks/node-ownership";
 import {
   legacyPortConflictOutcome,
   checkRequiredPortsFree,
@@ -27,7 +27,7 @@ test.each([
   [["/var/lib/consul/raft"], "fail"],
   [undefined, "inconclusive"],
 ])("the check for foreign agents, with the findings %j, gives the verdict %s", (foreign, verdict) => {
-  expect(checkNoForeignAgents(facts({ foreign })).verdict).toBe(verdict);
+  expect(checkNoUnmanagedNomadOrConsul(facts({ foreign })).verdict).toBe(verdict);
 });
 
 describe("ports", () => {
@@ -219,13 +219,13 @@ describe("network", () => {
     ["registry.example.com:443", "unresolved", "fail"],
     ["100.64.0.22:8301", "unrouted", "fail"],
   ] as const)("a connection to %s that is %s gives the verdict %s", (at, state, expected) => {
-    expect(verdict(connectivityOutcome(env, dataNode, reaching(at, state)))).toBe(expected);
+    expect(verdict(checkNodeReachesEndpoints(env, dataNode, reaching(at, state)))).toBe(expected);
   });
 
   test("without a tailnet there is no policy to wait for", () => {
     const lab = { ...env, tailnet: { enabled: false as const, reason: "a container network" } };
-    expect(verdict(connectivityOutcome(lab, dataNode, reaching("100.64.0.21:8300", "silent")))).toBe("fail");
-    expect(verdict(connectivityOutcome(env, dataNode, facts({ reach: undefined })))).toBe("inconclusive");
+    expect(verdict(checkNodeReachesEndpoints(lab, dataNode, reaching("100.64.0.21:8300", "silent")))).toBe("fail");
+    expect(verdict(checkNodeReachesEndpoints(env, dataNode, facts({ reach: undefined })))).toBe("inconclusive");
   });
 
   test.each([

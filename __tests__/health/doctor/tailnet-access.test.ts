@@ -3,7 +3,7 @@ import { onTailnet } from "../../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
 import { parseEnvironment } from "../../../environments/parse";
 import { sshLockoutOutcome } from "../../../scripts/health/doctor/checks/tailnet-access";
-import { allChecks } from "../../../scripts/health/doctor/command";
+import { listDoctorChecks } from "../../../scripts/health/doctor/command";
 import { colocated } from "../../environments/support/colocated";
 import { runCheck } from "./doubles/run-check";
 import { startDouble, type Double } from "./doubles/server";
@@ -42,7 +42,7 @@ beforeEach(() => {
 });
 afterAll(() => double.close());
 
-const ids = allChecks(env, { forDeploy: true }).map(({ id }) => id);
+const ids = listDoctorChecks(env, { forDeploy: true }).map(({ id }) => id);
 
 test("doctor has no checks for Vault, a gossip key or Consul's CA", () => {
   expect(ids.filter((id) => /vault|gossip|consul-authority|tailnet\.consul/.test(id))).toEqual([]);

@@ -2,7 +2,7 @@
 import { tailnetChecks } from "../../../scripts/health/doctor/checks/tailnet";
 import { appNodeTags, hasTailnet } from "../../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
-import { allChecks } from "../../../scripts/health/doctor/command";
+import { listDoctorChecks } from "../../../scripts/health/doctor/command";
 import type { TailscaleCredentials } from "../../../scripts/systems/tailscale";
 import { candidatePolicy } from "../../../constructs/tailnet/candidate";
 import { productionEnvironment } from "./doubles/environment";
@@ -25,7 +25,7 @@ const check = (id: string, credentials: TailscaleCredentials | undefined = { api
     { tailscale: credentials },
     { apis: { tailscale: double.url, vultr: "http://127.0.0.1:1" } },
   );
-const ALL = allChecks(env)
+const ALL = listDoctorChecks(env)
   .filter((c) => c.target === "Tailnet")
   .map((c) => c.id.replace("tailnet.", ""));
 
@@ -301,7 +301,7 @@ test("the checks only read, except to request an OAuth token and to validate a p
 
 test("an environment without a tailnet has none of these checks", () => {
   const lab = { ...env, tailnet: { enabled: false as const, reason: "a container network" } };
-  expect(allChecks(lab).filter((c) => c.target === "Tailnet" || c.id.endsWith("key-expiry"))).toEqual([]);
+  expect(listDoctorChecks(lab).filter((c) => c.target === "Tailnet" || c.id.endsWith("key-expiry"))).toEqual([]);
 });
 
 test("Tailscale validates the live policy merged with the platform's", async () => {

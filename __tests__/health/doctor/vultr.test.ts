@@ -1,6 +1,6 @@
 /** Checks of Vultr, against a double that lists one operating system per page. */
 import { checkOperatingSystemOffered } from "../../../scripts/health/doctor/checks/vultr";
-import { allChecks } from "../../../scripts/health/doctor/command";
+import { listDoctorChecks } from "../../../scripts/health/doctor/command";
 import { doubledEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
 import { startDouble, type Double } from "./doubles/server";
@@ -93,7 +93,7 @@ test("no check fails because this machine lacks internet access", async () => {
 
 test("an environment without Vultr has none of its checks", () => {
   expect(
-    allChecks({ ...env, vultr: { enabled: false, reason: "a container" } }).filter((c) => c.target === "Vultr"),
+    listDoctorChecks({ ...env, vultr: { enabled: false, reason: "a container" } }).filter((c) => c.target === "Vultr"),
   ).toEqual([]);
 });
 

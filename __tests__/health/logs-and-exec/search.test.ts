@@ -3,8 +3,8 @@ import { install, type Clock } from "@sinonjs/fake-timers";
 import type { LogsAndExecDependencies } from "../../../scripts/health/logs-and-exec/command";
 import { parsePattern, parseSince } from "../../../scripts/health/logs-and-exec/options";
 import { parseLineTime } from "../../../scripts/health/logs-and-exec/search/line-time";
-import { LineSelection } from "../../../scripts/health/logs-and-exec/search/selection";
-import { LogsUnavailable, type LoggedTask } from "../../../scripts/systems/nomad/task-logs";
+import { MatchingLogLineBuffer } from "../../../scripts/health/logs-and-exec/search/selection";
+import { LogsUnavailable, type TaskWithLogs } from "../../../scripts/systems/nomad/task-logs";
 import { expectTranscript } from "../../command/support/transcript";
 import { runLogs } from "./support/run-logs";
 
@@ -15,7 +15,7 @@ let clock: Clock;
 beforeEach(() => void (clock = install({ now: at("12:00"), toFake: ["Date"] })));
 afterEach(() => void clock.uninstall());
 
-interface TaskDouble extends LoggedTask {
+interface TaskDouble extends TaskWithLogs {
   /** The content of Nomad's file for standard output, or Nomad's refusal. */
   readonly stored: string | LogsUnavailable;
   /** The output of `docker logs --timestamps`. */
@@ -63,7 +63,7 @@ test.each(["no candle at 2026-03-01T12:00:00Z", '{"candle":{"time":1772366400}}'
 );
 
 test("a line without a time is dropped only when it is known to be older than --since", () => {
-  const selection = new LineSelection({ since: at("11:00"), tail: 10 });
+  const selection = new MatchingLogLineBuffer({ since: at("11:00"), tail: 10 });
   selection.add("banner");
   selection.add("old error", at("10:00"));
   selection.add("    at old.ts:1");

@@ -1,6 +1,6 @@
 /** The reason in a secret store's failed response. */
 import { UnexpectedResponse } from "../../../scripts/systems/http";
-import { readStoreReason } from "../../../scripts/systems/store-error";
+import { extractServerErrorMessage } from "../../../scripts/systems/store-error";
 import { KeyValueDouble } from "./support/vault-double";
 
 test.each([
@@ -12,7 +12,9 @@ test.each([
 ])(
   "the reason for a response with status %d and body %j is extracted without exposing a secret",
   (status, text, reason) => {
-    expect(readStoreReason({ status, text, headers: {}, clockOffset: undefined }, ['top"secret'])).toBe(reason);
+    expect(extractServerErrorMessage({ status, text, headers: {}, clockOffset: undefined }, ['top"secret'])).toBe(
+      reason,
+    );
   },
 );
 

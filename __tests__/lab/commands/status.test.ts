@@ -6,7 +6,7 @@ import { loadEnvironment } from "../../../environments/load";
 import type { FaultRecord } from "../../../scripts/lab/break/active-faults";
 import { registerLabStatusCommand } from "../../../scripts/lab/status/command";
 import type { NomadAllocation, NomadJob } from "../../../scripts/systems/nomad/client";
-import { jobStatus } from "../../../scripts/health/status/report";
+import { evaluateJobHealth } from "../../../scripts/health/status/report";
 import { deriveLabStatus, type LabObservation } from "../../../scripts/lab/status/report";
 import { leaseCommandHints } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
@@ -157,7 +157,7 @@ test("a down client that the environment does not require is a leftover, not a p
 
 describe("a job", () => {
   const status = (allocations: readonly NomadAllocation[], more: Partial<NomadJob> = {}, failing = new Set<string>()) =>
-    jobStatus({ id: "gvfx-api", job: job(more), allocations }, failing, 2);
+    evaluateJobHealth({ id: "gvfx-api", job: job(more), allocations }, failing, 2);
 
   test("is unhealthy if its running allocation fails a Consul check", () => {
     expect(status([allocation()], {}, new Set([ID]))).toMatchObject({

@@ -2,7 +2,7 @@
 import {
   initialProtocolState,
   msUntilKillDeadline,
-  step,
+  applyProtocolEvent,
   type ProtocolEffect,
   type ProtocolPhase,
   type ProtocolState,
@@ -30,7 +30,7 @@ const PHASES = Object.keys(BY_PHASE) as ProtocolPhase[];
 function stateIn(phase: ProtocolPhase, change: Partial<ProtocolState> = {}): ProtocolState {
   return { ...initialProtocolState(NOW - 2_000), phase, ...BY_PHASE[phase], ...change };
 }
-const apply = (state: ProtocolState, event: Event) => step(SETTINGS, state, { ...event, at: NOW });
+const apply = (state: ProtocolState, event: Event) => applyProtocolEvent(SETTINGS, state, { ...event, at: NOW });
 
 /** Asserts the effects, and that the state changes in exactly the given fields. */
 function expectStep(before: ProtocolState, event: Event, change: Partial<ProtocolState>, ...effects: ProtocolEffect[]) {

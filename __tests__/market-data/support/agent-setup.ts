@@ -1,7 +1,7 @@
 /** What the operator does in the app before its agent can trade, as scripts for a simulation. */
 import { serviceUrl } from "../../../constructs/jobs/app-environment";
 import { createFakeModelArtifact } from "../../../lab/doubles/rl-service/model";
-import { AGENT_PATH } from "../../../runtime/guardian/agent-runs";
+import { TRADING_AGENT_API_PATH } from "../../../runtime/guardian/agent-runs";
 import { readRaisedThresholds } from "./fault-guide";
 import { ENVIRONMENT, type Simulation } from "./simulation";
 
@@ -35,5 +35,5 @@ export function scriptAgentStart(pair: string, mode: "paper" | "live", maxOpenPo
     await call("PATCH", "/data-sources/config", ${JSON.stringify({ sources })});
     await call("PUT", "/agent/config", ${JSON.stringify({ mode, allowed_instruments: [pair] })});
     const { id } = await call("POST", "/risk-limits", ${JSON.stringify({ name: `${mode} ${pair}`, ...limits })});
-    await call("POST", "${AGENT_PATH}/start", { ...${JSON.stringify({ mode, pair })}, riskLimitSetId: id });`;
+    await call("POST", "${TRADING_AGENT_API_PATH}/start", { ...${JSON.stringify({ mode, pair })}, riskLimitSetId: id });`;
 }

@@ -5,7 +5,10 @@ import { fail, pass } from "../../../scripts/command/outcome";
 import type { MarketDataReader } from "../../../scripts/data/backfill/market-data";
 import { measureCoverage } from "../../../scripts/data/backfill/measure";
 import { waitForPolledFeeds } from "../../../scripts/migration/cutover/adapters/acceptance";
-import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/adapters/coverage";
+import {
+  judgeFeedsBeforeHandover,
+  checkCandleAndFundingCoverage,
+} from "../../../scripts/migration/cutover/adapters/coverage";
 import { environment } from "../../jobs/support/example-environment";
 import { ClientsDouble } from "./support/clients-double";
 import { MemoryLedger } from "./support/memory-ledger";
@@ -38,7 +41,7 @@ async function judge(isAbsent: (feed: string, age: number) => boolean, holes?: r
   };
   const report = await measureCoverage(data, { environment: "", side: "nomad", pairs: ["Gold-USDT"], settings, holes });
   const before = await judgeFeedsBeforeHandover(report, data, settings, SETTINGS.commands);
-  return { before, ...judgeHistoryCoverage(report, SETTINGS.commands) };
+  return { before, ...checkCandleAndFundingCoverage(report, SETTINGS.commands) };
 }
 
 function failToRead(): never {

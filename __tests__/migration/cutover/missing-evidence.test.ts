@@ -7,7 +7,10 @@ import { Duration } from "../../../contracts/units";
 import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
-import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/adapters/coverage";
+import {
+  judgeFeedsBeforeHandover,
+  checkCandleAndFundingCoverage,
+} from "../../../scripts/migration/cutover/adapters/coverage";
 import { undoDataMove } from "../../../scripts/migration/cutover/adapters/data-move";
 import { createLegacyProcessControl } from "../../../scripts/migration/cutover/adapters/legacy";
 import { findWorkers } from "../../../scripts/migration/cutover/adapters/machines";
@@ -76,7 +79,7 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
   [
     "coverage",
     "pairs",
-    (w) => (w.planted.coverage = judgeHistoryCoverage(NO_CELLS, SETTINGS.commands).outcome),
+    (w) => (w.planted.coverage = checkCandleAndFundingCoverage(NO_CELLS, SETTINGS.commands).outcome),
     /0 of 0/,
   ],
   ["switch-traffic", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],

@@ -1,5 +1,5 @@
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
-import { checkTraffic } from "../../../scripts/migration/cutover/adapters/traffic";
+import { countGatewayResponsesBySide } from "../../../scripts/migration/cutover/adapters/traffic";
 import { createServer, type AddressInfo, type Server } from "node:net";
 
 /** Starts a gateway double that answers each request with the next of the given responses. */
@@ -40,7 +40,7 @@ afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
 test("every gateway gets an equal share of requests, and responses are counted by side", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([404, "nomad"])];
-  expect(await checkTraffic({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
+  expect(await countGatewayResponsesBySide({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
     requests: 20,
     failed: 0,
     bySide: { nomad: 20, legacy: 0 },
@@ -50,7 +50,7 @@ test("every gateway gets an equal share of requests, and responses are counted b
 
 test("a gateway that has not applied the switch is detected", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([200, "legacy"])];
-  expect(await checkTraffic({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
+  expect(await countGatewayResponsesBySide({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
     requests: 10,
     failed: 0,
     bySide: { nomad: 5, legacy: 5 },
@@ -59,12 +59,12 @@ test("a gateway that has not applied the switch is detected", async () => {
 
 test("errors, broken connections, refused connections and responses from neither side are failures", async () => {
   const double = await made([200, "nomad"], [503, "nomad"], "nothing", [200, undefined], [200, "somebody"]);
-  expect(await checkTraffic({ urls: [double.url], requests: 5, signal })).toEqual({
+  expect(await countGatewayResponsesBySide({ urls: [double.url], requests: 5, signal })).toEqual({
     requests: 5,
     failed: 4,
     bySide: { nomad: 1, legacy: 0 },
   });
-  expect(await checkTraffic({ urls: ["http://127.0.0.1:1/"], requests: 3, signal })).toEqual({
+  expect(await countGatewayResponsesBySide({ urls: ["http://127.0.0.1:1/"], requests: 3, signal })).toEqual({
     requests: 3,
     failed: 3,
     bySide: { nomad: 0, legacy: 0 },
@@ -73,6 +73,6 @@ test("errors, broken connections, refused connections and responses from neither
 
 test("an aborted check throws instead of returning a result", async () => {
   await expect(
-    checkTraffic({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
+    countGatewayResponsesBySide({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
   ).rejects.toThrow();
 });

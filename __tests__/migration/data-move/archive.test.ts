@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { STORE_SWITCHES } from "../../../contracts/app-store";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
-import { reduceSnapshot } from "../../../scripts/data/snapshot/reduce";
+import { copySnapshotWithEmptiedTables } from "../../../scripts/data/snapshot/reduce";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { MemoryJournal, options, problems, revive } from "./support/run-move";
@@ -103,9 +103,9 @@ test("an export in Convex's format is valid with an emptied table", async () => 
   const folder = mkdtempSync(join(tmpdir(), "gvfx-reduce-"));
   const [from, to] = ["__tests__/data/snapshot/exports/convex-export-2026-08.zip", join(folder, "reduced.zip")];
   const { tables, files } = await validateSnapshot(from);
-  await reduceSnapshot(from, to, []);
+  await copySnapshotWithEmptiedTables(from, to, []);
   expect(await validateSnapshot(to)).toMatchObject({ problems: [], tables, files });
-  await reduceSnapshot(from, to, ["trades"]);
+  await copySnapshotWithEmptiedTables(from, to, ["trades"]);
   expect(await validateSnapshot(to)).toMatchObject({
     problems: [],
     tables: [{ name: "trades", documents: 0 }],

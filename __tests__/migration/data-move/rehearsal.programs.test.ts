@@ -11,7 +11,7 @@ import { join, resolve } from "node:path";
 import { Duration, Size } from "../../../contracts/units";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/legacy/environment";
-import { reduceSnapshot } from "../../../scripts/data/snapshot/reduce";
+import { copySnapshotWithEmptiedTables } from "../../../scripts/data/snapshot/reduce";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
@@ -174,7 +174,7 @@ describeWithBun("a move between two doubles of Convex", () => {
       source: from,
       target: to,
       snapshots: {
-        reduce: reduceSnapshot,
+        reduce: copySnapshotWithEmptiedTables,
         validate: check,
         diff: async (a, b) =>
           (await diffSnapshots(a, b)).filter(({ added, removed, changed }) => added + removed + changed > 0),

@@ -1,7 +1,7 @@
 /** A double of everything that a release touches: Consul, Nomad, Convex, the registry and the lock file. */
 import { createHash } from "node:crypto";
 import { fail, inconclusive, pass } from "../../../scripts/command/outcome";
-import type { ReportReading } from "../../../scripts/data/backfill/worker-report";
+import type { MarketDataReportOrError } from "../../../scripts/data/backfill/worker-report";
 import type { CheckResult } from "../../../scripts/health/acceptance/result";
 import { checkMarketDataReport, listBaselineFailures } from "../../../scripts/release/market-data-checks";
 import type { ReleaseOperations } from "../../../scripts/release/operations";
@@ -35,7 +35,7 @@ export class PlatformDouble {
   /** Smoke checks that fail whatever runs. */
   readonly brokenChecks: string[] = [];
   /** The worker's report, by commit. Any other commit's rows equal the exchange's. */
-  readonly reports = new Map<string, ReportReading>();
+  readonly reports = new Map<string, MarketDataReportOrError>();
   schemaChanges: string[] = [];
   unreadableGateway = false;
   builds = 0;

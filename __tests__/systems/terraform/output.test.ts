@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { createLogReporter } from "../../../scripts/procedure/reporter";
 import { allocateLogFile, KEPT_LOG_FILES } from "../../../scripts/systems/terraform/log-files";
-import { OutputSummary, PROGRESS_INTERVAL_MS } from "../../../scripts/systems/terraform/output-summary";
+import { TerraformOutputSummarizer, PROGRESS_INTERVAL_MS } from "../../../scripts/systems/terraform/output-summary";
 
 let clock: Clock;
 beforeEach(() => void (clock = install({ toFake: ["Date", "setInterval", "clearInterval"] })));
@@ -13,7 +13,7 @@ afterEach(() => void clock.uninstall());
 
 test("a long wait names the unfinished resources, until Terraform exits", () => {
   const said: string[] = [];
-  const summary = new OutputSummary("foundation apply", { say: (line) => void said.push(line) });
+  const summary = new TerraformOutputSummarizer("foundation apply", { say: (line) => void said.push(line) });
   for (const line of [
     "tls_private_key.ca (deposed object 1a2b3c4d): Destroying... [id=1]",
     "tls_private_key.ca: Destruction complete after 0s",
@@ -32,7 +32,7 @@ test("a long wait names the unfinished resources, until Terraform exits", () => 
 
 test("warnings are kept apart from progress, and end where the next section starts", () => {
   const [said, notified]: string[][] = [[], []];
-  const summary = new OutputSummary("app apply", {
+  const summary = new TerraformOutputSummarizer("app apply", {
     say: (line) => void said.push(line),
     notify: (line) => void notified.push(line),
   });
@@ -56,7 +56,7 @@ test("warnings are kept apart from progress, and end where the next section star
 });
 
 test.each([0, 9, 500])("a script's error keeps its cause and its fix around %i quoted lines", (count) => {
-  const summary = new OutputSummary("foundation apply", {});
+  const summary = new TerraformOutputSummarizer("foundation apply", {});
   const numbered = (text: string, length: number) => Array.from({ length }, (_, n) => `${text} ${n}`);
   const [cause, fix] = ["server-2: ERROR: the switch failed", "Fix: deploy again"];
   for (const text of [...numbered("wrote file", 100), cause, ...numbered("ERROR: quoted", count), fix])

@@ -7,13 +7,13 @@ export const OUTAGE_PAGE = "outage";
 export type Severity = "critical" | "warning";
 
 /** How bad a condition is. It is worse than before if its severity or its level has risen. */
-export interface Rank {
+export interface ConditionSeverityLevel {
   readonly severity: Severity;
   readonly level: number;
 }
 
 /** A fault that a monitor currently observes. */
-export interface Condition {
+export interface AlertCondition {
   /** Distinguishes the conditions of one page, such as two nodes. A new key pages again. @default "" */
   readonly key?: string;
   readonly severity: Severity;
@@ -28,7 +28,7 @@ export interface Condition {
   readonly ageMs?: number;
 }
 
-export interface Message {
+export interface AlertMessage {
   readonly kind: string;
   readonly severity: Severity | "info";
   readonly summary: string;
@@ -36,7 +36,7 @@ export interface Message {
 }
 
 /** A page's latest message and its history, from which further messages are formatted. */
-export interface PageRecord extends Message {
+export interface PageRecord extends AlertMessage {
   /** When the first of the page's conditions began. */
   readonly since: number;
   /** Number of times that the page was sent as new or worse. */
@@ -48,12 +48,12 @@ export interface PageRecord extends Message {
 export interface PageOptions {
   readonly kind: string;
   /** Describes several conditions together. @default their summaries, and the first one's facts */
-  readonly format?: (conditions: readonly Condition[], page: PageRecord) => Partial<Message>;
+  readonly format?: (conditions: readonly AlertCondition[], page: PageRecord) => Partial<AlertMessage>;
   /**
    * Returns the resolution message if there is evidence that a condition which is no longer reported has ended.
    * Otherwise the condition stays open, because a failed check does not prove recovery.
    */
-  readonly describeRecovery?: (key: string, page: PageRecord) => string | Partial<Message> | undefined;
+  readonly describeRecovery?: (key: string, page: PageRecord) => string | Partial<AlertMessage> | undefined;
   /** How long a condition must be absent before it resolves, so that a crash loop pages only once. */
   readonly resolveAfterMs?: number;
   /** Whether the conditions share a cause, so that the message for the first one due includes the others. */
@@ -67,22 +67,22 @@ export interface OpenPage {
   readonly severity: string;
   readonly summary: string;
   /** Severity and level of the page's conditions, by condition ID. */
-  readonly conditions: Readonly<Record<string, Rank>>;
+  readonly conditions: Readonly<Record<string, ConditionSeverityLevel>>;
   /** When the silence expires. Set while all of the page's conditions are silenced. */
   readonly silencedUntil?: string;
 }
 
-export const identifyCondition = (page: string, key: string): string => (key ? `${page}:${key}` : page);
+export const formatConditionId = (page: string, key: string): string => (key ? `${page}:${key}` : page);
 
-export const isNoWorse = (rank: Rank, limit: Rank | undefined): boolean =>
+export const isAtMostAsSevere = (rank: ConditionSeverityLevel, limit: ConditionSeverityLevel | undefined): boolean =>
   limit !== undefined && rank.level <= limit.level && (limit.severity === "critical" || rank.severity === "warning");
 
 /** Returns a key for a failure's cause, without the IDs, times and figures that differ between its occurrences. */
-export const identifyCause = (text: string): string =>
+export const fingerprintFailureCause = (text: string): string =>
   text.replace(/(?<!Exit Code: \d*|answered \d*)\b(?=[a-f-]*\d)[\w.:-]+/g, "#").slice(0, 300);
 
 /** Joins the first `limit` items and counts the rest, so that a page fits every destination. */
-export function joinFirst(items: readonly string[], limit: number, separator: string): string {
+export function joinWithLimit(items: readonly string[], limit: number, separator: string): string {
   const rest = items.length > limit ? [`and ${items.length - limit} more`] : [];
   return [...items.slice(0, limit), ...rest].join(separator);
 }

@@ -2,7 +2,7 @@
 import { OUTAGE_PAGE, type Severity } from "./conditions";
 import type { StoredPage } from "./page";
 
-export interface EarlierState {
+export interface OldFormatPagingState {
   pages?: { id: string; severity: Severity; summary: string }[];
   outage?: { kind: string; since: number; paged: string[] };
   halt?: { paged: string[] };
@@ -19,7 +19,7 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** Converts the pages of releases up to 1.2.0. They have no delivery time, so a reminder soon lists them all. */
-export function convertEarlierPages({ pages = [], outage, halt }: EarlierState, now: number): StoredPage[] {
+export function migrateOldFormatPages({ pages = [], outage, halt }: OldFormatPagingState, now: number): StoredPage[] {
   const common = { since: now, revision: 1, history: [], deliveredAt: 0, severity: "critical" } as const;
   const killSwitch = {
     id: "outage:kill-switch",

@@ -2,7 +2,7 @@
 import { FEED_NAMES } from "../../../contracts/markets";
 
 /** Intentional states, such as planned downtime. They never page, but inhibit the conditions that they cause. */
-export type PlannedState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
+export type PlannedInhibitingState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
 
 export interface InhibitionRule {
   /** The inhibiting condition IDs or planned states. A final `*` matches any suffix, which replaces `$` in `hides`. */

@@ -1,5 +1,12 @@
 /** One page (an alert that stays open): its conditions, and whether each has been confirmed and sent. */
-import { isNoWorse, type Condition, type Message, type PageOptions, type PageRecord, type Rank } from "./conditions";
+import {
+  isAtMostAsSevere,
+  type AlertCondition,
+  type AlertMessage,
+  type PageOptions,
+  type PageRecord,
+  type ConditionSeverityLevel,
+} from "./conditions";
 
 /** Maximum number of no longer reported conditions that a page keeps. Limits one whose causes keep changing. */
 const MAX_CONDITIONS = 500;
@@ -12,7 +19,7 @@ const REDISCOVERY_MS = 180_000;
 export interface TrackedCondition {
   readonly key: string;
   /** The worst severity and level that lasted for the condition's `delayMs`. Set once the condition is open. */
-  rank?: Rank;
+  rank?: ConditionSeverityLevel;
   /** Whether a message for the current `rank` has been queued. */
   isSent?: boolean;
   isRecovered?: boolean;
@@ -20,7 +27,7 @@ export interface TrackedCondition {
   /** When the condition was first reported as new, or as worse than `rank`. */
   pendingSince?: number;
   /** The condition as a monitor last reported it to this guardian. */
-  report?: Condition;
+  report?: AlertCondition;
   /** Whether the condition was in the monitor's last report for this page. */
   isCurrent?: boolean;
 }
@@ -33,7 +40,7 @@ export interface StoredPage extends PageRecord {
   readonly conditions?: readonly Omit<TrackedCondition, "seenAt">[];
 }
 
-const rankOf = ({ severity, level = 0 }: Condition): Rank => ({ severity, level });
+const rankOf = ({ severity, level = 0 }: AlertCondition): ConditionSeverityLevel => ({ severity, level });
 
 export class Page {
   readonly id: string;
@@ -47,12 +54,12 @@ export class Page {
   constructor({ id, deliveredAt, conditions, ...record }: StoredPage, now: number) {
     [this.id, this.record, this.deliveredAt, this.options] = [id, record, deliveredAt, { kind: record.kind }];
     this.hasUnknownConditions = !conditions;
-    const rank: Rank = { severity: record.severity === "warning" ? "warning" : "critical", level: 0 };
+    const rank: ConditionSeverityLevel = { severity: record.severity === "warning" ? "warning" : "critical", level: 0 };
     this.conditions = (conditions ?? [{ key: "", rank, isSent: true }]).map((it) => ({ ...it, seenAt: now }));
   }
 
   /** Records the reported conditions. */
-  observe(reports: readonly Condition[], now: number): void {
+  observe(reports: readonly AlertCondition[], now: number): void {
     const adopts = this.hasUnknownConditions && reports.length > 0 && now - this.conditions[0]?.seenAt < REDISCOVERY_MS;
     if (adopts) this.conditions = [];
     this.hasUnknownConditions &&= reports.length === 0;
@@ -62,7 +69,7 @@ export class Page {
       let tracked = this.conditions.find((it) => it.key === key);
       if (!tracked) this.conditions.push((tracked = { key, seenAt: now }));
       if (adopts) Object.assign(tracked, { rank: rankOf(report), isSent: true });
-      const pendingSince = isNoWorse(rankOf(report), tracked.rank) ? undefined : (tracked.pendingSince ?? now);
+      const pendingSince = isAtMostAsSevere(rankOf(report), tracked.rank) ? undefined : (tracked.pendingSince ?? now);
       Object.assign(tracked, { report, pendingSince, seenAt: now, isCurrent: true, isRecovered: undefined });
     }
     const excess = this.conditions.filter(({ isCurrent }) => !isCurrent).slice(0, -MAX_CONDITIONS);
@@ -81,7 +88,7 @@ export class Page {
   }
 
   /** Forgets the conditions that have ended. Returns the resolution if that ends the page. */
-  removeRecovered(now: number): Partial<Message> | undefined {
+  removeRecovered(now: number): Partial<AlertMessage> | undefined {
     const { describeRecovery, resolveAfterMs = 0, hasCommonCause } = this.options;
     let recovery = this.conditions.length === 0 ? describeRecovery?.("", this.record) : undefined;
     this.conditions = this.conditions.filter((it) => {
@@ -98,7 +105,7 @@ export class Page {
   }
 
   /** Builds the message for `conditions`. If none of them is currently reported, reuses the page's last message. */
-  describe(conditions: readonly TrackedCondition[]): Message {
+  describe(conditions: readonly TrackedCondition[]): AlertMessage {
     const isCritical = conditions.some(({ rank, report }) => (rank ?? report)?.severity === "critical");
     const severity = isCritical ? "critical" : "warning";
     const reports = conditions.flatMap(({ report, isCurrent }) => (report && isCurrent ? [report] : []));
@@ -109,7 +116,7 @@ export class Page {
   }
 
   /** Returns the message for new or worse conditions, which it names first, and marks them as sent. */
-  announce(conditions: readonly TrackedCondition[], now: number): Message {
+  announce(conditions: readonly TrackedCondition[], now: number): AlertMessage {
     const message = this.describe(conditions.toSorted((a, b) => Number(Boolean(a.isSent)) - Number(Boolean(b.isSent))));
     const { since, revision, history } = this.record;
     const keys = [...new Set([...history, ...conditions.map(({ key }) => key)])].slice(-MAX_HISTORY);

@@ -1,6 +1,6 @@
 /** The operator's silences. `gvfx alerts silence` writes them, and the guardian only reads them. */
 import { tryParseJson } from "../../shared/http";
-import type { OpenPage, Rank } from "./conditions";
+import type { OpenPage, ConditionSeverityLevel } from "./conditions";
 
 export const SILENCES_VARIABLE = "gvfx/guardian/silences";
 
@@ -10,11 +10,11 @@ export interface Silence {
   /** ISO time at which the silence expires. */
   readonly until: string;
   /** The silenced conditions, by ID. Any other condition of the page, or a worse one, still pages. */
-  readonly conditions: Readonly<Record<string, Rank>>;
+  readonly conditions: Readonly<Record<string, ConditionSeverityLevel>>;
 }
 
 /** The response to GET /pages. */
-export interface PageReport {
+export interface OpenPagesResponse {
   readonly pages: readonly OpenPage[];
   /** False until the previous guardian's pages have been read. */
   readonly isComplete: boolean;
@@ -29,4 +29,4 @@ export function parseSilences(items: Readonly<Record<string, string>> | undefine
   return Array.isArray(list) ? list.flatMap((it) => (it?.id && it.until && it.conditions ? [it] : [])) : [];
 }
 
-export const isInEffect = ({ until }: Silence, now: number): boolean => Date.parse(until) > now;
+export const isSilenceActive = ({ until }: Silence, now: number): boolean => Date.parse(until) > now;

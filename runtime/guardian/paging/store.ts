@@ -3,17 +3,17 @@ import type { PageUpdate } from "../../shared/alert-formats";
 import { formatDuration } from "../../shared/format";
 import type { ClockAndLogger } from "../clock-and-logger";
 import {
-  identifyCondition,
-  isNoWorse,
+  formatConditionId,
+  isAtMostAsSevere,
   OUTAGE_PAGE,
-  type Condition,
-  type Message,
+  type AlertCondition,
+  type AlertMessage,
   type OpenPage,
   type PageOptions,
 } from "./conditions";
-import { Inhibitor, type PlannedState } from "./inhibition";
+import { Inhibitor, type PlannedInhibitingState } from "./inhibition";
 import { Page, type StoredPage, type TrackedCondition } from "./page";
-import { isInEffect, type Silence } from "./silences";
+import { isSilenceActive, type Silence } from "./silences";
 
 const WARNING_REPEAT_MS = 86_400_000;
 /** Longest delay of a reminder, as a fraction of the repeat interval, so that it can be combined with another. */
@@ -26,7 +26,7 @@ const REMINDER_LENGTH = 1_400;
 const LISTED_AFTER_RECOVERY_MS = 10_000;
 
 export interface MessageSink {
-  send(message: Message, update?: PageUpdate): void;
+  send(message: AlertMessage, update?: PageUpdate): void;
   /** Returns whether a message about this page awaits delivery. */
   isQueued(id: string): boolean;
 }
@@ -34,7 +34,7 @@ export interface MessageSink {
 export class PageStore {
   private readonly pages = new Map<string, Page>();
   private readonly inhibitor = new Inhibitor();
-  private planned: readonly PlannedState[] = [];
+  private planned: readonly PlannedInhibitingState[] = [];
   private readonly now: () => number;
   private readonly startedAt: number;
   silences: readonly Silence[] = [];
@@ -49,7 +49,7 @@ export class PageStore {
   }
 
   /** Takes the result of a check: all the conditions of one page that hold now. */
-  report(id: string, conditions: readonly Condition[], options: PageOptions): void {
+  report(id: string, conditions: readonly AlertCondition[], options: PageOptions): void {
     const now = this.now();
     const blank = { kind: options.kind, severity: "warning", summary: "", since: now, revision: 0 } as const;
     if (!this.pages.has(id) && conditions.length > 0)
@@ -71,30 +71,30 @@ export class PageStore {
   }
 
   /** Reports one condition, and no evidence about the page's others. */
-  raise(id: string, kind: string, condition: Condition): void {
+  raise(id: string, kind: string, condition: AlertCondition): void {
     this.report(id, [condition], { kind });
   }
 
   /** Reports evidence that all conditions of a page have ended. */
-  resolve(id: string, resolution: string | Partial<Message>, resolveAfterMs: number = 0): void {
+  resolve(id: string, resolution: string | Partial<AlertMessage>, resolveAfterMs: number = 0): void {
     const kind = this.pages.get(id)?.record.kind ?? "";
     this.report(id, [], { kind, describeRecovery: () => resolution, resolveAfterMs });
   }
 
   /** Sends a notice of an event, which has no condition and is never open. */
-  notify(message: Message, update?: PageUpdate): void {
+  notify(message: AlertMessage, update?: PageUpdate): void {
     this.sink.send(message, update);
   }
 
   /** Sends an update about an open page, without adding or resolving a condition. */
-  comment(id: string, message: Omit<Message, "kind">): void {
+  comment(id: string, message: Omit<AlertMessage, "kind">): void {
     const [page, now] = [this.pages.get(id), this.now()];
     this.inhibit(now);
     if (page && this.listAudible(page, now).some(({ isSent }) => isSent))
       this.send([page], "update", { kind: page.record.kind, ...message });
   }
 
-  setPlannedStates(states: readonly PlannedState[]): void {
+  setPlannedStates(states: readonly PlannedInhibitingState[]): void {
     this.planned = states;
     this.inhibit(this.now());
   }
@@ -152,7 +152,7 @@ export class PageStore {
 
   /** Returns whether a silence names this condition. */
   hasSilence(id: string): boolean {
-    return this.silences.some((silence) => isInEffect(silence, this.now()) && id in silence.conditions);
+    return this.silences.some((silence) => isSilenceActive(silence, this.now()) && id in silence.conditions);
   }
 
   /** Lists the open pages, including the silenced ones. */
@@ -162,7 +162,7 @@ export class PageStore {
       const open = page.conditions.filter(
         ({ rank, isRecovered, seenAt }) => rank && (!isRecovered || Math.abs(now - seenAt) < LISTED_AFTER_RECOVERY_MS),
       );
-      const identify = ({ key }: TrackedCondition): string => identifyCondition(page.id, key);
+      const identify = ({ key }: TrackedCondition): string => formatConditionId(page.id, key);
       return (page.id === OUTAGE_PAGE ? open.map((it) => [it]) : open.length > 0 ? [open] : []).map((conditions) => {
         const { severity, summary } = page.describe(conditions);
         const ends = conditions.map((it) => this.findSilence(page, it, now)?.until ?? "").sort();
@@ -189,7 +189,7 @@ export class PageStore {
 
   private isDue({ id }: Page, { key, report, isCurrent, pendingSince }: TrackedCondition, now: number): boolean {
     if (!report || !isCurrent || pendingSince === undefined) return false;
-    const clearMs = this.inhibitor.measureClearTime(identifyCondition(id, key), now);
+    const clearMs = this.inhibitor.measureClearTime(formatConditionId(id, key), now);
     // Count a condition's age only from this guardian's start, because it may have been inhibited before.
     const ageMs = Math.min(report.ageMs ?? Math.abs(now - pendingSince), Math.abs(now - this.startedAt));
     return clearMs > 0 && Math.min(ageMs, clearMs) >= (report.delayMs ?? 0);
@@ -205,7 +205,7 @@ export class PageStore {
     this.send([page], page.record.revision === 1 ? "new" : "worse", message);
   }
 
-  private send(pages: readonly Page[], change: PageUpdate["change"], message: Message): void {
+  private send(pages: readonly Page[], change: PageUpdate["change"], message: AlertMessage): void {
     this.sink.send(message, { change, pages: pages.map(({ id, record }) => ({ id, revision: record.revision })) });
   }
 
@@ -218,19 +218,20 @@ export class PageStore {
 
   private findSilence({ id }: Page, { key, rank }: TrackedCondition, now: number): Silence | undefined {
     return this.silences.find(
-      (silence) => rank && isInEffect(silence, now) && isNoWorse(rank, silence.conditions[identifyCondition(id, key)]),
+      (silence) =>
+        rank && isSilenceActive(silence, now) && isAtMostAsSevere(rank, silence.conditions[formatConditionId(id, key)]),
     );
   }
 
   private isHidden(id: string, key: string, now: number): boolean {
-    return this.inhibitor.measureClearTime(identifyCondition(id, key), now) <= 0;
+    return this.inhibitor.measureClearTime(formatConditionId(id, key), now) <= 0;
   }
 
   private inhibit(now: number): void {
     const present = [...this.pages.values()].flatMap(({ id, conditions }) =>
       conditions
         .filter(({ isCurrent, rank, isRecovered }) => isCurrent || (rank && !isRecovered))
-        .map(({ key, rank }) => ({ id: identifyCondition(id, key), isOpen: rank !== undefined })),
+        .map(({ key, rank }) => ({ id: formatConditionId(id, key), isOpen: rank !== undefined })),
     );
     this.inhibitor.update([...this.planned.map((id) => ({ id, isOpen: true })), ...present], now);
   }

@@ -1,7 +1,7 @@
 /**
  * `npm run bench:sqlite -- IMAGE 15MiB 30MiB` imports that many bytes of candles into a container of Convex's image on
  * SQLite, and exports them with the default page size and with one page. It prints the figures that calibrate
- * SQLITE_ROW_LOAD in scripts/data/convex/reference-figures.ts.
+ * SQLITE_LOAD_COST_PER_ROW in scripts/data/convex/reference-figures.ts.
  */
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -9,7 +9,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { DRILL_PAGE_PATH, carryOverDrillMeasurements, readDrillRecord, renderDrillPage } from "./drill";
-import { renderFoundationPage, type StackJson } from "./foundation";
+import { renderFoundationPage, type TerraformStackJson } from "./foundation";
 import { renderGuardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE_PATH, renderCommandsPage } from "./reference-commands";
 import { CONTRACTS_PAGE_PATH, renderContractsPage } from "./reference-contracts";
@@ -46,7 +46,7 @@ export async function generateDocsPages(
     synthesize(env, outdir);
     const foundation = JSON.parse(
       readFileSync(join(outdir, "stacks", "foundation", "cdk.tf.json"), "utf8"),
-    ) as StackJson;
+    ) as TerraformStackJson;
     return [
       { file: "docs/reference/guardrails.md", text: renderGuardrailsPage() },
       { file: "docs/reference/foundation.md", text: renderFoundationPage(foundation) },

@@ -1,7 +1,7 @@
 /** Generates docs/reference/foundation.md: the components of the foundation stack, with their Terraform addresses. */
 
 /** The sections of a stack's Terraform JSON from which addresses are derived. */
-export interface StackJson {
+export interface TerraformStackJson {
   readonly resource?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly data?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly output?: Readonly<Record<string, unknown>>;
@@ -145,8 +145,8 @@ export const FOUNDATION_COMPONENT_ROWS: readonly ComponentRow[] = [
 ];
 
 /** Lists the addresses of a stack's resources, data sources and outputs, sorted. */
-export function listStackAddresses(stack: StackJson): string[] {
-  const of = (prefix: string, types: StackJson["resource"]) =>
+export function listStackAddresses(stack: TerraformStackJson): string[] {
+  const of = (prefix: string, types: TerraformStackJson["resource"]) =>
     Object.entries(types ?? {}).flatMap(([type, names]) =>
       Object.keys(names).map((name) => `${prefix}${type}.${name}`),
     );
@@ -170,7 +170,7 @@ export function listComponentAddresses(row: ComponentRow, all: readonly string[]
   return all.filter((address) => ROWS_BY_PREFIX.find(({ prefix }) => address.startsWith(prefix))?.row === row);
 }
 
-export function renderFoundationPage(stack: StackJson): string {
+export function renderFoundationPage(stack: TerraformStackJson): string {
   const all = listStackAddresses(stack);
   return [
     "# What foundation contains",

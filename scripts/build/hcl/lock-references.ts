@@ -11,7 +11,7 @@ import { quoteHclString } from "./syntax";
 
 const placeholder = (role: AppImageRole): string => `<digest of ${role}>`;
 
-/** Returns the image lock with each app image's digest replaced by a placeholder, for {@link referenceLockFile}. */
+/** Returns the image lock with each app image's digest replaced by a placeholder, for {@link insertLockFileDigestLookups}. */
 export function withDigestPlaceholders(lock: ImageLock): ImageLock {
   const runtime = selectRuntimeImage(lock);
   return {
@@ -23,7 +23,7 @@ export function withDigestPlaceholders(lock: ImageLock): ImageLock {
 }
 
 /** Replaces each placeholder in a job file with an expression that reads the digest from `lockFile`. */
-export function referenceLockFile(hcl: string, lockFile: string): string {
+export function insertLockFileDigestLookups(hcl: string, lockFile: string): string {
   const lock = `jsondecode(file(${quoteHclString(relative(process.cwd(), lockFile))}))`;
   // `coalesce` fails for a null digest, and `file` for a missing file. In both cases the image is unpinned.
   const expression = (role: AppImageRole): string => `\${try(coalesce(${lock}.${role}.digest), "${UNPINNED_DIGEST}")}`;

@@ -5,7 +5,11 @@ import type { SqlDatabase } from "../../systems/legacy/psql";
 import { connectToPlatformDatabase } from "../../systems/platform-postgres";
 import type { CutoverSide } from "../../systems/sides";
 
-export function marketDataDatabase(connection: Connection, side: CutoverSide, signal?: AbortSignal): SqlDatabase {
+export function connectToMarketDataDatabase(
+  connection: Connection,
+  side: CutoverSide,
+  signal?: AbortSignal,
+): SqlDatabase {
   return side === "legacy"
     ? connectToLegacyDatabase(connection, signal)
     : connectToPlatformDatabase(connection, signal);

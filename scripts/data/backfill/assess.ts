@@ -21,7 +21,7 @@ export type RowTimestampsResult = readonly number[] | { readonly unread: string 
 /**
  * Returns the time window in which a feed is checked. For long candle intervals, it is widened to at least two candles.
  */
-export function coverageWindow(
+export function computeCoverageWindow(
   feed: Feed,
   { history, live }: CoverageSettings,
   now: number,
@@ -52,7 +52,7 @@ export function assessCandleCoverage(
   const late = settings.maxSilence.candles.milliseconds;
   const judged = [...readings].map(([interval, reading]): SeriesVerdict => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: `${interval}: ${reading.unread}` };
-    const window = coverageWindow("candles", settings, now, interval);
+    const window = computeCoverageWindow("candles", settings, now, interval);
     const own = holes.filter((hole) => hole.interval === interval && hasPair([hole.pair], pair));
     const series = analyzeCandleSeries(interval, reading, window, late, own);
     const ahead = describeClockSkew(series, now);
@@ -86,7 +86,7 @@ export function assessFeedCoverage(
   const allowed = settings.maxSilence[feed];
   const judge = (): SeriesVerdict => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: reading.unread };
-    const window = coverageWindow(feed, settings, now);
+    const window = computeCoverageWindow(feed, settings, now);
     const series = analyzeTimeSeries(reading, window, allowed.milliseconds);
     const ahead = describeClockSkew(series, now);
     if (ahead) return { series, verdict: "inconclusive", reason: ahead };
@@ -129,7 +129,7 @@ function buildCoverageCell(
       reasons.length > MAX_REASONS
         ? [...reasons.slice(0, MAX_REASONS), `and ${reasons.length - MAX_REASONS} more`]
         : reasons,
-    since: new Date(coverageWindow(feed, settings, now).from).toISOString(),
+    since: new Date(computeCoverageWindow(feed, settings, now).from).toISOString(),
     series: judged.flatMap(({ series }) => series ?? []),
   };
 }

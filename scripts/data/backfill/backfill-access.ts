@@ -11,12 +11,12 @@ import { readSecretValue } from "../../systems/secrets";
 import { createConvexAccess } from "../../systems/convex/access";
 import { createIngestionClient, type IngestionClient } from "../../systems/app/ingestion";
 import { sendAppRequest } from "../../systems/app/request";
-import { marketDataDatabase } from "./app-database";
+import { connectToMarketDataDatabase } from "./app-database";
 import { createConvexQueryClient } from "../../systems/convex/queries";
 import { createConvexMarketDataReader } from "./convex-market-data";
 import { withPairAliasesResolved, type MarketDataReader } from "./market-data";
 import { createPostgresMarketDataReader } from "./postgres-market-data";
-import { readWorkerReport, type ReportReading } from "./worker-report";
+import { readWorkerReport, type MarketDataReportOrError } from "./worker-report";
 
 const API_TOKEN_VARIABLE = "API_TOKEN";
 /** Timeout for the API's health check. It is short, because the app serves /health from memory. */
@@ -33,7 +33,7 @@ export interface BackfillConnections {
    * Reads the Nomad worker's market data report, which lists the periods for which the exchange has no candles.
    * Undefined for legacy, whose worker has no report.
    */
-  readonly readWorkerReport?: () => Promise<ReportReading>;
+  readonly readWorkerReport?: () => Promise<MarketDataReportOrError>;
 }
 
 /**
@@ -52,14 +52,18 @@ export function createBackfillConnections(
   );
   const pairs = ingestedPairs(markets);
   const stored = inPostgres(tuning.worker, STORE_SWITCHES.marketData)
-    ? createPostgresMarketDataReader(marketDataDatabase(connection, side, signal), pairs, inConvex)
+    ? createPostgresMarketDataReader(connectToMarketDataDatabase(connection, side, signal), pairs, inConvex)
     : inConvex;
   return {
     data: withPairAliasesResolved(stored, pairs),
     ...(side === "nomad" && { readWorkerReport: () => readWorkerReport(connection, signal) }),
     api: async () => {
       const token = await readApiToken(connection, side);
-      return createIngestionClient(await findHealthyAddress(apiAddresses(connection, side), side, signal), token, side);
+      return createIngestionClient(
+        await findHealthyAddress(resolveAppApiUrls(connection, side), side, signal),
+        token,
+        side,
+      );
     },
   };
 }
@@ -68,7 +72,7 @@ export function createBackfillConnections(
  * Returns the URLs of the app's API. On Nomad, these are the gateways of both app nodes.
  * @throws Error if the lab does not publish the API's port
  */
-export function apiAddresses(connection: Connection, side: CutoverSide): string[] {
+export function resolveAppApiUrls(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;
   return resolveCutoverSideUrls(connection, side, {
     what: "the app's api",

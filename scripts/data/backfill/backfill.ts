@@ -5,18 +5,18 @@
  */
 import type { ProgressReporter, ProgressStep } from "../../command/progress";
 import { pluralize } from "../../command/format";
-import { coverageWindow, type CoverageSettings } from "./assess";
+import { computeCoverageWindow, type CoverageSettings } from "./assess";
 import { ingestWhenLockIsFree, type BackfillClients } from "./ingest-call";
-import { waitForIngestOutcome, type PollingOptions } from "./run-polling";
+import { waitForIngestOutcome, type IngestionRunPollingOptions } from "./run-polling";
 import { intervalMs } from "../../../contracts/candle-interval";
 import type { PairBackfillOutcome, PairBackfillResult } from "./journal";
 import type { CandleTimeRange, MarketDataReader } from "./market-data";
-import { reachesBackTo, shiftOpenTime } from "./series";
+import { coversWindowStart, shiftOpenTime } from "./series";
 
 /** Number of candles that the app fetches from the exchange per request. */
 const CANDLES_PER_BATCH = 500;
 
-export interface BackfillOptions extends PollingOptions {
+export interface BackfillOptions extends IngestionRunPollingOptions {
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
   /** Maximum number of 500-candle batches per interval in one API call. */
@@ -172,10 +172,10 @@ async function findUncoveredIntervals(
   const now = await data.now();
   const needed = new Map<string, IntervalNeed>();
   for (const [interval, { oldest, newest }] of edges) {
-    const { from } = coverageWindow("candles", settings, now, interval);
+    const { from } = computeCoverageWindow("candles", settings, now, interval);
     const isFresh =
       newest !== undefined && now - shiftOpenTime(interval, newest, 1) <= settings.maxSilence.candles.milliseconds;
-    if (isFresh && reachesBackTo(interval, oldest, from)) continue;
+    if (isFresh && coversWindowStart(interval, oldest, from)) continue;
     const candles = ((oldest ?? now) - from) / intervalMs(interval);
     needed.set(interval, { batches: Math.max(1, Math.ceil(candles / CANDLES_PER_BATCH)), isFresh });
   }

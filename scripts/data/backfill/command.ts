@@ -20,8 +20,8 @@ import { openJournal, type PairBackfillResult } from "./journal";
 import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
-import { adviseOnGaps, describeMarketDataStore, formatCoverage } from "./format-coverage";
-import { listExchangeHoles } from "./worker-report";
+import { formatCoverageGapAdvice, describeMarketDataStore, formatCoverage } from "./format-coverage";
+import { listExchangeCandleGaps } from "./worker-report";
 import { numericWorkerSetting } from "../../../environments/worker-tuning";
 
 /**
@@ -90,10 +90,14 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     const options = { environment: env.name, side, pairs, settings: env.coverage, progress, signal };
     for (;;) {
       const worker = await opened.readWorkerReport?.();
-      const report = await measureCoverage(opened.data, { ...options, holes: listExchangeHoles(worker) });
+      const report = await measureCoverage(opened.data, { ...options, holes: listExchangeCandleGaps(worker) });
       const path = saveCoverageReport(folder(env), report);
       if (report.verdict === "pass" || clock() >= until) {
-        const lines = [formatCoverage(report, env.coverage), ...adviseOnGaps(report, worker), `Report: ${path}`];
+        const lines = [
+          formatCoverage(report, env.coverage),
+          ...formatCoverageGapAdvice(report, worker),
+          `Report: ${path}`,
+        ];
         return { report, path, text: lines.join("\n") };
       }
       await wait(COVERAGE_POLL_INTERVAL, signal);

@@ -3,7 +3,7 @@ import type { Environment } from "../../../environments/schema";
 import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
 import { formatColumns, formatDuration, pluralize } from "../../command/format";
 import { type PairFeedCoverage, type CoverageReport, type CoverageVerdict } from "./report";
-import { findExchangeFault, listExchangeFaults, type ReportReading } from "./worker-report";
+import { findExchangeFault, listExchangeFaults, type MarketDataReportOrError } from "./worker-report";
 
 const VERDICT_LABELS: Readonly<Record<CoverageVerdict, string>> = {
   pass: "pass",
@@ -27,7 +27,7 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
   const rows = cells.map((cell) => [cell.pair, cell.feed, VERDICT_LABELS[cell.verdict], ...formatCellStatistics(cell)]);
   const header = ["pair", "feed", "verdict", "rows", "oldest", "newest", "gaps", "longest silence"];
   const notPassed = cells.filter(({ verdict }) => verdict !== "pass");
-  const holes = describeHoles(report);
+  const holes = describeExchangeCandleGaps(report);
   const count = (verdict: CoverageVerdict): number => cells.filter((cell) => cell.verdict === verdict).length;
   return [
     `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ` +
@@ -50,7 +50,7 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
 }
 
 /** Returns one line for each gap in the stored candles for which the exchange has no candles either. */
-export function describeHoles({ cells }: CoverageReport): string[] {
+export function describeExchangeCandleGaps({ cells }: CoverageReport): string[] {
   return cells.flatMap(({ pair, series }) =>
     series.flatMap(({ interval, holes = [] }) =>
       holes.map(
@@ -62,7 +62,7 @@ export function describeHoles({ cells }: CoverageReport): string[] {
 }
 
 /** Returns the advice for missing candles and funding rates, or no lines if none is missing. */
-export function adviseOnGaps({ cells }: CoverageReport, worker: ReportReading): string[] {
+export function formatCoverageGapAdvice({ cells }: CoverageReport, worker: MarketDataReportOrError): string[] {
   const failed = cells.filter(({ verdict }) => verdict === "fail");
   const faults = new Set(failed.flatMap(({ pair }) => findExchangeFault(listExchangeFaults(worker), pair) ?? []));
   const causes = [...faults].map(({ pair = "any pair", message }) => `The worker gets no data for ${pair}: ${message}`);

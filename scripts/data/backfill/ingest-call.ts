@@ -10,7 +10,7 @@ import {
   findRunStartedByIngestCall,
   waitForIngestLock,
   type StateBeforeIngestCall,
-  type PollingOptions,
+  type IngestionRunPollingOptions,
 } from "./run-polling";
 import type { BackfillJournal, PairBackfillOutcome } from "./journal";
 import type { MarketDataReader } from "./market-data";
@@ -63,7 +63,7 @@ export async function ingestWhenLockIsFree(
   call: IngestRequest,
   number: number,
   sources: BackfillClients,
-  waiting: PollingOptions,
+  waiting: IngestionRunPollingOptions,
   signal?: AbortSignal,
 ): Promise<IngestCallResult> {
   // Read the database's clock before waiting for the ingest lock. With Postgres, the read opens an SSH connection; done
@@ -96,7 +96,7 @@ async function sendIngestCall(
   number: number,
   made: StateBeforeIngestCall,
   { api, data, journal }: BackfillClients,
-  waiting: PollingOptions,
+  waiting: IngestionRunPollingOptions,
   signal?: AbortSignal,
 ): Promise<IngestCallResult | "skipped"> {
   const { pair } = call;
@@ -131,7 +131,7 @@ async function resolveCallResult(
   pair: string,
   api: IngestionClient,
   data: MarketDataReader,
-  waiting: PollingOptions,
+  waiting: IngestionRunPollingOptions,
 ): Promise<IngestCallResult | "skipped"> {
   switch (answer.outcome) {
     case "skipped":

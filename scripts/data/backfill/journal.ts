@@ -51,7 +51,7 @@ const eventSchema = z.discriminatedUnion("event", [
 ]);
 type JournalEvent = z.output<typeof eventSchema>;
 
-export interface JournalState {
+export interface BackfillProgress {
   /** Results of the completed pairs. */
   readonly done: readonly PairBackfillResult[];
   /** Backfill requests sent and rows written so far, for each trading pair that is not complete. */
@@ -65,7 +65,7 @@ export interface BackfillJournal {
   readonly path: string;
   /** Whether this journal continues an unfinished backfill. */
   readonly resumed: boolean;
-  readonly state: JournalState;
+  readonly state: BackfillProgress;
   /** Appends an event, and flushes it to disk before returning. */
   write(event: JournalEvent): void;
   close(): void;
@@ -121,10 +121,10 @@ function openJournalFile(path: string): JsonLinesFile<JournalEvent> {
 }
 
 /** Replays a journal's events to compute the backfill's progress. */
-export function replayJournal(events: readonly JournalEvent[]): JournalState {
+export function replayJournal(events: readonly JournalEvent[]): BackfillProgress {
   const done = new Map<string, PairBackfillResult>();
   const begun = new Map<string, { calls: number; rows: number }>();
-  let open: JournalState["open"];
+  let open: BackfillProgress["open"];
   for (const event of events) {
     if (event.event === "calling") open = { pair: event.pair, at: event.at, known: event.known };
     if (event.event === "called") {

@@ -12,7 +12,7 @@ import {
   MAX_ROW_TIME_IN_FUTURE_MS,
   assessCandleCoverage,
   assessFeedCoverage,
-  coverageWindow,
+  computeCoverageWindow,
   type CoverageSettings,
   type RowTimestampsResult,
 } from "./assess";
@@ -71,14 +71,14 @@ export async function measureCoverage(
   };
   const measureCell = async (pair: string, feed: Feed): Promise<PairFeedCoverage> => {
     if (feed !== "candles") {
-      const times = await read(() => data.times(feed, pair, coverageWindow(feed, settings, now).from));
+      const times = await read(() => data.times(feed, pair, computeCoverageWindow(feed, settings, now).from));
       return assessFeedCoverage(pair, feed, times, settings, now);
     }
     const readings = new Map<string, RowTimestampsResult>();
     for (const interval of settings.intervals)
       readings.set(
         interval,
-        await read(() => data.openTimes(pair, interval, coverageWindow(feed, settings, now, interval).from)),
+        await read(() => data.openTimes(pair, interval, computeCoverageWindow(feed, settings, now, interval).from)),
       );
     return assessCandleCoverage(pair, readings, settings, now, holes);
   };

@@ -5,7 +5,7 @@
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { IngestionRun, MarketDataReader } from "./market-data";
-import { isWorkersTurn } from "./worker-turn";
+import { shouldWaitForWorkerPoll } from "./worker-turn";
 
 /** Interval for polling an ingestion run's status. Each poll costs Convex one small query. */
 const RUN_POLL_INTERVAL = Duration.seconds(2);
@@ -19,7 +19,7 @@ const MAX_CLOCK_SKEW = Duration.seconds(60);
 /** Time allowed for a call's run to appear. The app normally starts it within a second, but takes longer under load. */
 const RUN_START_TIMEOUT = Duration.seconds(30);
 
-export interface PollingOptions {
+export interface IngestionRunPollingOptions {
   /** Age at which the app treats a run as dead (INGESTION_RUN_TIMEOUT_MIN). */
   readonly runTimeout: Duration;
   /**
@@ -69,7 +69,7 @@ export function findRunStartedByIngestCall(
 export async function waitForIngestOutcome(
   data: MarketDataReader,
   call: StateBeforeIngestCall,
-  { runTimeout, wait, clock, say }: PollingOptions,
+  { runTimeout, wait, clock, say }: IngestionRunPollingOptions,
 ): Promise<IngestOutcome> {
   const began = clock();
   let announced = false;
@@ -94,7 +94,7 @@ export async function waitForIngestOutcome(
 export async function waitForIngestLock(
   data: MarketDataReader,
   now: () => number,
-  { runTimeout, workerInterval, wait, clock, say }: PollingOptions,
+  { runTimeout, workerInterval, wait, clock, say }: IngestionRunPollingOptions,
 ): Promise<readonly IngestionRun[] | undefined> {
   const began = clock();
   let awaited: string | undefined;
@@ -103,7 +103,7 @@ export async function waitForIngestLock(
     const runs = await data.lockRuns();
     const running = runs.find((run) => !run.finished && now() - run.startedAt <= runTimeout.milliseconds);
     if (!running) {
-      if (!workerInterval || !isWorkersTurn(runs, now(), workerInterval)) return runs;
+      if (!workerInterval || !shouldWaitForWorkerPoll(runs, now(), workerInterval)) return runs;
       if (!isYielding) say("waiting for the worker's next poll, which keeps the trading agent's feeds fresh");
       isYielding = true;
       await wait(RUN_POLL_INTERVAL);

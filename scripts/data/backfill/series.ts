@@ -28,7 +28,7 @@ export function shiftOpenTime(interval: string, open: number, count: number): nu
 /**
  * Returns whether a series whose oldest candle opens at `oldest` has no candles missing between `from` and that one.
  */
-export const reachesBackTo = (interval: string, oldest: number | undefined, from: number): boolean =>
+export const coversWindowStart = (interval: string, oldest: number | undefined, from: number): boolean =>
   oldest !== undefined && shiftOpenTime(interval, oldest, -1) < from;
 
 /**

@@ -7,19 +7,19 @@ import type { Connection } from "../../systems/connection";
 import { readMarketDataReport } from "../../systems/guardian";
 
 /** The worker's market data report, the error that prevented reading it, or undefined if no worker runs on Nomad. */
-export type ReportReading = MarketDataReport | Error | undefined;
+export type MarketDataReportOrError = MarketDataReport | Error | undefined;
 
-export function readWorkerReport(connection: Connection, signal?: AbortSignal): Promise<ReportReading> {
+export function readWorkerReport(connection: Connection, signal?: AbortSignal): Promise<MarketDataReportOrError> {
   return readMarketDataReport(connection, signal).catch((cause: unknown) => new Error(errorMessage(cause), { cause }));
 }
 
 /** Returns the periods for which the exchange has no candles, according to the worker's report; empty without one. */
-export function listExchangeHoles(report: ReportReading): readonly CandleSpan[] {
+export function listExchangeCandleGaps(report: MarketDataReportOrError): readonly CandleSpan[] {
   return (report instanceof Error ? undefined : report?.repair?.holes) ?? [];
 }
 
 /** Returns the errors of the worker's requests to the exchange, according to its report; empty without one. */
-export function listExchangeFaults(report: ReportReading): readonly ExchangeFault[] {
+export function listExchangeFaults(report: MarketDataReportOrError): readonly ExchangeFault[] {
   return (report instanceof Error ? undefined : report?.exchangeFaults) ?? [];
 }
 

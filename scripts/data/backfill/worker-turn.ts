@@ -17,7 +17,11 @@ const INTERVALS_UNTIL_POLL = 2.5;
  * @param runs the recent runs that took the app's ingest lock, newest first
  * @param interval of the worker's scheduler
  */
-export function isWorkersTurn(runs: readonly IngestionRun[], now: number, { milliseconds: tick }: Duration): boolean {
+export function shouldWaitForWorkerPoll(
+  runs: readonly IngestionRun[],
+  now: number,
+  { milliseconds: tick }: Duration,
+): boolean {
   // Skip scheduled runs that wrote no rows: the worker takes the ingest lock even when no feed is due.
   const poll = runs.find(({ trigger, rows }) => trigger === "schedule" && rows > 0);
   if (poll?.finishedAt === undefined) return false;

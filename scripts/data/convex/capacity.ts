@@ -2,8 +2,13 @@
 import { IMPORT_MAX_WAL_MIB } from "../../../contracts/postgres";
 import { BACKUP_DISK_RESERVE } from "../../../contracts/volumes";
 import { formatBytes } from "../../command/format";
-import type { Disk, StorageUsage } from "./platform-storage";
-import { BACKUP_COMPRESSION, IMPORT_BYTES, POSTGRES_COPY_BYTES, computeCost } from "./reference-figures";
+import type { FolderFreeSpace, StorageUsage } from "./platform-storage";
+import {
+  BACKUP_COMPRESSED_SIZE_RATIO,
+  IMPORT_DISK_BYTES_COEFFICIENTS,
+  POSTGRES_COPY_WRITE_AMPLIFICATION,
+  estimateCostForDataSize,
+} from "./reference-figures";
 import { type ConvexDataSize } from "./size";
 
 /** WAL that Postgres keeps between checkpoints, in addition to the WAL that the backup's replication slot retains. */
@@ -44,27 +49,31 @@ export interface ImportCapacity {
 /** @param erasesConvex whether Convex's database is emptied first, which frees its space */
 export function planImportCapacity(whole: ImportSize, usage: StorageUsage, erasesConvex = false): ImportCapacity {
   const size = { ...whole, ...whole.imported };
-  const archive = whole.imported ? computeCost(IMPORT_BYTES.snapshot, whole) : 0;
+  const archive = whole.imported ? estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.snapshot, whole) : 0;
   const { disks, maxSlotWalBytes } = usage;
   const written = (what: "database" | "wal"): number =>
-    computeCost(IMPORT_BYTES[what], size) + POSTGRES_COPY_BYTES[what] * (size.postgresBytes ?? 0);
+    estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS[what], size) +
+    POSTGRES_COPY_WRITE_AMPLIFICATION[what] * (size.postgresBytes ?? 0);
   const wal = written("wal");
   const growth = written("database") - (erasesConvex ? usage.convexDatabaseBytes : 0);
   const postgresAfter = usage.postgresBytes + growth;
   const { fileBytes } = size;
   // The backup node holds the streamed WAL and objects until the next base backup is stored, so count both.
   const stream = wal + fileBytes;
-  const repository = BACKUP_COMPRESSION * (wal + postgresAfter) + fileBytes;
+  const repository = BACKUP_COMPRESSED_SIZE_RATIO * (wal + postgresAfter) + fileBytes;
   const fileSystems = sumByFileSystem([
     [disks.postgres, growth + Math.min(wal, maxSlotWalBytes + CHECKPOINT_WAL_BYTES)],
-    [disks.objectstore, archive + fileBytes + STORED_SNAPSHOTS * computeCost(IMPORT_BYTES.snapshot, size)],
+    [
+      disks.objectstore,
+      archive + fileBytes + STORED_SNAPSHOTS * estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.snapshot, size),
+    ],
     [disks.backup, archive + stream + repository],
     [disks.allocations, postgresAfter + usage.objectBytes + fileBytes],
   ]);
   return { fileSystems, walBytes: Math.round(wal), mayBreakWalChain: wal > maxSlotWalBytes };
 }
 
-function sumByFileSystem(demands: readonly (readonly [Disk, number])[]): FileSystemDemand[] {
+function sumByFileSystem(demands: readonly (readonly [FolderFreeSpace, number])[]): FileSystemDemand[] {
   const sums = new Map<string, FileSystemDemand>();
   for (const [{ node, fileSystem, path, freeBytes }, bytes] of demands) {
     const key = `${node} ${fileSystem}`;

@@ -24,7 +24,7 @@ import { connectToPlatformStorage, type PlatformStorage } from "./platform-stora
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
 import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
 import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
-import { acceptLowMemoryOption, requireSafeToRead } from "./sqlite-export";
+import { acceptLowMemoryOption, requireSafeSqliteTableScan } from "./sqlite-export";
 import {
   formatComparison,
   formatImportTargetContents,
@@ -95,7 +95,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const { env, connection, progress, signal, now, printResult } = task;
         const { instance, cli } = await createConvexClients(connection, from, convexOf(task));
         await instance.version();
-        await requireSafeToRead(instance, { acceptLowMemory, say: task.say });
+        await requireSafeSqliteTableScan(instance, { acceptLowMemory, say: task.say });
         const time = now()
           .toISOString()
           .replace(/[-:]|\.\d+/g, "");

@@ -144,7 +144,7 @@ export async function compareSnapshotWithInstance(
   return { tables, files: { inSnapshot, inInstance, whole, bytes }, artifacts, closedRuns, problems };
 }
 
-export const describeCountedTables = (tables: readonly TableComparison[], side: string): string[] =>
+export const describeUnsampledTables = (tables: readonly TableComparison[], side: string): string[] =>
   tables
     .filter(({ countedOnly }) => countedOnly)
     .map(

@@ -6,7 +6,7 @@ import { openSnapshot } from "../snapshot/open";
 import type { SnapshotValidationReport, TableDiff } from "../snapshot/types";
 import { diffSnapshotWithInstanceExport, compareSnapshotWithInstance, type ComparisonReport } from "./comparison";
 import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
-import { requireSafeToRead } from "./sqlite-export";
+import { requireSafeSqliteTableScan } from "./sqlite-export";
 
 /** Compares an already validated snapshot with a running Convex. @throws if either cannot be read */
 export async function compareSnapshotWithConvex(
@@ -17,7 +17,7 @@ export async function compareSnapshotWithConvex(
 ): Promise<ComparisonReport> {
   const { instance } = await createConvexClients(connection, side, io);
   await instance.version();
-  await requireSafeToRead(instance, io);
+  await requireSafeSqliteTableScan(instance, io);
   const snapshot = await openSnapshot(report.path);
   try {
     return await compareSnapshotWithInstance(report, snapshot, instance, {
@@ -42,7 +42,7 @@ export async function diffSnapshotWithConvex(
 ): Promise<readonly TableDiff[]> {
   const { instance, cli } = await createConvexClients(connection, side, io);
   await instance.version();
-  await requireSafeToRead(instance, io);
+  await requireSafeSqliteTableScan(instance, io);
   return diffSnapshotWithInstanceExport(path, instance, cli, {
     folder: localDataPath(connection.env, "snapshots"),
     progress: io.progress,

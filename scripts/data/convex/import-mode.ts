@@ -7,7 +7,7 @@ import { errorMessage } from "../../command/format";
  * How long the backup lag alert stays suppressed after each renewal. It lets the backup stream catch up after the load,
  * and expires if the operator's machine dies.
  */
-export const EXPECTED_LAG_WINDOW = Duration.minutes(10);
+export const BACKUP_LAG_ALERT_SUPPRESSION = Duration.minutes(10);
 const RENEWAL_INTERVAL = Duration.minutes(1);
 
 export interface ImportModeSwitch {

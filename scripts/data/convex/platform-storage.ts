@@ -16,11 +16,11 @@ import { NomadApi } from "../../systems/nomad/api";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { buildPostgresContainerLookupScript, connectToPlatformDatabase } from "../../systems/platform-postgres";
 import { runScript } from "../../systems/ssh";
-import { uploadFile, type Upload } from "../../systems/upload";
+import { uploadFile, type LocalFileWithChecksum } from "../../systems/upload";
 import { wrapRemoteShellScript } from "../restore/node/shell";
-import { buildImportModeSql, EXPECTED_LAG_WINDOW, type ImportModeSwitch } from "./import-mode";
+import { buildImportModeSql, BACKUP_LAG_ALERT_SUPPRESSION, type ImportModeSwitch } from "./import-mode";
 
-export interface Disk {
+export interface FolderFreeSpace {
   readonly node: string;
   readonly path: string;
   /** Identifies the file system that holds `path`. Folders on the same node and file system share their free space. */
@@ -30,7 +30,7 @@ export interface Disk {
 
 export interface StorageUsage {
   /** `allocations` is Nomad's folder on the backup node, which holds a base backup's temporary copy. */
-  readonly disks: Readonly<Record<"postgres" | "objectstore" | "backup" | "allocations", Disk>>;
+  readonly disks: Readonly<Record<"postgres" | "objectstore" | "backup" | "allocations", FolderFreeSpace>>;
   /** Size of all of Postgres's databases. */
   readonly postgresBytes: number;
   /** The part of `postgresBytes` that is Convex's database. */
@@ -53,7 +53,7 @@ export interface BackupState {
 
 export interface PlatformStorage extends ImportModeSwitch {
   /** Stores a verified copy of a file on each app node. @returns their locations */
-  keepArchive(upload: Upload, name: string): Promise<string[]>;
+  keepArchive(upload: LocalFileWithChecksum, name: string): Promise<string[]>;
   /** Returns the free disk space and the size of the stored data. @throws Error if any value cannot be read */
   usage(): Promise<StorageUsage>;
   backupState(): Promise<BackupState>;
@@ -105,7 +105,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     if (!parsed.success) throw new Error(`${what} was reported as "${text ?? ""}", which is not a number`);
     return parsed.data;
   };
-  const readDisk = async (node: AppNode, path: string): Promise<Disk> => {
+  const readDisk = async (node: AppNode, path: string): Promise<FolderFreeSpace> => {
     const [fileSystem, freeKib] = (await query(node, "disk", path))?.split(" ") ?? [];
     const freeBytes = 1024 * parseCount(freeKib, `the free space of ${path} on ${node.name}`);
     return { node: node.name, path, fileSystem, freeBytes };
@@ -114,7 +114,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     async setImportMode(on) {
       // Omit the abort signal when leaving import mode, so that `max_wal_size` is reset even after an interrupt.
       await connectToPlatformDatabase(connection, on ? signal : undefined).query(buildImportModeSql(on));
-      const until = `$(($(date +%s) + ${EXPECTED_LAG_WINDOW.seconds}))`;
+      const until = `$(($(date +%s) + ${BACKUP_LAG_ALERT_SUPPRESSION.seconds}))`;
       if (on)
         await run(backupNode, `umask 022; echo ${until} >${importUntil}.new; mv ${importUntil}.new ${importUntil}`);
     },

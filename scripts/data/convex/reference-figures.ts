@@ -18,7 +18,7 @@ type Cost = Readonly<
  */
 const SLOWDOWN_END_DOCUMENTS = 6e6;
 
-export function computeCost(
+export function estimateCostForDataSize(
   { perDocumentByte = 0, perDocument = 0, perDocumentSquared = 0, perIndexEntry = 0, perFileByte = 0 }: Cost,
   { convexBytes, fileBytes, documents, indexEntries }: ConvexDataSize,
 ): number {
@@ -35,7 +35,7 @@ const GB = 1e9;
 const secondsPerGb = (seconds: number): Cost => ({ perDocumentByte: seconds / GB, perFileByte: seconds / GB });
 
 /** Seconds per operation, fitted to the real backend on two cores (docs/reference/measured.md#the-data-move). */
-export const REFERENCE_SECONDS = {
+export const OPERATION_SECONDS_COEFFICIENTS = {
   export: { ...secondsPerGb(40), perDocument: 110e-6 },
   validateSnapshot: secondsPerGb(25),
   validateImport: secondsPerGb(30),
@@ -50,27 +50,27 @@ export const REFERENCE_SECONDS = {
 export const POSTGRES_SECONDS_PER_BYTE = { copy: 120 / GB, compare: 45 / GB } as const;
 
 /** Fixed time for setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
-export const FIXED_HALT_SECONDS = 30;
+export const TRADING_HALT_OVERHEAD_SECONDS = 30;
 
 /** Bytes that Convex counts against its write throttle: each document and index entry, with its ids and timestamp. */
-export const THROTTLED_BYTES: Cost = { perDocumentByte: 1, perDocument: 40, perIndexEntry: 110 };
+export const THROTTLED_BYTES_COEFFICIENTS: Cost = { perDocumentByte: 1, perDocument: 40, perIndexEntry: 110 };
 /** Write rate limit of the platform's Convex. Its Nomad job sets the same value for every memory limit. */
 export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
 
 /**
  * Bytes that an import writes to disk with `max_wal_size` raised. `database` and `wal` are fitted to the same
- * measurements as REFERENCE_SECONDS, with a margin on the WAL. The snapshot's compression ratio is assumed.
+ * measurements as OPERATION_SECONDS_COEFFICIENTS, with a margin on the WAL. The snapshot's compression ratio is assumed.
  */
-export const IMPORT_BYTES = {
+export const IMPORT_DISK_BYTES_COEFFICIENTS = {
   database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 510 },
   wal: { perDocumentByte: 1.5, perDocument: 400, perDocumentSquared: 0.0001, perIndexEntry: 830 },
   snapshot: { perDocumentByte: 0.3, perFileByte: 1 },
 } as const satisfies Record<string, Cost>;
 
 /** Assumed bytes that the copy of the app's Postgres writes per byte of its tables, including their indexes. */
-export const POSTGRES_COPY_BYTES = { database: 2, wal: 2 } as const;
+export const POSTGRES_COPY_WRITE_AMPLIFICATION = { database: 2, wal: 2 } as const;
 /** Size of Postgres's files and WAL in the restic repository, as a fraction of their size on disk. */
-export const BACKUP_COMPRESSION = 0.71;
+export const BACKUP_COMPRESSED_SIZE_RATIO = 0.71;
 /** Assumed lower bound on the rate at which a base backup is copied, verified and stored. */
 export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
 
@@ -79,4 +79,4 @@ export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
  * `pagedBytes` replaces `bytes` if a table is exported in several pages: each page reloads the table, and the process
  * keeps the freed memory.
  */
-export const SQLITE_ROW_LOAD = { seconds: 16e-6, bytes: 3_000, pagedBytes: 18_000 } as const;
+export const SQLITE_LOAD_COST_PER_ROW = { seconds: 16e-6, bytes: 3_000, pagedBytes: 18_000 } as const;

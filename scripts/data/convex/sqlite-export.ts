@@ -8,7 +8,7 @@ import { UserError } from "../../command/errors";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import { EXPORT_PAGE_SIZE_VARIABLE, type SqliteConvexBackend } from "../../systems/legacy/convex-backend";
 import { formatBytes, formatDuration } from "../../command/format";
-import { SQLITE_ROW_LOAD } from "./reference-figures";
+import { SQLITE_LOAD_COST_PER_ROW } from "./reference-figures";
 
 /**
  * Maximum time that an export may spend reloading rows for later pages. A page that holds the whole table avoids it.
@@ -46,14 +46,14 @@ export async function planSqliteExport(
   }, 0);
   const neededBytes =
     rows > backend.exportPageSize
-      ? rows * SQLITE_ROW_LOAD.pagedBytes
+      ? rows * SQLITE_LOAD_COST_PER_ROW.pagedBytes
       : computeOnePageBytes(rows, backend, backend.singleArena ? 1 : exports);
   return { ...backend, largestTable: { name, rows }, neededBytes, reloadedRows };
 }
 
 /** Returns the memory needed to export a table as one page. @param copies loads whose memory glibc does not reuse */
 const computeOnePageBytes = (rows: number, { mac }: SqliteConvexBackend, copies: number): number =>
-  rows * SQLITE_ROW_LOAD.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
+  rows * SQLITE_LOAD_COST_PER_ROW.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
 
 /** Returns the memory that an export can use. With one malloc arena, that includes what the backend already holds. */
 const computeUsableBytes = ({ availableBytes = 0, heldBytes = 0, singleArena }: SqliteConvexBackend): number =>
@@ -80,7 +80,7 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
         `Fix: ${describeMemoryFix(plan, restart)}. ${START_MEMORY_NOTE}. ` +
         `To take the risk, give \`data move\` or \`data export\` the option --accept-low-memory`,
     );
-  const reloadMs = reloadedRows * SQLITE_ROW_LOAD.seconds * 1_000;
+  const reloadMs = reloadedRows * SQLITE_LOAD_COST_PER_ROW.seconds * 1_000;
   if (reloadMs > MAX_RELOAD_TIME.milliseconds)
     problems.push(
       `legacy's Convex is on SQLite and exports ${exportPageSize} rows at a time, loading the rest of the table for each page: ` +
@@ -114,7 +114,7 @@ function describeMemoryFix(plan: SqliteExportPlan, restart: string): string {
  * inspected, because with LEGACY_CONVEX_ADMIN_KEY the command needs no SSH access.
  * @throws UserError if reading would endanger a backend on SQLite
  */
-export async function requireSafeToRead(
+export async function requireSafeSqliteTableScan(
   instance: InspectedInstance,
   { acceptLowMemory = false, say }: { readonly acceptLowMemory?: boolean; readonly say?: (line: string) => void },
 ): Promise<void> {

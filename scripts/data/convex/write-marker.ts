@@ -12,7 +12,7 @@ import { STORAGE_TABLE } from "../snapshot/members";
 const FUTURE_OFFSET_MS = 365 * 24 * 3_600_000;
 
 /** A Convex instance's change log position and stored files at one time, against which later writes are detected. */
-export interface WriteMarker {
+export interface ChangeLogCheckpoint {
   /** Position in the change log. */
   readonly cursor: string;
   /** Hash of the stored files' ids, which the change log omits. A stored file's content never changes. */
@@ -25,7 +25,10 @@ type MarkedInstance = Pick<ConvexInstance, "access" | "files">;
  * Records the current change log position and stored files.
  * @throws Error if the backend's change log cannot be read
  */
-export async function createWriteMarker(instance: MarkedInstance, signal?: AbortSignal): Promise<WriteMarker> {
+export async function createChangeLogCheckpoint(
+  instance: MarkedInstance,
+  signal?: AbortSignal,
+): Promise<ChangeLogCheckpoint> {
   const future = BigInt(Date.now() + FUTURE_OFFSET_MS) * 1_000_000n;
   const { cursor } = await readDocumentChanges(instance.access, String(future), signal);
   // Reject a cursor that is still in the future: no later write would be detected against it.
@@ -40,7 +43,7 @@ export async function createWriteMarker(instance: MarkedInstance, signal?: Abort
  */
 export async function findTablesWrittenSince(
   instance: MarkedInstance,
-  marker: WriteMarker,
+  marker: ChangeLogCheckpoint,
   signal?: AbortSignal,
 ): Promise<readonly string[]> {
   const files = await hashFileIds(instance);

@@ -3,10 +3,10 @@
  * steps.
  */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
-import type { Damage } from "./verify/damage";
+import type { RestoredDataDefect } from "./verify/damage";
 import type { DatabaseFingerprint } from "./verify/fingerprint";
 import type { RestoreStep } from "./types";
-import type { UnmarkedWal, WalReplayEnd } from "./verify/wal-replay";
+import type { CommitsAfterLastRecoveryPoint, WalReplayEnd } from "./verify/wal-replay";
 
 /** Result of verifying a base backup's restored files. */
 export interface RestoredFilesVerificationResult {
@@ -26,7 +26,7 @@ export interface BackupStreamVerificationResult extends WalReplayEnd {
   /** Objects that are missing or changed. */
   readonly objectProblems?: readonly string[];
   /** Commits after the stream's last recovery point (mark). Replayed only with `--accept-damage unmarked-wal`. */
-  readonly unmarked?: UnmarkedWal;
+  readonly unmarked?: CommitsAfterLastRecoveryPoint;
 }
 
 export interface DatabaseVerificationResult extends DatabaseFingerprint {
@@ -59,7 +59,7 @@ export interface RestoreOperations {
   verifyDatabase(end?: WalReplayEnd): Promise<DatabaseVerificationResult>;
   /** Loads the objects into a new object store and reads them back. @returns their differences from the inventory */
   loadObjects(proof: Pick<RestoredFilesVerificationResult, "inventory">): Promise<readonly string[]>;
-  markVerified(damage: readonly Damage[]): Promise<void>;
+  markVerified(damage: readonly RestoredDataDefect[]): Promise<void>;
   /**
    * Stops running backups, because one that spans a restore would mix rows and objects of different states.
    * @returns their ids

@@ -8,7 +8,7 @@ import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsBeforeTrading } from "./actions/advice";
-import { formatAcceptOption, type Damage, type DamageKind } from "./verify/damage";
+import { formatAcceptDamageOption, type RestoredDataDefect, type DamageKind } from "./verify/damage";
 import { findRestoredServerProblems } from "./verify/fingerprint";
 import type {
   DatabaseVerificationResult,
@@ -46,7 +46,7 @@ export interface RestoreResult {
   /** Every mismatch that the verification found. */
   readonly problems: readonly string[];
   /** The damage that was found and accepted. */
-  readonly damage: readonly Damage[];
+  readonly damage: readonly RestoredDataDefect[];
   /** Message of the error that ended the restore, if any. */
   readonly error: string | undefined;
   /** Advice for the operator: the resulting state, and the commands to run next. */
@@ -140,7 +140,7 @@ export async function runRestore(
     const override =
       notProven && error.kind
         ? [
-            `to recover the remaining data despite this damage, restore with ${formatAcceptOption([error.kind], request.point.accept)}`,
+            `to recover the remaining data despite this damage, restore with ${formatAcceptDamageOption([error.kind], request.point.accept)}`,
           ]
         : [];
     failure = {
@@ -183,7 +183,7 @@ interface VerificationResults {
   stream?: BackupStreamVerificationResult;
   fingerprint: DatabaseVerificationResult | undefined;
   problems: string[];
-  damage: Damage[];
+  damage: RestoredDataDefect[];
 }
 
 async function performStep(
@@ -242,7 +242,9 @@ async function performStep(
       const { version, tables, convex, corruption, unreadable } = found.fingerprint;
       // Without checksums, a failed query may be the only sign of corruption. It may also have another cause.
       if (unreadable.length > 0 && corruption.length === 0 && !accepted.includes("corrupt-pages"))
-        throw new Error(`${unreadable[0]}; if the data is corrupt: ${formatAcceptOption(["corrupt-pages"], accepted)}`);
+        throw new Error(
+          `${unreadable[0]}; if the data is corrupt: ${formatAcceptDamageOption(["corrupt-pages"], accepted)}`,
+        );
       tolerate("corrupt-pages", [...corruption, ...unreadable]);
       if (unreadable.length > 0) return `Postgres ${version}, not all tables are readable`;
       return proven(

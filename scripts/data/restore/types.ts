@@ -1,7 +1,7 @@
 /** The types of a restore: recovery points, facts about nodes and jobs, requests and plans. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
-import { formatAcceptOption, type Damage, type DamageKind } from "./verify/damage";
+import { formatAcceptDamageOption, type RestoredDataDefect, type DamageKind } from "./verify/damage";
 
 /** One backup that can be restored. */
 export interface RestorePoint {
@@ -75,7 +75,7 @@ export interface RestorePointWithSource {
   readonly from: BackupRepositoryLocation;
   readonly manifest: BackupManifest;
   /** The damage that an earlier restore accepted. Set only when read from the record in that restore's folder. */
-  readonly damage?: readonly Damage[];
+  readonly damage?: readonly RestoredDataDefect[];
 }
 
 /**
@@ -237,7 +237,7 @@ export function inPlaceRestoreCommandLine(
   { point, target, from }: Pick<RestoreRequest, "point" | "target" | "from">,
 ): string {
   const time = point.replay ? ` --time ${point.replay.to.toISOString()}` : "";
-  const accept = point.accept ? ` ${formatAcceptOption(point.accept)}` : "";
+  const accept = point.accept ? ` ${formatAcceptDamageOption(point.accept)}` : "";
   const place = from.kind === "s3" ? "s3" : from.node;
   return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time}${accept} --from ${place} --node ${target} --confirm ${environment}`;
 }

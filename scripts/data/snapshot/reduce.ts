@@ -10,7 +10,7 @@ import { readZipMemberContents } from "./contents";
  * Copies a snapshot with the given tables emptied. They stay in the copy to reserve their Convex table numbers, which
  * are part of their documents' ids.
  */
-export async function reduceSnapshot(
+export async function copySnapshotWithEmptiedTables(
   from: string,
   to: string,
   emptied: readonly string[],

@@ -2,7 +2,12 @@
 import { isRecord } from "../../command/json";
 import { findChangedLeaves, type LeafChange } from "./json-diff";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
-import { describeChangeWithoutValues, formatLine, formatValue, formatValueChange } from "./value-changes";
+import {
+  describeChangeWithoutValues,
+  formatRedactedFileLine,
+  formatRedactedValue,
+  formatValueChange,
+} from "./value-changes";
 
 /** Matches arguments that hold credentials. Without a provider's schema, only the name shows that one is sensitive. */
 const SENSITIVE_ARGUMENT = /secret|token|password|private_key|api_key|http_auth|user_data/i;
@@ -15,7 +20,7 @@ export function describeArgumentChanges(before: unknown, after: unknown, path: r
 }
 
 function describeLeaf({ path, before, after }: LeafChange): string[] {
-  const name = formatValue(path.join(".") || "value");
+  const name = formatRedactedValue(path.join(".") || "value");
   if (path.some((key) => isSecretName(key) || SENSITIVE_ARGUMENT.test(key)))
     return [describeChangeWithoutValues(name, before, after)];
   // Describe each field of an added or removed block, so that its sensitive fields are hidden too.
@@ -23,8 +28,8 @@ function describeLeaf({ path, before, after }: LeafChange): string[] {
   if (was.length + is.length > 0) return describeArgumentChanges(Object.fromEntries(was), Object.fromEntries(is), path);
   if ([before, after].some((value) => Array.isArray(value) || String(value).includes("\n")))
     return describeLineChanges(name, splitLines(before), splitLines(after));
-  if ((before ?? undefined) === undefined) return [`${name} is new: ${formatValue(after)}`];
-  if ((after ?? undefined) === undefined) return [`${name} is removed (was ${formatValue(before)})`];
+  if ((before ?? undefined) === undefined) return [`${name} is new: ${formatRedactedValue(after)}`];
+  if ((after ?? undefined) === undefined) return [`${name} is removed (was ${formatRedactedValue(before)})`];
   return [`${name} ${formatValueChange(before, after)}`];
 }
 
@@ -43,8 +48,8 @@ function splitLines(value: unknown): string[] {
 
 function describeLineChanges(name: string, before: readonly string[], after: readonly string[]): string[] {
   const lines = [
-    ...subtractLines(before, after).map((line) => `${name}: - ${formatLine(line)}`),
-    ...subtractLines(after, before).map((line) => `${name}: + ${formatLine(line)}`),
+    ...subtractLines(before, after).map((line) => `${name}: - ${formatRedactedFileLine(line)}`),
+    ...subtractLines(after, before).map((line) => `${name}: + ${formatRedactedFileLine(line)}`),
   ];
   return lines.length > 0 ? lines : [`${name}: the order, the spacing or a hidden part changes`];
 }

@@ -9,11 +9,11 @@ import { isRecord, parseJson } from "../../command/json";
 import { joinWithAnd } from "../preview/descriptions";
 import { z } from "zod";
 import { describeRolloutEffect, describeJobChanges, describeListChange, type JsonObject } from "./job-changes";
-import { describePostgresDanger, type ImageVersions } from "./image-changes";
+import { describePostgresIncompatibility, type ImageSourceByDigest } from "./image-changes";
 import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
-import { formatValueChange, describeChangeWithoutValues, formatValue } from "./value-changes";
+import { formatValueChange, describeChangeWithoutValues, formatRedactedValue } from "./value-changes";
 
 const changeSchema = z.object({
   address: z.string(),
@@ -93,7 +93,7 @@ function findImageChange(before: JsonObject | undefined, after: JsonObject | und
   return findChangedLeaves(before, after).find(({ path }) => path.slice(-2).join() === "Config,image");
 }
 
-function describeChange(change: PlannedChange, path: string, versions: ImageVersions): DescribedChange {
+function describeChange(change: PlannedChange, path: string, versions: ImageSourceByDigest): DescribedChange {
   const { address, type, action } = change;
   const { words, danger, effect } =
     type === "nomad_job"
@@ -186,7 +186,7 @@ function parseJobspec({ jobspec }: Readonly<Record<string, unknown>>): JsonObjec
 
 function describeJobResource(
   { action, before, after, unknown, sensitive }: PlannedChange,
-  versions: ImageVersions,
+  versions: ImageSourceByDigest,
 ): Pick<DescribedChange, "words" | "danger" | "effect"> {
   const [was, is] = [parseJobspec(before), parseJobspec(after)];
   const hidden =
@@ -205,7 +205,7 @@ function describeJobResource(
         ? hidden
         : sentences.map(({ text }) => text);
   const image = is.ID === JOBS.postgres ? findImageChange(was, is) : undefined;
-  const incompatible = image && describePostgresDanger(image.before, image.after, versions);
+  const incompatible = image && describePostgresIncompatibility(image.before, image.after, versions);
   return {
     words,
     danger:
@@ -248,8 +248,8 @@ function describeVariableChanges({ before, after }: PlannedChange): string[] {
   return [...new Set([...Object.keys(was), ...Object.keys(is)])].sort().flatMap((key) => {
     if (isSameJson(was[key], is[key])) return [];
     if (!open || isSecretName(key)) return [describeChangeWithoutValues(key, was[key], is[key])];
-    if (was[key] === undefined) return [`${key} is new: ${formatValue(is[key])}`];
-    if (is[key] === undefined) return [`${key} is removed (was ${formatValue(was[key])})`];
+    if (was[key] === undefined) return [`${key} is new: ${formatRedactedValue(is[key])}`];
+    if (is[key] === undefined) return [`${key} is removed (was ${formatRedactedValue(was[key])})`];
     const list = [was[key], is[key]].some((value) => String(value).includes(","))
       ? describeListChange(String(was[key]), String(is[key]))
       : undefined;

@@ -2,19 +2,19 @@
 import { TESTED_TAGS } from "../../../contracts/images";
 import { UPGRADE_GUIDE } from "../../../contracts/postgres";
 import { abbreviateCommit, parseTagCommit } from "../../systems/app/release-history";
-import { formatValue } from "./value-changes";
+import { formatRedactedValue } from "./value-changes";
 
 /**
  * Each image's tag or commit (`source` in the lock file), by digest. Stacks deployed by earlier releases record none.
  */
-export type ImageVersions = Readonly<Record<string, unknown>>;
+export type ImageSourceByDigest = Readonly<Record<string, unknown>>;
 
 /** Number of hex digits in an abbreviated image digest. */
 const SHORT_DIGEST_LENGTH = 12;
 const UNPINNED_DIGEST = /^sha256:0{64}$/;
 
 /** Describes an image change, such as "image tv-goldviewfx-backend: sha256:1234… (v1) to sha256:abcd… (v2)". */
-export function describeImageChange(before: unknown, after: unknown, versions: ImageVersions = {}): string {
+export function describeImageChange(before: unknown, after: unknown, versions: ImageSourceByDigest = {}): string {
   const [was, is] = [parseImage(before, versions), parseImage(after, versions)];
   if (!was) return `image ${formatImage(is)}`;
   if (!is) return `image ${formatImage(was)} is removed`;
@@ -30,7 +30,7 @@ interface Image {
   readonly source: string | undefined;
 }
 
-function parseImage(image: unknown, versions: ImageVersions): Image | undefined {
+function parseImage(image: unknown, versions: ImageSourceByDigest): Image | undefined {
   if (typeof image !== "string") return undefined;
   const [, repository, pinned, tag] = /^(.*?)(?:@(sha256:[0-9a-f]+)|:([^/:@]+))?$/.exec(image)!;
   const source = versions[pinned];
@@ -44,7 +44,7 @@ function formatImageVersion({ version, source }: Image): string {
   if (UNPINNED_DIGEST.test(version)) return "no digest (not pinned)";
   if (!version.startsWith("sha256:")) return version || "no tag";
   const commit = parseTagCommit(source ?? null);
-  const name = commit ? `commit ${abbreviateCommit(commit)}` : formatValue(source ?? "version not recorded");
+  const name = commit ? `commit ${abbreviateCommit(commit)}` : formatRedactedValue(source ?? "version not recorded");
   return `sha256:${version.slice(7, 7 + SHORT_DIGEST_LENGTH)}… (${name})`;
 }
 
@@ -52,7 +52,11 @@ function formatImageVersion({ version, source }: Image): string {
 const POSTGRES_TAG = /(?:^|[: ]|pg)(\d\d)(?:\.\d+|(?:beta|rc)\d)?(?:-([a-z]+)[\d.]*)?(?=$|[@ ,])/;
 
 /** Returns why Postgres could not use its data with the new image, as far as the tags tell. A deploy checks the images. */
-export function describePostgresDanger(before: unknown, after: unknown, versions: ImageVersions): string | undefined {
+export function describePostgresIncompatibility(
+  before: unknown,
+  after: unknown,
+  versions: ImageSourceByDigest,
+): string | undefined {
   const [recorded, is] = [before, after].map((image) => POSTGRES_TAG.exec(parseImage(image, versions)?.source ?? ""));
   if (!is)
     return `the new image's tag names no major version, and only the current one can open the data (${UPGRADE_GUIDE})`;

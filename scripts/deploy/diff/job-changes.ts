@@ -6,11 +6,16 @@ import { Duration } from "../../../contracts/units";
 import { joinWithAnd } from "../preview/descriptions";
 import { pluralize } from "../../command/format";
 import { isRecord } from "../../command/json";
-import { describeImageChange, type ImageVersions } from "./image-changes";
+import { describeImageChange, type ImageSourceByDigest } from "./image-changes";
 import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
 import { describeTemplateChange } from "./template-changes";
-import { formatValueChange, describeChangeWithoutValues, formatBeforeAndAfter, formatValue } from "./value-changes";
+import {
+  formatValueChange,
+  describeChangeWithoutValues,
+  formatBeforeAndAfter,
+  formatRedactedValue,
+} from "./value-changes";
 
 interface JobChangeDescription {
   readonly text: string;
@@ -31,7 +36,7 @@ interface FieldLocation {
 export function describeJobChanges(
   before: JsonObject,
   after: JsonObject,
-  versions: ImageVersions = {},
+  versions: ImageSourceByDigest = {},
 ): JobChangeDescription[] {
   const sentences = findChangedLeaves(before, after)
     .flatMap(splitCollection)
@@ -74,7 +79,7 @@ type DescriptionRule = readonly [
   words: (
     leaf: LeafChange,
     match: readonly string[],
-    versions: ImageVersions,
+    versions: ImageSourceByDigest,
   ) => string | readonly JobChangeDescription[],
 ];
 
@@ -87,7 +92,7 @@ const durationChangeFormatter =
   ({ before, after }: LeafChange): string =>
     `${what} ${formatNanoseconds(before)} to ${formatNanoseconds(after)}`;
 const formatNanoseconds = (value: unknown): string =>
-  typeof value === "number" ? Duration.ms(Math.round(value / 1e6)).toString() : formatValue(value);
+  typeof value === "number" ? Duration.ms(Math.round(value / 1e6)).toString() : formatRedactedValue(value);
 
 /**
  * Rules that describe a changed field; the first match wins. Patterns match the field's path within its task, group or
@@ -196,7 +201,7 @@ const DURATION_FIELD =
   /^(CheckRestart\/Grace|Wait\/M(in|ax)|Delay|Interval|MaxDelay|Timeout|MinHealthyTime|HealthyDeadline|ProgressDeadline|LostAfter|StopOnClientAfter)$/;
 
 function describeSettingChange(key: string, { before, after }: LeafChange): string {
-  const text = DURATION_FIELD.test(key) ? formatNanoseconds : formatValue;
+  const text = DURATION_FIELD.test(key) ? formatNanoseconds : formatRedactedValue;
   return `${key
     .replace(/([a-z])([A-Z])/g, "$1 $2")
     .replaceAll("/", " ")
@@ -206,7 +211,7 @@ function describeSettingChange(key: string, { before, after }: LeafChange): stri
 function describeLeafChange(
   leaf: LeafChange,
   { of, key }: FieldLocation,
-  versions: ImageVersions,
+  versions: ImageSourceByDigest,
 ): JobChangeDescription[] {
   // Hide the value of a field whose name suggests a secret: a job deployed without the guardrail against secrets may
   // contain one.
@@ -236,7 +241,7 @@ function describeItemChange(
   after: unknown,
   shown: (value: Record<string, unknown>) => string = () => "",
 ): string {
-  const short = (value: unknown): string => (isRecord(value) ? shown(value) : formatValue(value));
+  const short = (value: unknown): string => (isRecord(value) ? shown(value) : formatRedactedValue(value));
   const suffix = (value: unknown): string => (short(value) === "" ? "" : ` (${short(value)})`);
   if (before === undefined || before === null) return `${what} is new${suffix(after)}`;
   if (after === undefined || after === null) return `${what} is removed${suffix(before)}`;
@@ -257,7 +262,9 @@ function describeConstraintChange(
   { before, after, parents = [] }: LeafChange,
 ): JobChangeDescription {
   const text = (value: unknown): string =>
-    isRecord(value) ? [value.LTarget, value.Operand, value.RTarget].filter(Boolean).join(" ") : formatValue(value);
+    isRecord(value)
+      ? [value.LTarget, value.Operand, value.RTarget].filter(Boolean).join(" ")
+      : formatRedactedValue(value);
   const moves = /unique/.test(attribute) && before !== undefined ? { movesData: true as const } : {};
   if (key !== undefined)
     return { text: `it must run where ${text(parents[1])}, instead of ${text(parents[0])}`, ...moves };

@@ -157,7 +157,7 @@ export function formatDiffComment(diff: EnvironmentDiff, { revision }: DiffComme
   const { environment, stacks, guardrails } = diff;
   const passed = "held" in guardrails && guardrails.held > 0 ? `${guardrails.held} guardrails passed. ` : "";
   const planned = revision === undefined ? "" : `Planned from ${escapeMarkdown(revision)}. `;
-  return formatFramedComment(diff, {
+  return formatCommentWithTitleAndFooter(diff, {
     title: [pullRequestCommentMarker(environment), `## Plan of ${escapeMarkdown(environment)}`],
     column: "planned changes",
     footer: `${passed}${planned}To reproduce: \`${diffCommandLine(environment, stacks)}\``,
@@ -174,7 +174,10 @@ interface CommentFrame {
 }
 
 /** Formats a diff as a pull request comment with the given title and footer, within GitHub's length limit. */
-export function formatFramedComment(diff: EnvironmentDiff, { title, column, footer }: CommentFrame): string {
+export function formatCommentWithTitleAndFooter(
+  diff: EnvironmentDiff,
+  { title, column, footer }: CommentFrame,
+): string {
   const { stacks, guardrails } = diff;
   const broken = "broken" in guardrails;
   const table = broken

@@ -5,7 +5,7 @@ import { redactRecognizedSecrets } from "./secrets";
 const MAX_VALUE_LENGTH = 80;
 
 /** Formats a value on one line, truncated and with secrets redacted. */
-export function formatValue(value: unknown): string {
+export function formatRedactedValue(value: unknown): string {
   if (value === undefined || value === null) return "none";
   const line = toRedactedLine(value);
   return line === "" ? '""' : formatExcerpt([...line], 0);
@@ -13,7 +13,7 @@ export function formatValue(value: unknown): string {
 
 /** Formats a change, such as "4000 to 8000". For long values with a common prefix, shows the part where they differ. */
 export function formatValueChange(before: unknown, after: unknown): string {
-  const [was, is] = [before, after].map(formatValue);
+  const [was, is] = [before, after].map(formatRedactedValue);
   if (was !== is) return `${was} to ${is}`;
   const [old, now] = [before, after].map((value) => [...toRedactedLine(value ?? "")]);
   const longest = old.length > now.length ? old : now;
@@ -33,10 +33,10 @@ export function describeChangeWithoutValues(what: string, before: unknown, after
 }
 
 /**
- * Formats a line of a file with secrets redacted. Allows three times the length of `formatValue`, because the changed
+ * Formats a line of a file with secrets redacted. Allows three times the length of `formatRedactedValue`, because the changed
  * setting may follow a long prefix.
  */
-export function formatLine(line: string): string {
+export function formatRedactedFileLine(line: string): string {
   return formatExcerpt([...toRedactedLine(line)], 0, 3 * MAX_VALUE_LENGTH);
 }
 

@@ -38,7 +38,7 @@ export function localImageName(role: AppImageRole, tag: string): string {
 }
 
 /** Returns the arguments that add Chromium to the backend image, if the app's settings need it. */
-export function listBrowserArguments({ tuning, app }: Environment): string[] {
+export function listChromiumBuildArguments({ tuning, app }: Environment): string[] {
   const isUsed = [tuning.api, tuning.worker].some(usesBrowser) || Object.values(app?.jobs ?? {}).some(jobUsesBrowser);
   return isUsed ? ["--build-arg", "BROWSER=chromium"] : [];
 }
@@ -53,7 +53,7 @@ export function listBuildArguments(
     ...["--source", folder, "--tag", tag, "--only", names, "--catalog", catalog],
     ...["--api-base-url", serviceUrl(env, "api"), "--platform", nodePlatform(env)],
     ...(caFile === undefined ? [] : ["--ca-file", caFile]),
-    ...listBrowserArguments(env),
+    ...listChromiumBuildArguments(env),
     ...buildArg.flatMap((arg) => ["--build-arg", arg]),
   ];
 }

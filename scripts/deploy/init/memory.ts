@@ -3,7 +3,7 @@
  */
 import type { Environment } from "../../../environments/schema";
 import { Size } from "../../../contracts/units";
-import { planMemory } from "../../systems/app/memory-limits";
+import { planAppMemoryLimits } from "../../systems/app/memory-limits";
 import type { EnvironmentFieldOverride } from "./overrides";
 
 /**
@@ -15,7 +15,7 @@ export function fitMemoryLimits(
   totalsMib: readonly (number | undefined)[],
 ): EnvironmentFieldOverride[] {
   if (!totalsMib.every((total) => total !== undefined)) return [];
-  return planMemory(env, totalsMib)
+  return planAppMemoryLimits(env, totalsMib)
     .limits.filter(({ currentMib, fittedMib }) => fittedMib > currentMib)
     .map(({ key, fittedMib }) => ({
       path: ["resources", key, "memoryMax"],

@@ -13,8 +13,8 @@ import { describeJobChanges, type JsonObject } from "../diff/job-changes";
 import { isSameJson } from "../diff/json-diff";
 import type { PlannedAction, PlannedChange } from "../diff/plan";
 import { mapAddressesToConstructPaths } from "../diff/planner";
-import { describeImageChange, type ImageVersions } from "../diff/image-changes";
-import { formatValue } from "../diff/value-changes";
+import { describeImageChange, type ImageSourceByDigest } from "../diff/image-changes";
+import { formatRedactedValue } from "../diff/value-changes";
 import { joinWithAnd } from "../preview/descriptions";
 import { describeArgumentChanges } from "../diff/argument-changes";
 import { omitCdktfMetadata, type ChangedStack } from "./changed-stacks";
@@ -47,7 +47,7 @@ export function describeConfigurationChanges(changed: ChangedStack): StackPlanDe
     ]),
   );
   const locals = findChangedLocals(toRecord(before.locals), toRecord(after.locals));
-  const versions: ImageVersions = Object.assign(
+  const versions: ImageSourceByDigest = Object.assign(
     {},
     ...[before, after].map(({ output }) => output?.[IMAGE_VERSIONS_OUTPUT]?.value),
   );
@@ -139,7 +139,7 @@ function pairResources(
 function describeResource(
   resource: ResourceVersions,
   changedLocals: ReadonlySet<string>,
-  versions: ImageVersions,
+  versions: ImageSourceByDigest,
 ): ChangeWithNotes[] {
   const { address, path, movedFrom } = resource;
   const [type, name] = address.split(".");
@@ -228,7 +228,7 @@ function parseJob(jobspec: unknown): JsonObject | undefined {
 function describeAsPlanned(
   change: Pick<PlannedChange, "address" | "type" | "action" | "before" | "after">,
   path: string,
-  imageVersions: ImageVersions,
+  imageVersions: ImageSourceByDigest,
 ): ChangeWithNotes {
   const planned: PlannedChange = {
     ...change,
@@ -247,14 +247,14 @@ function describeAsPlanned(
   return { ...changes[0], notes };
 }
 
-function describeNewJob(job: JsonObject, versions: ImageVersions): string[] {
+function describeNewJob(job: JsonObject, versions: ImageSourceByDigest): string[] {
   return [
-    `type ${formatValue(job.Type)}`,
+    `type ${formatRedactedValue(job.Type)}`,
     ...toRecords(job.TaskGroups).flatMap(({ Count, Tasks }) => [
-      ...(Count === undefined ? [] : [`count ${formatValue(Count)}`]),
+      ...(Count === undefined ? [] : [`count ${formatRedactedValue(Count)}`]),
       ...toRecords(Tasks).map(
         ({ Name, Config }) =>
-          `task ${formatValue(Name)}, ${describeImageChange(undefined, toRecord(Config).image, versions)}`,
+          `task ${formatRedactedValue(Name)}, ${describeImageChange(undefined, toRecord(Config).image, versions)}`,
       ),
     ]),
   ];

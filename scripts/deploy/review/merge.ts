@@ -6,7 +6,7 @@ import { z } from "zod";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { diffSchema, type EnvironmentDiff, type StackPlanOutcome } from "../diff/report";
 import { parseJson } from "../../command/json";
-import { offlineSchema, type OfflineDiff } from "./offline-report";
+import { offlineDiffSchema, type OfflineDiff } from "./offline-report";
 
 /** A live plan, or an offline diff if `offline` is set. */
 export type ParsedDiff = EnvironmentDiff & Partial<Pick<OfflineDiff, "offline">>;
@@ -16,7 +16,7 @@ export type ParsedDiff = EnvironmentDiff & Partial<Pick<OfflineDiff, "offline">>
  * @throws Error if the text has another format
  */
 export function parseDiffJson(text: string, from: string): ParsedDiff {
-  const parsed = diffSchema.extend({ offline: offlineSchema.optional() }).safeParse(parseJson(text));
+  const parsed = diffSchema.extend({ offline: offlineDiffSchema.optional() }).safeParse(parseJson(text));
   if (!parsed.success) throw new Error(`${from} is not what gvfx diff --json prints: ${z.prettifyError(parsed.error)}`);
   return parsed.data;
 }

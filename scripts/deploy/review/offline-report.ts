@@ -1,16 +1,21 @@
 /** Formats the offline diff of two revisions as terminal text or as Markdown. Has no side effects. */
 import { z } from "zod";
 import { escapeMarkdown } from "../diff/markdown";
-import { diffCommandLine, formatChangeLines, formatFramedComment, type EnvironmentDiff } from "../diff/report";
+import {
+  diffCommandLine,
+  formatChangeLines,
+  formatCommentWithTitleAndFooter,
+  type EnvironmentDiff,
+} from "../diff/report";
 
-export const offlineSchema = z.object({
+export const offlineDiffSchema = z.object({
   /** Whether the environment still has the example's placeholder machines. */
   example: z.boolean(),
 });
 
 /** The output of `gvfx review diff --json`: the changed stacks, in the format of `gvfx diff --json`. */
 export interface OfflineDiff extends EnvironmentDiff {
-  readonly offline: Readonly<z.output<typeof offlineSchema>>;
+  readonly offline: Readonly<z.output<typeof offlineDiffSchema>>;
 }
 
 const NOT_LIVE = "This is not a live plan.";
@@ -53,7 +58,7 @@ export function formatOfflineComment(diff: OfflineDiff, revision?: string): stri
   ];
   const compared = revision === undefined ? "" : `Compared ${escapeMarkdown(revision)} with its base. `;
   if (stacks.length === 0) return [...title, "", `${compared}${NO_CHANGES}`, ""].join("\n");
-  return formatFramedComment(diff, {
+  return formatCommentWithTitleAndFooter(diff, {
     title,
     column: "changes",
     footer: `${compared}For a live plan: \`${diffCommandLine(environment, stacks)}\``,

@@ -1,7 +1,7 @@
 /** The API load of `gvfx drill data-plane`: requests that the app's API can answer only by querying Convex. */
 import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
-import { apiAddresses, readApiToken } from "../../data/backfill/backfill-access";
+import { resolveAppApiUrls, readApiToken } from "../../data/backfill/backfill-access";
 import { sendAppRequest } from "../../systems/app/request";
 import type { Connection } from "../../systems/connection";
 import type { ProbeTarget } from "./availability-probes";
@@ -18,9 +18,9 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
  * Returns one load target per app node's gateway.
  * @throws MissingCredential when the API's token cannot be read
  */
-export async function connectApiLoad(connection: Connection): Promise<ProbeTarget[]> {
+export async function createGatewayApiLoadTargets(connection: Connection): Promise<ProbeTarget[]> {
   const token = await readApiToken(connection, "nomad");
-  return apiAddresses(connection, "nomad").map((url, index) =>
+  return resolveAppApiUrls(connection, "nomad").map((url, index) =>
     createApiLoadTarget(connection.env.nodes[index].name, url, token),
   );
 }

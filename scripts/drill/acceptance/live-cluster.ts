@@ -6,7 +6,7 @@ import { DEAD_NODE_LIMIT_MS } from "../../../contracts/keepalive";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
 import { createConvexQueryClient } from "../../systems/convex/queries";
-import { apiAddresses, createBackfillConnections } from "../../data/backfill/backfill-access";
+import { resolveAppApiUrls, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { convexAddress } from "../../systems/convex/access";
 import { createLabFaultInjector } from "../../lab/break/command";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
@@ -16,10 +16,10 @@ import type { Connection } from "../../systems/connection";
 import { requireLab } from "../../systems/connect";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/options";
-import { connectApiLoad } from "./api-load";
+import { createGatewayApiLoadTargets } from "./api-load";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
-import type { FileStore } from "./cluster";
+import type { DrillFileStore } from "./cluster";
 import { sendAppRequest } from "../../systems/app/request";
 import { callFunction, parseFunctionError } from "../../systems/convex/functions";
 
@@ -59,7 +59,7 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
     appNodes: env.nodes.map(({ name }) => name),
     dataNode: env.dataPlane.node,
     targets: [
-      ...apiAddresses(connection, "nomad").map((url, index) => ({
+      ...resolveAppApiUrls(connection, "nomad").map((url, index) => ({
         label: `API by ${env.nodes[index].name}`,
         send: () => requireHttpOk(`${url}/health`),
       })),
@@ -68,7 +68,7 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
         send: () => requireHttpOk(`${url}/`),
       })),
     ],
-    apiLoad: () => connectApiLoad(connection),
+    apiLoad: () => createGatewayApiLoadTargets(connection),
     healthyAllocations: () => nomad.running(),
     async workerNode() {
       const { holder, verdict } = assessLease(await readLease(lease.sources), leaseCommandHints(env));
@@ -155,7 +155,7 @@ const sampleCandles = () =>
  * Returns a file store that uses the app's Convex functions (convex/storage.ts). Each file is a row in Postgres and an
  * object in MinIO.
  */
-function convexFiles(address: string, signal: AbortSignal): FileStore {
+function convexFiles(address: string, signal: AbortSignal): DrillFileStore {
   const calls = createConvexQueryClient(address, signal);
   const call = async (kind: "action" | "mutation", path: string, args: object): Promise<unknown> => {
     const { status, text } = await callFunction(address, kind, path, args, { responseTimeout: RESPONSE_TIMEOUT });

@@ -14,7 +14,7 @@ export interface ConnectionAttempt {
 const UNLISTED_PORT = 9;
 
 /** Returns the TCP ports to test: each one that a grant names (both ends of a range), SSH, and one unlisted port. */
-export function portsToTest({ grants }: Pick<TailnetPolicy, "grants">): number[] {
+export function listTailnetPortsToTest({ grants }: Pick<TailnetPolicy, "grants">): number[] {
   const named = grants.flatMap(({ ip }) =>
     ip.flatMap((entry) => /^tcp:(\d+)(?:-(\d+))?$/.exec(entry)?.slice(1) ?? []).flatMap((port) => port ?? []),
   );
@@ -44,7 +44,11 @@ export function planConnectionAttempts(
   return machines
     .filter((to) => to.address !== from.address && (isOurs(to) || !isPeer))
     .flatMap((to) =>
-      portsToTest(policy).map((port) => ({ to, port, granted: reaches([...from.known, from.address], to, port) })),
+      listTailnetPortsToTest(policy).map((port) => ({
+        to,
+        port,
+        granted: reaches([...from.known, from.address], to, port),
+      })),
     )
     .filter((attempt) => !isUndecided(attempt));
 }

@@ -215,7 +215,7 @@ async function waitUntilHealthy(
  * Returns whether trading or serving stopped for a minute without alerting anyone: no page arrived in time, and the
  * guardian's heartbeat to the dead man's switch did not stop.
  */
-export function isSilentOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
+export function isUnalertedOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
   const paged = page !== null && page.afterSeconds <= OUTAGE_ALERT_TIME_LIMIT.seconds;
   return Math.max(noWorkerMs, notServingMs) >= OUTAGE_ALERT_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;
 }

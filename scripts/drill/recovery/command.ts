@@ -16,7 +16,7 @@ import {
   OUTAGE_ALERT_TIME_LIMIT,
   hasRecoveredInTime,
   runRecoveryMatrixCell,
-  isSilentOutage,
+  isUnalertedOutage,
   RECOVERY_TIME_LIMIT,
   type RecoveryResult,
 } from "./cell";
@@ -130,7 +130,7 @@ ${EXIT_CODE.interrupted} interrupted.`,
           await close();
         }
         const all =
-          results.length === cells.length && results.every(hasRecoveredInTime) && !results.some(isSilentOutage);
+          results.length === cells.length && results.every(hasRecoveredInTime) && !results.some(isUnalertedOutage);
         printResult({ passed: all, seed, results }, () => `\n${formatRecoveryResultsTable(results)}`);
         return signal.aborted ? EXIT_CODE.interrupted : all ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
@@ -170,7 +170,7 @@ function formatCellOutcome(result: RecoveryResult): string {
 
 function formatPage(result: RecoveryResult): string {
   const page = result.page ? `${result.page.afterSeconds} s (${result.page.kind})` : "no page";
-  if (isSilentOutage(result)) return `${page}, SILENT OUTAGE`;
+  if (isUnalertedOutage(result)) return `${page}, SILENT OUTAGE`;
   if (RECOVERY_FAULTS.some(({ id, stopsReceiver }) => id === result.fault && stopsReceiver))
     return `${page}, the receiver was down too`;
   return result.heartbeatWithheld ? `${page}, heartbeat withheld` : page;

@@ -5,7 +5,7 @@ import { Duration } from "../../../contracts/units";
 import { createLabFaultInjector } from "../../lab/break/command";
 import type { FaultRecord } from "../../lab/break/active-faults";
 import { startLoadTest } from "../../lab/load/generator";
-import { collectStatus } from "../../lab/status/collect";
+import { collectLabStatus } from "../../lab/status/collect";
 import { DockerClient } from "../../systems/docker";
 import { connect } from "../../systems/connect";
 import { parseJsonBody, request } from "../../systems/http";
@@ -83,7 +83,7 @@ export async function openRecoveryLab(
         ),
       notServing: (ends) => measureApiDowntime(gateways, token, ends),
       checkHealth: async () => {
-        const { jobs, problems } = await collectStatus(env, lab, { engine });
+        const { jobs, problems } = await collectLabStatus(env, lab, { engine });
         return {
           problems: [...problems.map(({ what }) => what), ...(await findDeployingJobs(operator, jobs))],
           down: jobs.filter(({ healthy, desired }) => healthy < desired).map(({ id }) => id),

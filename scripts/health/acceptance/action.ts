@@ -3,7 +3,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE } from "../../command/exit-codes";
-import { EXIT_CODES } from "../doctor/report";
+import { DOCTOR_EXIT_CODE_BY_VERDICT } from "../doctor/report";
 import { formatAcceptanceResult, writeAcceptanceReport } from "./report";
 import { overallVerdict, type AcceptanceResult } from "./result";
 
@@ -37,6 +37,6 @@ export function createAcceptanceActionFactory(environment: () => Environment, io
       };
       const report = save(result);
       printResult({ ...result, report }, () => `${formatAcceptanceResult(result)}\nReport: ${report}`);
-      return signal.aborted ? EXIT_CODE.interrupted : EXIT_CODES[verdict];
+      return signal.aborted ? EXIT_CODE.interrupted : DOCTOR_EXIT_CODE_BY_VERDICT[verdict];
     });
 }

@@ -14,7 +14,7 @@ import { resolveSectionCheckOptions, resolveSmokeOptions } from "./options";
 import { createAcceptanceActionFactory, type AcceptanceDependencies } from "./action";
 import { runAcceptanceChecks, type AcceptanceCheck } from "./result";
 import {
-  baselineSchema,
+  latencyBaselineSchema,
   compareWithBaseline,
   measureWorkloads,
   perfBaselinePath,
@@ -125,7 +125,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
  */
 function readBaseline(file: string): LatencyBaseline | undefined {
   if (!existsSync(file)) return undefined;
-  const read = baselineSchema.safeParse(parseJson(readFileSync(file, "utf8")));
+  const read = latencyBaselineSchema.safeParse(parseJson(readFileSync(file, "utf8")));
   if (!read.success)
     throw new Error(`${file} is not a baseline that this version can read.\nFix: gvfx perf --side legacy --record`);
   return read.data;

@@ -1,15 +1,15 @@
 /** Evaluates the worker's market data report, for a release and for the cutover's watch step. Performs no I/O. */
 import { pluralize } from "../../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
-import { listExchangeFaults, type ReportReading } from "../../data/backfill/worker-report";
-import { EXCHANGE_HINT } from "./exchange-faults";
+import { listExchangeFaults, type MarketDataReportOrError } from "../../data/backfill/worker-report";
+import { EXCHANGE_OUTAGE_FIX } from "./exchange-faults";
 import { formatTruncatedList } from "./result";
 
 export const WORKER_LOG_HINT = "gvfx logs gvfx-worker --since 15m";
-export const PAUSED_HINT = "resume the candle feed in the app";
+export const CANDLE_FEED_PAUSED_FIX = "resume the candle feed in the app";
 
 /** Returns a failed check that lists the functions that the worker's preload needs and the app does not export. */
-export function failMissingFunctions(missing: readonly string[]): CheckOutcome {
+export function createMissingAppExportsFailure(missing: readonly string[]): CheckOutcome {
   return fail(
     `the app lacks ${missing.join(", ")}, which the worker's preload needs`,
     "restore the export in the app, or update runtime/app-preload/app-functions.ts",
@@ -20,7 +20,7 @@ export function failMissingFunctions(missing: readonly string[]): CheckOutcome {
  * Evaluates the worker's comparison of its stored market data with the exchange's. Passes only if the comparison has
  * not expired at `now`, and found no difference.
  */
-export function judgeExchangeComparison(report: ReportReading, now: number): CheckOutcome {
+export function checkMarketDataMatchesExchange(report: MarketDataReportOrError, now: number): CheckOutcome {
   if (report === undefined) return inconclusive("no worker runs on Nomad", "gvfx lease status");
   if (report instanceof Error)
     return inconclusive(`the worker's report cannot be read: ${report.message}`, WORKER_LOG_HINT);
@@ -33,12 +33,13 @@ export function judgeExchangeComparison(report: ReportReading, now: number): Che
         (current.example ? ` (${current.example})` : ""),
       "see docs/reference/app-faults.md, and check that neither marketDataCorrections nor marketDataRepair is false",
     );
-  if (isPaused) return inconclusive("the candle feed is paused, so the worker compares nothing", PAUSED_HINT);
+  if (isPaused)
+    return inconclusive("the candle feed is paused, so the worker compares nothing", CANDLE_FEED_PAUSED_FIX);
   if (current) return pass(`${pluralize(current.rows, "row")} equal the exchange's`);
   if (comparisonError !== undefined)
     return inconclusive(
       `the worker could not compare its market data with the exchange's: ${comparisonError}`,
-      listExchangeFaults(report).some(({ kind }) => kind !== "request") ? EXCHANGE_HINT : WORKER_LOG_HINT,
+      listExchangeFaults(report).some(({ kind }) => kind !== "request") ? EXCHANGE_OUTAGE_FIX : WORKER_LOG_HINT,
     );
   return inconclusive(
     comparison

@@ -7,7 +7,7 @@ import { JOBS } from "../../../contracts/services";
 import { kvPaths } from "../../../contracts/kv";
 import { ingestedPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { apiAddresses, readApiToken, createBackfillConnections } from "../../data/backfill/backfill-access";
+import { resolveAppApiUrls, readApiToken, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { listExchangeFaults, readWorkerReport } from "../../data/backfill/worker-report";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
 import { openClientIfCredentialsSet, type Connection } from "../../systems/connection";
@@ -46,7 +46,7 @@ export async function resolveSmokeOptions(
     );
   return {
     side,
-    apis: apiAddresses(connection, side),
+    apis: resolveAppApiUrls(connection, side),
     frontends: frontendAddresses(connection, side),
     rlServices: rlServiceAddresses(connection, side),
     token,
@@ -64,7 +64,7 @@ export async function resolveSmokeOptions(
       );
     },
     ...(openClientIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
-      twoWorkers: async () => describeTwoWorkers(await lease()),
+      twoWorkers: async () => describeDuplicateWorkers(await lease()),
     }),
     ...(env.egress &&
       side === "nomad" &&
@@ -73,7 +73,7 @@ export async function resolveSmokeOptions(
           const { workers } = await readLease(createWorkerLeaseClients(connection).sources);
           if ("problem" in workers) throw new Error(workers.problem);
           const runs = workers.flatMap((worker) => ("state" in worker ? [worker.state] : []));
-          return selectPublicAddress(runs);
+          return selectWorkerPublicAddress(runs);
         },
       }),
     ...(side === "nomad" && {
@@ -94,7 +94,7 @@ export async function resolveSmokeOptions(
  * Describes the running workers if there are two.
  * @throws Error if the legacy host could not be checked, because its worker holds no lease that would show it
  */
-export function describeTwoWorkers({ verdict, runs, seen: { unleased } }: LeaseStatus): string | undefined {
+export function describeDuplicateWorkers({ verdict, runs, seen: { unleased } }: LeaseStatus): string | undefined {
   if (unleased && "problem" in unleased) throw new Error(`the legacy host could not be checked: ${unleased.problem}`);
   return verdict === "two" ? runs : undefined;
 }
@@ -124,7 +124,7 @@ export async function resolveSectionCheckOptions(
   return {
     expected,
     frontends: frontendAddresses(connection, "nomad"),
-    apis: apiAddresses(connection, "nomad"),
+    apis: resolveAppApiUrls(connection, "nomad"),
     token: await readApiToken(connection, "nomad"),
     catalog: connection.env.markets,
     ingested: connection.env.markets.bingxOverride,
@@ -159,6 +159,6 @@ export function rlServiceAddresses(connection: Connection, side: CutoverSide): s
  * Returns the public IP address that the running worker reports, or else that of the first allocation. Before the
  * handover to Nomad, the allocation is in standby but has already looked up its address.
  */
-export function selectPublicAddress(states: readonly WorkerState[]): WorkerState["publicAddress"] {
+export function selectWorkerPublicAddress(states: readonly WorkerState[]): WorkerState["publicAddress"] {
   return (states.find(({ childPid }) => childPid !== null) ?? states.at(0))?.publicAddress;
 }

@@ -41,7 +41,7 @@ const workloadResultSchema = z.object({
 /** One workload's results. `p50` and `p95` are in milliseconds. */
 type WorkloadResult = z.output<typeof workloadResultSchema>;
 
-export const baselineSchema = z.object({
+export const latencyBaselineSchema = z.object({
   version: z.literal(1),
   environment: z.string(),
   side: z.enum(["legacy", "nomad"]),
@@ -49,7 +49,7 @@ export const baselineSchema = z.object({
   shape: z.object({ concurrency: z.number(), iterations: z.number() }),
   workloads: z.array(workloadResultSchema),
 });
-export type LatencyBaseline = z.output<typeof baselineSchema>;
+export type LatencyBaseline = z.output<typeof latencyBaselineSchema>;
 
 /** Measures the workloads one at a time, so that they do not affect each other. */
 export async function measureWorkloads(

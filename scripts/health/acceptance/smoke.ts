@@ -15,7 +15,7 @@ import type { CutoverSide } from "../../systems/sides";
 import { formatDuration } from "../../command/format";
 import type { ExchangeFault } from "../../../runtime/shared/exchange-faults";
 import { findExchangeFault } from "../../data/backfill/worker-report";
-import { excuseExchangeFaults } from "./exchange-faults";
+import { markInconclusiveOnExchangeFault } from "./exchange-faults";
 import { formatTruncatedList, type AcceptanceCheck } from "./result";
 import { sendAppRequest } from "../../systems/app/request";
 
@@ -29,7 +29,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
  * Time allowed for a new worker to write rows for the feeds that it polls. Its first poll is due a minute after the
  * previous worker's last, and takes 85 s at 300 ms per request. The rest allows for one poll that skips trades.
  */
-export const POLLED_ROW_TIMEOUT = Duration.minutes(5);
+export const POLLED_FEED_WRITE_TIMEOUT = Duration.minutes(5);
 
 /** How often a feed is read while a new row is awaited. */
 const NEW_ROW_READS = 5;
@@ -397,7 +397,7 @@ async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): P
     `${stale.length} of ${all} pairs and feeds are stale: ${formatTruncatedList(stale.map(({ text }) => text))}`,
     (await options.workerRuns()) ? workerLogHint(options) : `see why no worker runs: ${options.commands.lease}`,
   );
-  return excuseExchangeFaults(
+  return markInconclusiveOnExchangeFault(
     failure,
     (await options.exchangeFaults?.()) ?? [],
     stale.map(({ pair }) => pair),
@@ -420,7 +420,7 @@ async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): P
   }
   if (after > before) return pass(`${pair} has rows that are ${formatDuration(after - before)} newer`);
   return (await options.workerRuns())
-    ? excuseExchangeFaults(
+    ? markInconclusiveOnExchangeFault(
         fail(
           `${pair}: no new row of order book or ticker within ${options.apart.toString()}, although a worker runs`,
           workerLogHint(options),

@@ -1,7 +1,7 @@
 /** The requests that `gvfx perf` repeats. All are reads, so they are safe on a live trading system. */
 import { Duration } from "../../../contracts/units";
 import type { Connection } from "../../systems/connection";
-import { apiAddresses, readApiToken } from "../../data/backfill/backfill-access";
+import { resolveAppApiUrls, readApiToken } from "../../data/backfill/backfill-access";
 import type { CutoverSide } from "../../systems/sides";
 import { frontendAddresses } from "./options";
 import type { LatencyTestWorkload } from "./perf";
@@ -17,7 +17,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
 export async function perfWorkloads(connection: Connection, side: CutoverSide): Promise<LatencyTestWorkload[]> {
   const { env } = connection;
   const token = await readApiToken(connection, side);
-  const [[api], [frontend]] = [apiAddresses(connection, side), frontendAddresses(connection, side)];
+  const [[api], [frontend]] = [resolveAppApiUrls(connection, side), frontendAddresses(connection, side)];
   const pair = env.markets.crypto[0];
   const get = (id: string, title: string, url: string, bearer?: string): LatencyTestWorkload => ({
     id,

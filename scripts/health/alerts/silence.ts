@@ -5,7 +5,7 @@ import { quoted } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
-import { isInEffect, type PageReport, type Silence } from "../../../runtime/guardian/paging/silences";
+import { isSilenceActive, type OpenPagesResponse, type Silence } from "../../../runtime/guardian/paging/silences";
 import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { formatTable } from "../../command/format";
@@ -16,7 +16,7 @@ import { pollUntil } from "../../command/poll";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
 import { formatSilenceEnd } from "../status/pages";
-import { readPageReport, readSilences, updateSilences } from "../../systems/guardian";
+import { readOpenPagesAndSilences, readSilences, updateSilences } from "../../systems/guardian";
 
 /** Maximum duration of an alert silence, so that a silenced alert is not forgotten. */
 const LONGEST_SILENCE = Duration.days(7);
@@ -25,7 +25,7 @@ const CONFIRM_WITHIN = Duration.seconds(15);
 
 export interface SilenceDependencies extends CommandIo {
   /** Reads the guardian's open pages (alerts) and silences. @default queries the running guardian */
-  readonly readPages?: (connection: Connection) => Promise<PageReport>;
+  readonly readPages?: (connection: Connection) => Promise<OpenPagesResponse>;
   /** Access to the Nomad cluster that stores the silences. @default the environment's cluster */
   readonly store?: Pick<Connection, "nomad">;
   readonly confirmWithin?: Duration;
@@ -63,7 +63,7 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
             `No page was named.\nFix: add the id that ${gvfxInvocation(context.env.name)} status shows`,
           );
         const silences = (await readSilences(io.store ?? context.connection)).filter((it) =>
-          isInEffect(it, Date.now()),
+          isSilenceActive(it, Date.now()),
         );
         const rows = silences.map((silence) => [silence.id, `until ${formatSilenceEnd(silence.until)}`]);
         context.printResult({ silences }, rows.length > 0 ? formatTable(rows).join("\n") : "No page is silenced.");
@@ -99,7 +99,7 @@ function listPlannableIds(env: Environment): Map<string, string> {
 
 async function changeSilence(
   { env, connection, printResult }: CommandContext,
-  { readPages = readPageReport, store = connection, confirmWithin = CONFIRM_WITHIN }: SilenceDependencies,
+  { readPages = readOpenPagesAndSilences, store = connection, confirmWithin = CONFIRM_WITHIN }: SilenceDependencies,
   given: string,
   { for: duration, end }: SilenceOptions,
 ): Promise<number> {
@@ -118,7 +118,7 @@ async function changeSilence(
     silence = { id, until: new Date(Date.now() + duration.milliseconds).toISOString(), conditions };
   }
   const hasChanged = await updateSilences(store, (stored) => {
-    const current = stored.filter((it) => isInEffect(it, Date.now()));
+    const current = stored.filter((it) => isSilenceActive(it, Date.now()));
     if (end && !current.some((it) => it.id === id)) return undefined;
     return [...current.filter((it) => it.id !== id), ...(silence ? [silence] : [])];
   });

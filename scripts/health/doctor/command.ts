@@ -13,7 +13,7 @@ import { overallVerdict } from "../acceptance/result";
 import type { DoctorCheck, DoctorCheckSelection } from "./check";
 import { fail } from "../../command/outcome";
 import { nomadClusterAdoptionChecks } from "./checks/adoption";
-import { planBucketCheck } from "./checks/backup-bucket";
+import { createBackupBucketCheckOrSkip } from "./checks/backup-bucket";
 import { consulChecks } from "./checks/consul";
 import { localMachineChecks } from "./checks/local-machine";
 import { imageChecks } from "./checks/images";
@@ -28,9 +28,9 @@ import { EXTERNAL_API_URLS, createDoctorContext, type ExternalApiUrls } from "./
 import { listSecretValues, omitCredentialVariables } from "../../systems/credentials";
 import { listSkippedChecks } from "./not-checked";
 import { SILENT_PROGRESS_DISPLAY, startTerminalProgress } from "./progress";
-import { EXIT_CODES, formatJsonReport, redactSecrets, formatTextReport } from "./report";
+import { DOCTOR_EXIT_CODE_BY_VERDICT, formatJsonReport, redactSecrets, formatTextReport } from "./report";
 import { createTimeoutSignal, runChecks } from "./runner";
-import { settingChecks } from "./checks/settings";
+import { createSettingWarningChecks } from "./checks/settings";
 
 /**
  * Time limit for all checks: enough for a node with a slow login and a slow disk, and short enough for an operator to
@@ -54,12 +54,12 @@ export interface DoctorDependencies extends CommandIo {
 }
 
 /** Returns every check that applies to the environment. */
-export function allChecks(env: Environment, scope: DoctorCheckSelection = {}): DoctorCheck[] {
+export function listDoctorChecks(env: Environment, scope: DoctorCheckSelection = {}): DoctorCheck[] {
   return [
     ...nodeChecks(env),
     memoryCheck(env),
     convexMemoryCheck(env),
-    ...settingChecks(env),
+    ...createSettingWarningChecks(env),
     ...(scope.forDeploy ? nomadClusterAdoptionChecks(env) : []),
     ...consulChecks(env),
     ...vaultChecks(env),
@@ -110,9 +110,9 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
           const credentials = connection.credentials();
           const left = toFillIn(env);
           const nowhere = hasClusterPlaceholders(left);
-          const bucket = nowhere ? undefined : await planBucketCheck(connection);
+          const bucket = nowhere ? undefined : await createBackupBucketCheckOrSkip(connection);
           const checks = bucket
-            ? [...allChecks(env, { forDeploy: true }), ...bucket.checks]
+            ? [...listDoctorChecks(env, { forDeploy: true }), ...bucket.checks]
             : placeholderChecks(env, left);
           const run = createTimeoutSignal(limit, signal);
           try {
@@ -137,7 +137,7 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
                 bucket ? [...listSkippedChecks(env), ...bucket.skipped] : [],
               ),
             );
-            return signal.aborted ? EXIT_CODE.interrupted : EXIT_CODES[overallVerdict(results)];
+            return signal.aborted ? EXIT_CODE.interrupted : DOCTOR_EXIT_CODE_BY_VERDICT[overallVerdict(results)];
           } finally {
             run.release();
           }

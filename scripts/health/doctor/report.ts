@@ -9,7 +9,11 @@ import type { CheckVerdict } from "../../command/outcome";
 import { type DoctorCheckResult } from "./runner";
 
 /** Exit code for each verdict. 2 is skipped because shells use it for incorrect usage. */
-export const EXIT_CODES: Readonly<Record<CheckVerdict, number>> = { pass: 0, fail: 1, inconclusive: 3 };
+export const DOCTOR_EXIT_CODE_BY_VERDICT: Readonly<Record<CheckVerdict, number>> = {
+  pass: 0,
+  fail: 1,
+  inconclusive: 3,
+};
 
 /**
  * Formats one line per check, grouped by target. A check that did not pass is followed by its fix, printed once for

@@ -40,7 +40,7 @@ export const IMAGE_SPACE_FACTOR = 2;
  * Factor by which images need more space in Docker's containerd image store, which also keeps each layer compressed, at
  * up to half of its size.
  */
-export const CONTAINERD_STORE_FACTOR = 1.5;
+export const CONTAINERD_IMAGE_SPACE_FACTOR = 1.5;
 /** Default of `dataPlane.expectedSize`. Doctor runs before the data move, so it cannot measure the data. */
 export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
 /**

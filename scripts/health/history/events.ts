@@ -3,7 +3,7 @@
  * Performs no I/O.
  */
 import { formatOomKill } from "../../../runtime/guardian/oom-kills";
-import type { NomadHistory, PastAllocation, PastEvent } from "../../systems/nomad/history";
+import type { NomadHistory, PastAllocation, NomadHistoryEvent } from "../../systems/nomad/history";
 import { groupBy } from "../../command/collections";
 
 export interface HistoryEvent {
@@ -59,11 +59,16 @@ function intervalEvent(who: string, what: HistoryEvent["what"], { from, to }: Sp
   return { at: from, who, what, ...(to < now ? { until: to } : {}) };
 }
 
-const nodeDownIntervals = (events: readonly PastEvent[], now: number): Span[] =>
+const nodeDownIntervals = (events: readonly NomadHistoryEvent[], now: number): Span[] =>
   intervalsBetweenEvents(events, /heartbeat missed/, /re-?registered/i, now);
 
 /** Returns the intervals from each event that matches `begins` to the next that matches `ends`, or to `now`. */
-function intervalsBetweenEvents(events: readonly PastEvent[], begins: RegExp, ends: RegExp, now: number): Span[] {
+function intervalsBetweenEvents(
+  events: readonly NomadHistoryEvent[],
+  begins: RegExp,
+  ends: RegExp,
+  now: number,
+): Span[] {
   const spans: Span[] = [];
   let from: number | undefined;
   for (const { at, what } of [...events].sort((a, b) => a.at - b.at)) {

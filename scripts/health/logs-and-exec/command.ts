@@ -15,7 +15,7 @@ import { NomadClient } from "../../systems/nomad/client";
 import { NomadTaskLogs } from "../../systems/nomad/task-logs";
 import { runInteractive, runScript, type SshTarget } from "../../systems/ssh";
 import { printJobLogs } from "./job-logs";
-import { LOG_UNITS, parseLineCount, parsePattern, parseSince } from "./options";
+import { LOGGED_SYSTEMD_UNITS, parseLineCount, parsePattern, parseSince } from "./options";
 import type { RunOnNode } from "./search/container";
 import { JobLogSearch, type JobSearchContext } from "./search/job";
 import { searchJournal } from "./search/journal";
@@ -86,7 +86,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
     )
     .option("--since <duration>", "only lines of this last period, such as 15m or 2d", parseSince)
     .option("--grep <pattern>", "only lines that match this regular expression", parsePattern)
-    .addOption(new Option("--unit <unit>", "systemd unit, for a node").choices(LOG_UNITS).default("nomad"))
+    .addOption(new Option("--unit <unit>", "systemd unit, for a node").choices(LOGGED_SYSTEMD_UNITS).default("nomad"))
     .addHelpText("after", LOGS_HELP + CREDENTIALS_HELP)
     .action(
       run(

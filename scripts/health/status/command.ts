@@ -17,7 +17,7 @@ import { formatEventHistory } from "../history/format-events";
 import { readAlertHistory } from "../history/alerts";
 import { formatClaimsSection } from "./claims";
 import { formatMarketDataSection } from "./market-data";
-import { formatPagesSection } from "./pages";
+import { formatOpenAlertsSection } from "./pages";
 import { formatPositionsSection } from "./positions";
 import { formatReleaseSection } from "./release";
 import { collectPlatformStatus } from "./status";
@@ -31,7 +31,7 @@ import {
   formatRecoverySection,
   formatHealthVerdict,
 } from "./format-status";
-import { formatAgentSection, formatTradingHalt } from "./trading";
+import { formatTradingAgentSection, formatTradingHalt } from "./trading";
 
 /** Pause between refreshes with `--watch`. Collecting the status takes one to two seconds. */
 const WATCH_INTERVAL = Duration.seconds(5);
@@ -129,7 +129,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     "",
     ...formatClusterSection(status, vaultName),
     ...formatReleaseSection(status.release),
-    ...formatAgentSection(status.agent),
+    ...formatTradingAgentSection(status.agent),
     ...formatPositionsSection(status.positions, at),
     ...formatMarketDataSection(status.marketData),
     ...formatClaimsSection(status.claims),
@@ -138,7 +138,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatRecoverySection(status.continuousBackup, status.kit),
     ...formatStorageSection(status.storage, at),
     ...formatFreshnessAndExpiry(ages, ends, at),
-    ...formatPagesSection(status),
+    ...formatOpenAlertsSection(status),
     ...(status.imageAdvisory ? ["", status.imageAdvisory] : []),
     ...(unchecked.length === 0
       ? []

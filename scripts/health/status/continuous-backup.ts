@@ -4,7 +4,7 @@ import { STREAM_REPORT_SECONDS, STREAM_STATUS_VARIABLE, type StreamStatus } from
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
-import { CLOCK_FIX, isInFuture, parsePastTime } from "../../../runtime/shared/clock-skew";
+import { CLOCK_SKEW_FIX_HINT, isInFuture, parsePastTime } from "../../../runtime/shared/clock-skew";
 import { formatRange } from "../../data/restore/select/ranges";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
@@ -110,7 +110,9 @@ export function assessContinuousBackup(
     ...(runs.backlogBytes && { offSiteBacklogBytes: Number(runs.backlogBytes) }),
     ...(isUp(env.dataPlane.node) &&
       !isUp(nodeWithoutData(env).name) && { singleNode: { node: env.dataPlane.node, offSite: s3 !== undefined } }),
-    ...(what && { problem: { what: `continuous backup: ${what}`, help: futureTime ? CLOCK_FIX : help.job(job) } }),
+    ...(what && {
+      problem: { what: `continuous backup: ${what}`, help: futureTime ? CLOCK_SKEW_FIX_HINT : help.job(job) },
+    }),
   };
 }
 

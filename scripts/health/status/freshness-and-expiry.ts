@@ -4,10 +4,10 @@ import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/ba
 import { ingestedPairs, mayBeEmpty } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { CLOCK_FIX, isInFuture } from "../../../runtime/shared/clock-skew";
+import { CLOCK_SKEW_FIX_HINT, isInFuture } from "../../../runtime/shared/clock-skew";
 import { gvfxInvocation } from "../../command/invocation";
 import type { MarketDataReader } from "../../data/backfill/market-data";
-import { renewalCommand } from "../../keys/rotation/certificates";
+import { formatCertificateRenewalCommand } from "../../keys/rotation/certificates";
 import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
 import { LIVE_FEEDS, readNewestRowTimes } from "../acceptance/smoke";
@@ -16,7 +16,11 @@ import type { CommandHints } from "../../systems/connection";
 import type { DataFreshness, ExpiringItem, StatusProblem } from "./report";
 
 /** Returns the age of the newest backup's recovery point. */
-export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<DataFreshness> {
+export async function readBackupFreshness(
+  env: Environment,
+  nomad: NomadClient,
+  help: CommandHints,
+): Promise<DataFreshness> {
   const { recoveryPoint, lastFailure } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
   const { lateAfter } = env.dataPlane.backup;
   const created = recoveryPoint || lastFailure ? undefined : await nomad.createdAt(JOBS.backup);
@@ -29,10 +33,15 @@ export async function backupAge(env: Environment, nomad: NomadClient, help: Comm
   };
 }
 
-export function findFutureTimeProblems(ages: readonly DataFreshness[], now: Date): StatusProblem[] {
+export function findFutureTimestampProblems(ages: readonly DataFreshness[], now: Date): StatusProblem[] {
   return ages.flatMap(({ what, since }) =>
     since && isInFuture(+since, +now)
-      ? [{ what: `${what}: dated ${since.toISOString()}, in the future, so its age is unknown`, help: CLOCK_FIX }]
+      ? [
+          {
+            what: `${what}: dated ${since.toISOString()}, in the future, so its age is unknown`,
+            help: CLOCK_SKEW_FIX_HINT,
+          },
+        ]
       : [],
   );
 }
@@ -77,7 +86,7 @@ export async function readCertificateExpiries(
   return [
     ...certificates.flatMap((end, n) =>
       end.status === "fulfilled"
-        ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, renewalCommand(env))]
+        ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, formatCertificateRenewalCommand(env))]
         : [],
     ),
     ...caBundleExpiry("Nomad's CA certificate", ca ?? "", `${gvfx} rotate ca`),

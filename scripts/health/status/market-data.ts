@@ -21,7 +21,7 @@ export interface MarketDataStatus extends MarketDataReport {
   readonly text: string;
 }
 
-export function judgeMarketData(report: MarketDataReport, now: Date): MarketDataStatus {
+export function deriveMarketDataStatus(report: MarketDataReport, now: Date): MarketDataStatus {
   const { comparison, comparisonError, isPaused, startedAt } = report;
   const judge = (verdict: MarketDataStatus["verdict"], text: string): MarketDataStatus => ({
     ...report,
@@ -46,7 +46,7 @@ export function judgeMarketData(report: MarketDataReport, now: Date): MarketData
  * Returns the market data problems and unchecked items for `gvfx status`. A repair in progress is not a problem, and
  * neither are missing rows that the exchange no longer serves.
  */
-export function assessMarketData(
+export function findMarketDataStatusProblems(
   marketData: QueryResult<MarketDataStatus> | undefined,
   environment: string,
 ): { problems: StatusProblem[]; unchecked: string[] } {

@@ -16,7 +16,7 @@ import type { PlatformStatus } from "./platform-status";
  * Returns a problem for each open page (unresolved alert) whose condition `status` does not report yet.
  * @param status the platform's status, before the pages are added
  */
-export function assessOpenPages(
+export function findOpenAlertProblems(
   pages: QueryResult<readonly OpenPage[]>,
   status: PlatformStatus,
   help: CommandHints,
@@ -45,7 +45,7 @@ export function assessOpenPages(
 
 export const formatSilenceEnd = (until: string): string => `${until.slice(0, 19).replace("T", " ")} UTC`;
 
-export function formatPagesSection({ pages, silences = [], environment }: PlatformStatus): string[] {
+export function formatOpenAlertsSection({ pages, silences = [], environment }: PlatformStatus): string[] {
   const open = "value" in pages ? pages.value : [];
   const describeSilence = ({ id, silencedUntil }: OpenPage): string => {
     if (silencedUntil) return `silenced until ${formatSilenceEnd(silencedUntil)}`;

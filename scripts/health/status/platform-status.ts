@@ -1,6 +1,6 @@
 /** The result of `gvfx status`. */
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
-import type { PageReport } from "../../../runtime/guardian/paging/silences";
+import type { OpenPagesResponse } from "../../../runtime/guardian/paging/silences";
 import type { KitFreshnessStatus } from "../../keys/kit/status";
 import type { PositionsStatus } from "../../trading/positions";
 import type { TradingHaltState } from "../../trading/state";
@@ -10,7 +10,7 @@ import type { MarketDataStatus } from "./market-data";
 import type { DataFreshness, ExpiringItem, JobStatus, ObservedPlatform, StatusProblem, QueryResult } from "./report";
 import type { ReleaseStatus } from "./release";
 import type { StorageStatus } from "./storage";
-import type { AgentStatus } from "../../trading/agent";
+import type { TradingAgentStatus } from "../../trading/agent";
 
 export interface PlatformStatus extends ObservedPlatform {
   readonly environment: string;
@@ -28,7 +28,7 @@ export interface PlatformStatus extends ObservedPlatform {
    * problem, because the operator ordered it.
    */
   readonly trading?: TradingHaltState;
-  readonly agent?: AgentStatus;
+  readonly agent?: TradingAgentStatus;
   readonly positions?: PositionsStatus;
   /** The commit of the app that runs. Absent if Nomad cannot be read, or the app is not deployed. */
   readonly release?: ReleaseStatus;
@@ -45,8 +45,8 @@ export interface PlatformStatus extends ObservedPlatform {
    */
   readonly pages: QueryResult<readonly OpenPage[]>;
   /** The alert silences that the guardian applies. Absent if its open pages could not be read. */
-  readonly silences?: PageReport["silences"];
-  readonly undeliveredAlerts?: PageReport["undelivered"];
+  readonly silences?: OpenPagesResponse["silences"];
+  readonly undeliveredAlerts?: OpenPagesResponse["undelivered"];
   readonly problems: readonly StatusProblem[];
   /** One message for each item that could not be checked, with the reason. */
   readonly unchecked: readonly string[];

@@ -19,7 +19,7 @@ import { readAppJobImages, type AppJobImages } from "../../systems/nomad/app-ima
 import type { ObservedProcedureClaims } from "./claims";
 import { tryQuery } from "./observation";
 import type { StatusProblem } from "./report";
-import { STATUS_TRANSPORT } from "./sources";
+import { STATUS_REQUEST_OPTIONS } from "./sources";
 
 export interface ReleaseStatus {
   /** The commits that allocations run: one, or two during a deploy. `commit` is null if no tag names it. */
@@ -53,7 +53,9 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
   const [jobs, history, lock] = await Promise.all([
     tryQuery(async () => {
       const endpoint = connection.nomad("reader");
-      return readAppJobImages(new NomadApi({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_TRANSPORT } }));
+      return readAppJobImages(
+        new NomadApi({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_REQUEST_OPTIONS } }),
+      );
     }),
     tryQuery(async () => openReleaseHistory(connection).read()),
     tryQuery(async () => imageLock(env)),

@@ -93,12 +93,12 @@ export function assessJobs({ nomad, consul, expected }: ObservedPlatform): JobSt
   if ("error" in nomad) return [];
   const failing = "value" in consul ? consul.value.failingAllocations : new Set<string>();
   return nomad.value.jobs.map((job) =>
-    jobStatus(job, failing, job.id === JOBS.backupStream ? 1 : expected.nodes.length),
+    evaluateJobHealth(job, failing, job.id === JOBS.backupStream ? 1 : expected.nodes.length),
   );
 }
 
 /** Returns the platform's problems, each with a command that helps to fix it. */
-export function platformProblems(
+export function findPlatformProblems(
   seen: ObservedPlatform,
   jobs: readonly JobStatus[],
   help: CommandHints,
@@ -180,7 +180,7 @@ function suggestJobFix(
  * Evaluates one job's health. A system job needs one allocation on each of `nodes` nodes. A periodic or batch job is
  * healthy if it is registered and not stopped.
  */
-export function jobStatus(
+export function evaluateJobHealth(
   { id, job, allocations }: ObservedJob,
   failing: ReadonlySet<string>,
   nodes: number,

@@ -13,7 +13,7 @@ import type { PlatformStatusClients } from "./observation";
  * Options for the requests of `gvfx status`. The timeouts are short, because the command waits for the slowest service,
  * and a healthy one on a tailnet responds sooner.
  */
-export const STATUS_TRANSPORT = {
+export const STATUS_REQUEST_OPTIONS = {
   connectTimeout: Duration.seconds(2),
   responseTimeout: Duration.seconds(5),
   reuseConnections: true,
@@ -25,11 +25,11 @@ export function createPlatformStatusClients(connection: Connection): PlatformSta
   return {
     nomad() {
       const endpoint = connection.nomad("reader");
-      return new NomadClient({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_TRANSPORT } });
+      return new NomadClient({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_REQUEST_OPTIONS } });
     },
     consul() {
       const { addresses, token, transport } = connection.consul("anybody");
-      return addresses.map((address) => new ConsulClient(address, { ...transport, ...STATUS_TRANSPORT }, token));
+      return addresses.map((address) => new ConsulClient(address, { ...transport, ...STATUS_REQUEST_OPTIONS }, token));
     },
     // Create the Vault client without a token, because its health endpoint needs none.
     vault:
@@ -39,7 +39,7 @@ export function createPlatformStatusClients(connection: Connection): PlatformSta
         return new VaultClient(vault.operatorAddress ?? vault.address, {
           ca: vaultCa,
           ...vaultClient,
-          ...STATUS_TRANSPORT,
+          ...STATUS_REQUEST_OPTIONS,
         });
       }),
     lease: () => createWorkerLeaseClients(connection).sources,

@@ -11,20 +11,20 @@ import { nomadServers } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
-import { readMarketDataReport, readPageReport } from "../../systems/guardian";
+import { readMarketDataReport, readOpenPagesAndSilences } from "../../systems/guardian";
 import { createTradingHaltClients } from "../../trading/access";
 import { readTradingStateIfHalted } from "../../trading/operations";
-import { listUnreadPositions, readPositionsStatus, type PositionsStatus } from "../../trading/positions";
+import { listPositionReadErrors, readPositionsStatus, type PositionsStatus } from "../../trading/positions";
 import type { TradingHaltState } from "../../trading/state";
 import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
-import { assessMarketData, judgeMarketData } from "./market-data";
+import { findMarketDataStatusProblems, deriveMarketDataStatus } from "./market-data";
 import { observePlatform, tryQuery } from "./observation";
-import { assessOpenPages } from "./pages";
+import { findOpenAlertProblems } from "./pages";
 import { findPositionProblems } from "./positions";
 import {
-  backupAge,
-  findFutureTimeProblems,
+  readBackupFreshness,
+  findFutureTimestampProblems,
   readCertificateExpiries,
   nomadCertificateLabel,
   measureFeedAges,
@@ -33,7 +33,7 @@ import {
   findStalenessProblems,
   findExpiryProblems,
   assessJobs,
-  platformProblems,
+  findPlatformProblems,
   listUnverifiedWorkerReasons,
   type DataFreshness,
   type ExpiringItem,
@@ -42,10 +42,10 @@ import {
   type QueryResult,
 } from "./report";
 import { findReleaseProblems, readReleaseStatus, type ObservedRelease } from "./release";
-import { createPlatformStatusClients, STATUS_TRANSPORT } from "./sources";
+import { createPlatformStatusClients, STATUS_REQUEST_OPTIONS } from "./sources";
 import { findStorageProblems, listUnmeasuredDisks, readStorageStatus, type StorageStatus } from "./storage";
-import { assessAgent, findTradingHaltProblems } from "./trading";
-import { readAgentStatus, type AgentStatus } from "../../trading/agent";
+import { findTradingAgentProblems, findTradingHaltProblems } from "./trading";
+import { readTradingAgentStatus, type TradingAgentStatus } from "../../trading/agent";
 import type { PlatformStatus } from "./platform-status";
 
 /** Collects an environment's status. @throws Error when an environment variable names an unreadable file */
@@ -54,20 +54,20 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
   // Reading the guardian's open pages takes two sequential requests: to Nomad, then to the guardian's allocation.
-  const signal = AbortSignal.timeout(2 * STATUS_TRANSPORT.responseTimeout.milliseconds);
-  const pages = tryQuery(() => readPageReport(connection, signal));
+  const signal = AbortSignal.timeout(2 * STATUS_REQUEST_OPTIONS.responseTimeout.milliseconds);
+  const pages = tryQuery(() => readOpenPagesAndSilences(connection, signal));
   const marketData = tryQuery(() => readMarketDataReport(connection, signal));
   const positions = readPositionsStatus(connection, "skip");
   const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
     observePlatform(sources),
-    tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
+    tryQuery(async () => [await readBackupFreshness(env, sources.nomad(), help)]),
     tryQuery(() => readBackupReports(sources.nomad())),
     tryQuery(() => readStorageStatus(env, sources.nomad(), new Date())),
     tryQuery(() => readCertificateExpiries(env, nomadServers(connection), nomadCaCertificate(connection))),
     readClaims(connection),
     readKitStatus(connection),
     readTradingStateIfHalted(createTradingHaltClients(connection)),
-    readAgentStatus(connection),
+    readTradingAgentStatus(connection),
     readReleaseStatus(connection),
     // Reading the feeds' ages is the slowest query, so start it after reading only the worker's owner and lease keys.
     tryQuery(async () => {
@@ -141,7 +141,7 @@ interface StatusQueryResults
   readonly storage: QueryResult<StorageStatus>;
   readonly kit: KitFreshnessStatus;
   readonly trading?: TradingHaltState;
-  readonly agent?: AgentStatus;
+  readonly agent?: TradingAgentStatus;
   readonly positions?: PositionsStatus;
   readonly pages: QueryResult<readonly OpenPage[]>;
   readonly marketData: QueryResult<MarketDataReport | undefined>;
@@ -159,8 +159,8 @@ export function assembleStatus(
 ): PlatformStatus {
   const { backup, continuousBackup, storage, kit, trading, agent, release, feeds, ends, claims } = results;
   const { ledgerError, appImagesError, releaseHistoryError, pages, positions, marketData: report } = results;
-  const marketData = "error" in report ? report : report.value && { value: judgeMarketData(report.value, at) };
-  const market = assessMarketData(marketData, environment);
+  const marketData = "error" in report ? report : report.value && { value: deriveMarketDataStatus(report.value, at) };
+  const market = findMarketDataStatusProblems(marketData, environment);
   const jobs = assessJobs(platform);
   const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
   const ages = [...known(backup), ...known(feeds)];
@@ -186,8 +186,8 @@ export function assembleStatus(
   const unchecked = [
     ...parts.flatMap((part) => ("error" in part && part.unchecked ? [part.error] : [])),
     ...listUnverifiedWorkerReasons(platform),
-    ...assessAgent(agent).unchecked,
-    ...(positions ? listUnreadPositions(positions) : []),
+    ...findTradingAgentProblems(agent).unchecked,
+    ...(positions ? listPositionReadErrors(positions) : []),
     ...(nomadAnswers ? market.unchecked : []),
     ...("value" in storage ? listUnmeasuredDisks(storage.value, help) : []),
     ...unreadCertificates.map((name) => `${name} could not be read`),
@@ -219,9 +219,9 @@ export function assembleStatus(
     ...(results.undeliveredAlerts && { undeliveredAlerts: results.undeliveredAlerts }),
     problems: [
       ...findTradingHaltProblems(trading),
-      ...platformProblems(platform, jobs, help),
+      ...findPlatformProblems(platform, jobs, help),
       ...findPositionProblems(positions),
-      ...assessAgent(agent).problems,
+      ...findTradingAgentProblems(agent).problems,
       ...market.problems,
       ...findClaimProblems(claims, help),
       ...findReleaseProblems(release, claims),
@@ -233,13 +233,13 @@ export function assembleStatus(
       ...failed("the feeds", feeds, help.lease),
       ...failed("certificates", ends, help.deploy),
       ...findStalenessProblems(ages, at),
-      ...findFutureTimeProblems(known(backup), at),
+      ...findFutureTimestampProblems(known(backup), at),
       ...findExpiryProblems(known(ends), at),
     ],
     unchecked: [...new Set(unchecked)],
     ...(platform.vault && { vaultName: help.vaultName }),
   };
-  const paged = assessOpenPages(pages, status, help);
+  const paged = findOpenAlertProblems(pages, status, help);
   return {
     ...status,
     problems: [...status.problems, ...paged.problems],

@@ -1,5 +1,5 @@
 /**
- * Failed runs, restore rehearsals and disk forecasts for `gvfx status`. They are not part of `platformProblems`,
+ * Failed runs, restore rehearsals and disk forecasts for `gvfx status`. They are not part of `findPlatformProblems`,
  * because deploys and recoveries wait for those to clear.
  */
 import { selectMonitoredJobs, storageSettings } from "../../../constructs/jobs/guardian-storage";
@@ -11,7 +11,7 @@ import { parsePastTime } from "../../../runtime/shared/clock-skew";
 import {
   assessDiskTrends,
   describeDiskTrend,
-  DISK_FIX,
+  DISK_FULL_FIX_HINT,
   DISK_TITLES,
   isFullSoon,
   type DiskTrend,
@@ -82,7 +82,7 @@ export function findStorageProblems(
   return [
     ...failedRuns,
     ...rehearsals.flatMap(({ problem }) => (problem ? [{ what: problem, help: rehearsalFix }] : [])),
-    ...disks.filter(isFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_FIX })),
+    ...disks.filter(isFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_FULL_FIX_HINT })),
   ];
 }
 

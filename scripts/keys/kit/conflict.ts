@@ -3,7 +3,7 @@ import { UserError } from "../../command/errors";
 
 export type KitConflictPolicy = "refuse" | "keep" | "overwrite";
 
-export function conflictError(conflicts: readonly string[]): UserError {
+export function createKitConflictError(conflicts: readonly string[]): UserError {
   return new UserError(
     [
       "nothing was restored, because these exist with different content, which may be newer than the kit:",

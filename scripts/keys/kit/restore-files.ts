@@ -7,7 +7,7 @@ import { replaceFile } from "../../systems/replace-file";
 import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import type { RecoveryKit } from "./archive";
-import { conflictError, type KitConflictPolicy } from "./conflict";
+import { createKitConflictError, type KitConflictPolicy } from "./conflict";
 import {
   isEmptyTerraformState,
   isTerraformStatePath,
@@ -41,7 +41,7 @@ export function restoreFiles(
     attempt(path, () => ({ path, content, found: compareWithDisk(path, content) })),
   );
   const conflicts = files.flatMap(({ path, found }) => (typeof found === "object" ? `${path}: ${found.differs}` : []));
-  if (conflicts.length > 0 && onConflict === "refuse") throw conflictError(conflicts);
+  if (conflicts.length > 0 && onConflict === "refuse") throw createKitConflictError(conflicts);
 
   const stamp = now.toISOString().replace(/[-:]|\.\d+/g, "");
   // Write files outside the working directory last. Their paths must appear in the environment file, which may itself

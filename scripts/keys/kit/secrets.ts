@@ -6,7 +6,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { secretDisplayPath, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { missingSecretsByJob, computeSecretsState, readSecretPaths } from "../secrets/state";
 import type { KitSecrets } from "./archive";
-import { conflictError, type KitConflictPolicy } from "./conflict";
+import { createKitConflictError, type KitConflictPolicy } from "./conflict";
 
 const listSecretPaths = (env: Environment): string[] => [...new Set(secretsOf(env).map(({ path }) => path))].sort();
 
@@ -100,7 +100,7 @@ export async function restoreSecrets(
     // BACKUP_KEY goes first, in case the command is interrupted: nothing can replace it.
     .sort((a, b) => Number("BACKUP_KEY" in b.fields) - Number("BACKUP_KEY" in a.fields));
   const different = plans.flatMap((plan) => plan.different);
-  if (different.length > 0 && onConflict === "refuse") throw conflictError(different);
+  if (different.length > 0 && onConflict === "refuse") throw createKitConflictError(different);
 
   const written: string[] = [];
   for (const { path, fields, before, wanted } of plans) {

@@ -16,14 +16,14 @@ interface CertificateRotationOptions {
   readonly expiry: Date | undefined;
 }
 
-export const renewalCommand = ({ name }: Pick<Environment, "name">): string =>
+export const formatCertificateRenewalCommand = ({ name }: Pick<Environment, "name">): string =>
   `${gvfxInvocation(name)} rotate certificates --confirm ${name}`;
 
 /** Returns a warning if the certificates are within `nomad.certificateRenewal` of their expiry. */
 export function describeDueRenewal(env: Environment, expiry: Date | undefined, now: number): string | undefined {
   if (!expiry || +expiry - now > env.nomad.certificateRenewal.milliseconds) return undefined;
   const day = expiry.toISOString().slice(0, 10);
-  return `Warning: Nomad's certificates are valid until ${day}, and a release does not renew them.\nFix: ${renewalCommand(env)}`;
+  return `Warning: Nomad's certificates are valid until ${day}, and a release does not renew them.\nFix: ${formatCertificateRenewalCommand(env)}`;
 }
 
 /** @throws Error if Nomad is reachable, and foundation has undeployed changes other than a due renewal */

@@ -28,7 +28,7 @@ const SHARED_KEYS_BY_NAME = Object.fromEntries(SHARED_KEYS.map((key) => [sharedK
   Record<string, SharedKey>
 >;
 /** The released name of `ca`, as a command and as an argument of `rotate`. */
-export const FORMER_CA_NAME = "authority";
+export const DEPRECATED_CA_COMMAND_NAME = "authority";
 const ROTATION_TARGETS = [
   "certificates",
   ...Object.keys(SHARED_KEYS_BY_NAME),
@@ -75,7 +75,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
 
   const targets = new Argument("[what...]", "what to rotate").choices(ROTATION_TARGETS);
   const parseTarget = targets.parseArg!;
-  targets.argParser((name, earlier) => parseTarget(name === FORMER_CA_NAME ? "ca" : name, earlier));
+  targets.argParser((name, earlier) => parseTarget(name === DEPRECATED_CA_COMMAND_NAME ? "ca" : name, earlier));
 
   return declareExitCodes(new Command("rotate"), { onError: EXIT_CODE.failed })
     .description("rotate cluster keys, certificates or tokens; without an argument, show their generations")

@@ -1,6 +1,6 @@
 /** Extracts the platform's secrets from a .env file. */
 import { type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
-import type { Assignment, ParsedDotenvFile } from "../../systems/dotenv";
+import type { DotenvAssignment, ParsedDotenvFile } from "../../systems/dotenv";
 
 /**
  * Extracts the app's secrets and the operator-supplied secrets from a .env file. API_TOKEN is included, so that clients
@@ -20,7 +20,7 @@ export function extractSecrets(
   );
   const taken = new Map(ours.map(({ key, value }) => [key, value] as const));
   for (const [key, value] of taken) if (value.trim() === "") taken.delete(key);
-  const named = (unsound: (one: Assignment) => boolean): string[] => [
+  const named = (unsound: (one: DotenvAssignment) => boolean): string[] => [
     ...new Set(ours.filter((one) => taken.has(one.key) && unsound(one)).map(({ key }) => key)),
   ];
   const instead = (field: string): string => `or omit it here and run: gvfx secrets put ${field} --file -`;

@@ -10,7 +10,7 @@ import {
   UNITS_BY_CRASH_FAULT,
   TAILNET_FAULT_MESSAGES,
   isCrashFault,
-  CHAIN_BY_FAULT,
+  IPTABLES_CHAIN_BY_FAULT,
   HEALED_MESSAGES,
 } from "./fault-tables";
 import { PERSISTENT_FAULTS, ActiveFaults, isSameFault, type FaultRecord, type PersistentFault } from "./active-faults";
@@ -451,7 +451,7 @@ export class FaultInjector {
       else
         await this.namespaces.run(
           container,
-          fault === "slow" ? buildRemoveDelayScript : () => buildRemoveChainScript(CHAIN_BY_FAULT[fault]),
+          fault === "slow" ? buildRemoveDelayScript : () => buildRemoveChainScript(IPTABLES_CHAIN_BY_FAULT[fault]),
         );
     }
   }

@@ -26,7 +26,7 @@ export const TAILNET_FAULT_MESSAGES = {
 } as const;
 export const isCrashFault = (fault: string): fault is keyof typeof UNITS_BY_CRASH_FAULT =>
   Object.hasOwn(UNITS_BY_CRASH_FAULT, fault);
-export const CHAIN_BY_FAULT = {
+export const IPTABLES_CHAIN_BY_FAULT = {
   partition: PARTITION_IPTABLES_CHAIN,
   quorum: QUORUM_LOSS_IPTABLES_CHAIN,
   "cut-consul": CLUSTER_BLOCK_IPTABLES_CHAINS.consul,

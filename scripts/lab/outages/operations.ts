@@ -9,7 +9,7 @@ import { readSecretValue } from "../../systems/secrets";
 import { startLoadTest } from "../load/generator";
 import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/machines";
 import { createLabClients } from "../../systems/lab/clients";
-import { collectStatus } from "../status/collect";
+import { collectLabStatus } from "../status/collect";
 import { runningTasks } from "../../health/logs-and-exec/tasks";
 import type { OutageTarget, OutageTestOperations, TaskContainer } from "./outage";
 import { findLastTemplateRetryTime } from "./template-retries";
@@ -62,7 +62,7 @@ export async function createLabOutageOperations(
     write,
     now: Date.now,
     wait: (time, signal) => pause(time.milliseconds, undefined, { signal }).catch(() => undefined),
-    status: () => collectStatus(env, lab, { engine }),
+    status: () => collectLabStatus(env, lab, { engine }),
     tasks: async () => {
       const [allocations, ids, running] = await Promise.all([nomad.allocations(), nomad.jobIds(), containers()]);
       const jobs = await Promise.all(ids.map((id) => nomad.job(id)));

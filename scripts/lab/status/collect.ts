@@ -22,7 +22,7 @@ interface LabStatusCollectorDependencies {
  * Returns the status of the lab's machines, cluster and jobs.
  * @throws DockerError when the Docker daemon does not respond
  */
-export async function collectStatus(
+export async function collectLabStatus(
   env: Environment,
   lab: Lab,
   { engine = new DockerClient(), activeFaults = new ActiveFaults() }: LabStatusCollectorDependencies = {},

@@ -7,7 +7,7 @@ import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "../../health/status/claims";
 import { connect, createCommandHints, requireLab } from "../../systems/connect";
-import { collectStatus } from "./collect";
+import { collectLabStatus } from "./collect";
 import { isLabHealthy, type LabStatus } from "./report";
 import { formatLabStatus } from "./format-status";
 
@@ -17,11 +17,11 @@ export interface StatusDependencies extends CommandIo {
 }
 
 /**
- * Returns the lab's status together with the claims (locks in Consul) of operator commands. Drills call `collectStatus`
+ * Returns the lab's status together with the claims (locks in Consul) of operator commands. Drills call `collectLabStatus`
  * instead, because claims must not affect their wait for a healthy platform.
  */
 async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ObservedProcedureClaims>> {
-  const status = await collectStatus(env, lab);
+  const status = await collectLabStatus(env, lab);
   // Claims cannot be read while Consul is unreachable, and the status already reports that as a problem.
   if ("error" in status.consul) return status;
   const { claims } = await readClaims(connect(env));

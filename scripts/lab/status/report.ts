@@ -1,7 +1,7 @@
 /** Derives the lab's status and its list of problems from observations. Performs no I/O. */
 import {
   assessJobs,
-  platformProblems,
+  findPlatformProblems,
   type JobStatus,
   type ObservedPlatform,
   type StatusProblem,
@@ -41,7 +41,7 @@ export function deriveLabStatus(seen: LabObservation): LabStatus {
     jobs,
     problems: [
       ...machineProblems(seen),
-      ...platformProblems(seen, jobs, createLabCommandHints(seen.expected.namespace)),
+      ...findPlatformProblems(seen, jobs, createLabCommandHints(seen.expected.namespace)),
     ],
   };
 }

@@ -7,8 +7,14 @@ import { errorMessage } from "../../command/format";
 import { fullSubcommandName } from "../../command/invocation";
 import { writeStdout } from "../../command/output";
 import { connect } from "../../systems/connect";
-import { formatCommand, listRemaining, readProgress, savePassed, type MigrationProgress } from "./progress";
-import { CHECKLIST, nameCommand } from "./steps";
+import {
+  formatChecklistCommand,
+  listRemainingStepCommands,
+  readMigrationProgress,
+  savePassedChecklistCommands,
+  type MigrationProgress,
+} from "./progress";
+import { CHECKLIST, extractCommandName } from "./steps";
 
 const COMMANDS = CHECKLIST.flatMap((step) => step.commands.map((command) => ({ ...command, step })));
 /**
@@ -16,7 +22,7 @@ const COMMANDS = CHECKLIST.flatMap((step) => step.commands.map((command) => ({ .
  * exists until it ends.
  */
 const FOLLOWED = new Set(
-  [...COMMANDS.map(nameCommand), "data move undo", "cutover roll-back"].filter((name) => name !== "init"),
+  [...COMMANDS.map(extractCommandName), "data move undo", "cutover roll-back"].filter((name) => name !== "init"),
 );
 
 export interface CommandResult {
@@ -29,7 +35,7 @@ export interface CommandResult {
  * Returns the progress with the command recorded as passed, if it succeeded. Removes recorded commands whose required
  * milestone no longer holds, as after a rollback.
  */
-export function recordResult(
+export function recordChecklistCommandResult(
   progress: MigrationProgress,
   { name, options, exitCode }: CommandResult,
 ): MigrationProgress {
@@ -38,7 +44,8 @@ export function recordResult(
     if (step.provenBy || (step.requires && !progress.milestones.has(step.requires))) return false;
     // A command stays recorded as passed even if a later run fails. `gvfx status` reports such failures.
     return (
-      progress.passed.includes(line) || (nameCommand(command) === name && counts(options) && passes.includes(exitCode))
+      progress.passed.includes(line) ||
+      (extractCommandName(command) === name && counts(options) && passes.includes(exitCode))
     );
   });
   return { ...progress, passed: passed.map(({ line }) => line) };
@@ -46,7 +53,7 @@ export function recordResult(
 
 /** Formats the migration checklist's next step and its remaining commands. Returns undefined if every step is done. */
 export function formatNextStep(env: Environment, progress: MigrationProgress): string | undefined {
-  const step = CHECKLIST.find((it) => listRemaining(it, progress).length > 0);
+  const step = CHECKLIST.find((it) => listRemainingStepCommands(it, progress).length > 0);
   if (!step) return undefined;
   const needsBucket = step.id === "off-site" && !env.dataPlane.backup.s3;
   const instructions = needsBucket
@@ -55,7 +62,7 @@ export function formatNextStep(env: Environment, progress: MigrationProgress): s
   return [
     `Next: step ${CHECKLIST.indexOf(step) + 1} of docs/migrate.md, "${step.title}".`,
     ...(instructions ? [`  ${instructions}`] : []),
-    ...listRemaining(step, progress).map((command) => `  ${formatCommand(env, command)}`),
+    ...listRemainingStepCommands(step, progress).map((command) => `  ${formatChecklistCommand(env, command)}`),
   ].join("\n");
 }
 
@@ -63,7 +70,7 @@ export function formatNextStep(env: Environment, progress: MigrationProgress): s
 export async function printNextStep(
   command: Command,
   env: Environment,
-  { read = (env: Environment) => readProgress(connect(env)), write = writeStdout } = {},
+  { read = (env: Environment) => readMigrationProgress(connect(env)), write = writeStdout } = {},
 ): Promise<void> {
   const result = {
     name: fullSubcommandName(command),
@@ -73,8 +80,8 @@ export async function printNextStep(
   if (!FOLLOWED.has(result.name) || result.options.watch || result.options.since || result.exitCode === 130) return;
   const text = await read(env)
     .then((before) => {
-      const progress = recordResult(before, result);
-      if (`${progress.passed}` !== `${before.passed}`) savePassed(env, progress.passed);
+      const progress = recordChecklistCommandResult(before, result);
+      if (`${progress.passed}` !== `${before.passed}`) savePassedChecklistCommands(env, progress.passed);
       return formatNextStep(env, progress);
     })
     .catch((error: unknown) => `The next step of docs/migrate.md is unknown: ${errorMessage(error).split("\n")[0]}`);

@@ -1,7 +1,7 @@
 /** Generates docs/migrate.md. */
 import { GENERATED_PAGE_FOOTER, type GeneratedDocsPage } from "../../build/runbooks/pages";
 import { GVFX_BASE_COMMAND } from "../../command/invocation";
-import { CHECKLIST, PHASES, type ChecklistStep } from "./steps";
+import { CHECKLIST, MIGRATION_PHASE_TITLES, type ChecklistStep } from "./steps";
 
 const INTRODUCTION = `# Migrate
 
@@ -20,7 +20,7 @@ You need:
 Before you trade live, read [what keeps the agent from trading](reference/app-faults.md), and try an order on BingX's demo account.`;
 
 export function renderChecklistPage(): GeneratedDocsPage {
-  const phases = PHASES.flatMap((name, phase) => [
+  const phases = MIGRATION_PHASE_TITLES.flatMap((name, phase) => [
     `## Phase ${phase}: ${name}`,
     ...CHECKLIST.filter((step) => step.phase === phase).map(renderStep),
   ]);

@@ -42,7 +42,7 @@ function readPassed(env: Environment): string[] {
   return z.object({ passed: z.array(z.string()) }).safeParse(parseJson(text)).data?.passed ?? [];
 }
 
-export function savePassed(env: Environment, passed: readonly string[]): void {
+export function savePassedChecklistCommands(env: Environment, passed: readonly string[]): void {
   replaceFile(recordPath(env), `${JSON.stringify({ passed }, null, 2)}\n`);
 }
 
@@ -59,7 +59,7 @@ export function readLocalProgress(env: Environment): MigrationProgress {
  * Reads the migration's progress from Consul and from local files.
  * @throws Error if a deployed environment's Consul cannot be read
  */
-export async function readProgress(connection: Connection): Promise<MigrationProgress> {
+export async function readMigrationProgress(connection: Connection): Promise<MigrationProgress> {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   const consul = new ConsulCluster(addresses, token, { ...transport, signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
@@ -86,25 +86,28 @@ const selectReached = (milestones: Partial<Record<Milestone, boolean>>): Set<Mil
   new Set(Object.entries(milestones).flatMap(([name, isReached]) => (isReached ? [name as Milestone] : [])));
 
 /** Returns the step's commands that are left to run. */
-export function listRemaining(step: ChecklistStep, { milestones, passed }: MigrationProgress): ChecklistCommand[] {
+export function listRemainingStepCommands(
+  step: ChecklistStep,
+  { milestones, passed }: MigrationProgress,
+): ChecklistCommand[] {
   const isReached = (milestone: Milestone | undefined): boolean => milestone !== undefined && milestones.has(milestone);
   // The "init" step is always done: progress can only be read once the environment file exists.
   if (step.id === "init" || isReached(step.provenBy) || isReached(step.supersededBy)) return [];
   return step.commands.filter(({ line }) => step.provenBy !== undefined || !passed.includes(line));
 }
 
-export function formatCommand({ name }: Environment, { line }: ChecklistCommand): string {
+export function formatChecklistCommand({ name }: Environment, { line }: ChecklistCommand): string {
   return `${gvfxInvocation(name)} ${line.replace("--confirm production", `--confirm ${name}`)}`;
 }
 
 /** Returns a warning for each precaution that is missing before a cutover. */
 export function listCutoverWarnings(env: Environment, progress = readLocalProgress(env)): string[] {
   return CHECKLIST.filter(({ id }) => id in RECOMMENDED_BEFORE_CUTOVER).flatMap((step) =>
-    listRemaining(step, progress)
+    listRemainingStepCommands(step, progress)
       .slice(-1)
       .map(
         (command) =>
-          `Warning: on this machine, ${RECOMMENDED_BEFORE_CUTOVER[step.id]}.\nFix: ${formatCommand(env, command)}`,
+          `Warning: on this machine, ${RECOMMENDED_BEFORE_CUTOVER[step.id]}.\nFix: ${formatChecklistCommand(env, command)}`,
       ),
   );
 }

@@ -37,7 +37,7 @@ export interface ChecklistStep {
   readonly requires?: Milestone;
 }
 
-export const PHASES = [
+export const MIGRATION_PHASE_TITLES = [
   "Cluster",
   "Images",
   "Jobs",
@@ -191,4 +191,4 @@ export const CHECKLIST: readonly ChecklistStep[] = [
 ];
 
 /** Returns the command's name without its arguments, such as "data move". */
-export const nameCommand = ({ line }: ChecklistCommand): string => line.replace(/ [-~].*/, "");
+export const extractCommandName = ({ line }: ChecklistCommand): string => line.replace(/ [-~].*/, "");

@@ -3,7 +3,7 @@
  * effects, and every change is idempotent.
  */
 import type { CheckOutcome } from "../../command/outcome";
-import type { ReportReading } from "../../data/backfill/worker-report";
+import type { MarketDataReportOrError } from "../../data/backfill/worker-report";
 import type { HandoverResult } from "../../worker/handover";
 import type { CutoverSide } from "../../systems/sides";
 import type { PlannedDowntimeAnnouncer } from "../downtime";
@@ -115,7 +115,7 @@ export interface GuardianStatus {
   readonly failing: readonly string[];
 }
 
-export interface HistoryCoverage {
+export interface CandleAndFundingCoverage {
   readonly outcome: CheckOutcome;
   /** Number of missing candles, plus one for each gap in the funding rates. */
   readonly missingRows: number;
@@ -145,9 +145,9 @@ export interface CutoverClients {
   /** Checks the coverage that does not depend on Nomad's worker: the live feeds, and the age of the oldest candles. */
   feeds(signal: AbortSignal): Promise<CheckOutcome>;
   /** Checks that no candle or funding rate is missing, unless the exchange lacks it too. */
-  coverage(signal: AbortSignal): Promise<HistoryCoverage>;
+  coverage(signal: AbortSignal): Promise<CandleAndFundingCoverage>;
   /** Reads the market data report of Nomad's worker. */
-  workerReport(signal: AbortSignal): Promise<ReportReading>;
+  workerReport(signal: AbortSignal): Promise<MarketDataReportOrError>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<CheckOutcome>;
   workers(): Promise<WorkerInventory>;
   traffic(requests: number, signal: AbortSignal): Promise<TrafficCheckResult>;

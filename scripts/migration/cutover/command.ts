@@ -7,7 +7,7 @@ import type { CommandIo } from "../../command/io";
 import { formatJson, parseJson } from "../../command/json";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT_CODE } from "../../command/exit-codes";
-import { EXIT_CODES } from "../../health/doctor/report";
+import { DOCTOR_EXIT_CODE_BY_VERDICT } from "../../health/doctor/report";
 import { openProcedureClaims } from "../../procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
 import { isDisposableEnvironment } from "../../systems/connect";
@@ -17,7 +17,7 @@ import { openCutoverLedger, createCutoverClients, readDataMoveVerdict, type Cuto
 import { cutoverPlanSchema, hashJson, type CutoverDirection, type CutoverPlan } from "./ledger-entry";
 import { runCutover, type CutoverRunResult } from "./procedure";
 import type { CutoverLedger } from "./ledger";
-import { describeRewindHalt } from "../data-move/steps/rewind-halt";
+import { describePostUndoTradingHalt } from "../data-move/steps/rewind-halt";
 import { replayLedger } from "./state";
 import { UNDO_DATA_MOVE_STEP, planCutover, type PlanInputs, type PlanResult } from "./planner";
 import { CUTOVER_CLAIM_ID } from "./half-done";
@@ -160,7 +160,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     if (execution.outcome !== "finished" && execution.outcome !== "refused") write(await now(task));
     const hasVerdict = execution.outcome === "finished" || execution.outcome === "stopped";
     if (hasVerdict && plan.plan.data && (await hasUndoHaltedTrading(ledger)))
-      write(describeRewindHalt(settings.commands).join("\n"));
+      write(describePostUndoTradingHalt(settings.commands).join("\n"));
     return exitCodeFor(execution);
   };
 
@@ -286,7 +286,7 @@ function exitCodeFor(execution: CutoverRunResult): number {
     case "finished":
       return 0;
     case "stopped":
-      return EXIT_CODES[execution.verdict];
+      return DOCTOR_EXIT_CODE_BY_VERDICT[execution.verdict];
     case "interrupted":
     case "lock-lost":
       return EXIT_CODE.interrupted;

@@ -13,7 +13,7 @@ import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import type { CoverageReport } from "../../data/backfill/report";
 import { selectPairs } from "../../data/backfill/select-pairs";
-import { listExchangeHoles, readWorkerReport } from "../../data/backfill/worker-report";
+import { listExchangeCandleGaps, readWorkerReport } from "../../data/backfill/worker-report";
 import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
 import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-permissions";
@@ -29,7 +29,7 @@ import { buildLegacyProcessSettings } from "../../systems/legacy/connect";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { silentProgress } from "../../command/progress";
 import { combineCheckResults, type CheckResult } from "../../health/acceptance/result";
-import { allChecks } from "../../health/doctor/command";
+import { listDoctorChecks } from "../../health/doctor/command";
 import { createDoctorContext } from "../../health/doctor/context";
 import { listSecretValues, omitCredentialVariables } from "../../systems/credentials";
 import { redactSecrets } from "../../health/doctor/report";
@@ -44,7 +44,7 @@ import { NomadVariableLedger } from "./nomad-ledger";
 import { cutoverSettings } from "./settings";
 import type { CutoverClients } from "./clients";
 import { createAcceptanceGates } from "./adapters/acceptance";
-import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "./adapters/coverage";
+import { judgeFeedsBeforeHandover, checkCandleAndFundingCoverage } from "./adapters/coverage";
 import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./adapters/data-move";
 import { exchangeHosts, lookUpPublicAddress } from "./adapters/exchange";
 import { readGuardianLedgerEntries } from "./adapters/guardian-entries";
@@ -53,10 +53,10 @@ import { findWorkers, type WorkerMachine } from "./adapters/machines";
 import { createStackChangeDetector, checkStacksForChanges } from "./adapters/plans";
 import { Terraform } from "../../systems/terraform/terraform";
 import { runPreflightChecks } from "./adapters/preflight";
-import { gatewayUrls, checkTraffic } from "./adapters/traffic";
+import { gatewayUrls, countGatewayResponsesBySide } from "./adapters/traffic";
 import { createWorkerLease } from "./adapters/worker-lease";
 import { inPostgres, STORE_SWITCHES } from "../../../contracts/app-store";
-import { createAppReader } from "../../systems/app/reader";
+import { createAppApiReader } from "../../systems/app/reader";
 
 /**
  * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a
@@ -150,7 +150,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
       side: "nomad",
       pairs: selectPairs(env.markets, { gold: true }),
       settings: env.coverage,
-      holes: listExchangeHoles(await readWorkerReport(connection, stepSignal)),
+      holes: listExchangeCandleGaps(await readWorkerReport(connection, stepSignal)),
       signal: stepSignal,
     });
   return {
@@ -180,7 +180,9 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
           settingDifferences: async () => compareSettings(await legacyHost.readSettings(dataMove.envFiles), env),
-          ...(inPostgres(env.tuning.api, STORE_SWITCHES.trading) && { readApp: createAppReader(connection, "nomad") }),
+          ...(inPostgres(env.tuning.api, STORE_SWITCHES.trading) && {
+            readApp: createAppApiReader(connection, "nomad"),
+          }),
           workers,
           ...(env.nomad.adopt ? { requireNoForeignApp } : {}),
           unwritableKeys: () =>
@@ -216,10 +218,11 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
       const { data } = createBackfillConnections(connection, "nomad", stepSignal);
       return judgeFeedsBeforeHandover(await measure(stepSignal), data, env.coverage, settings.commands);
     },
-    coverage: async (stepSignal) => judgeHistoryCoverage(await measure(stepSignal), settings.commands),
+    coverage: async (stepSignal) => checkCandleAndFundingCoverage(await measure(stepSignal), settings.commands),
     workerReport: (stepSignal) => readWorkerReport(connection, stepSignal),
     workers,
-    traffic: (requests, stepSignal) => checkTraffic({ urls: gatewayUrls(connection), requests, signal: stepSignal }),
+    traffic: (requests, stepSignal) =>
+      countGatewayResponsesBySide({ urls: gatewayUrls(connection), requests, signal: stepSignal }),
     guardianEntries: (since) => readGuardianLedgerEntries(nomad, since),
     triggers: async () =>
       judgeRollbackTriggers(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
@@ -281,7 +284,7 @@ async function runDoctorChecks(connection: Connection, stepSignal: AbortSignal):
     const results = await runChecks(
       // Skip the image checks: the images are already running, and a public registry's rate limit must not block a
       // cutover.
-      allChecks(env)
+      listDoctorChecks(env)
         .filter(({ id }) => !id.startsWith("images."))
         .filter(({ id }) => !isDisposableEnvironment(env) || !LAB_HOST_CHECK_IDS.test(id)),
       createDoctorContext(env, credentials, {

@@ -3,7 +3,7 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";
 import { formatBytes, formatColumns } from "../../command/format";
-import { IMPORT_BYTES, computeCost } from "../../data/convex/reference-figures";
+import { IMPORT_DISK_BYTES_COEFFICIENTS, estimateCostForDataSize } from "../../data/convex/reference-figures";
 import { type ConvexDataSize } from "../../data/convex/size";
 import { run } from "../../systems/run";
 
@@ -46,9 +46,9 @@ export function formatImportCosts(
   const rows = [
     ["", "total", "per exported byte", "per byte of documents"],
     row("Convex's database grew", after.databaseBytes - before.databaseBytes),
-    row("  predicted", computeCost(IMPORT_BYTES.database, size)),
+    row("  predicted", estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.database, size)),
     row("WAL written", after.walBytes - before.walBytes),
-    row("  predicted", computeCost(IMPORT_BYTES.wal, size)),
+    row("  predicted", estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.wal, size)),
   ];
   return [
     `Exported: ${convexBytes} bytes, ${fileBytes} of them files; ${documents} documents; ${indexEntries} index entries`,

@@ -7,7 +7,7 @@ import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import type { PlatformStorage } from "../../data/convex/platform-storage";
 import type { ConvexDataSize } from "../../data/convex/size";
 import type { SqliteExportPlan } from "../../data/convex/sqlite-export";
-import type { WriteMarker } from "../../data/convex/write-marker";
+import type { ChangeLogCheckpoint } from "../../data/convex/write-marker";
 import type { HeldClaim } from "../../procedure/claims";
 import type { CutoverSide } from "../../systems/sides";
 import type { SnapshotValidationReport, TableDiff } from "../../data/snapshot/types";
@@ -33,9 +33,9 @@ export interface ConvexAdminClient {
   /** Predicts the cost of an export. Returns undefined unless the backend is on SQLite. */
   sqliteExport(): Promise<SqliteExportPlan | undefined>;
   /** Marks the current state for `writtenSince`. Returns undefined if the backend's change log cannot be read. */
-  markWrites(): Promise<WriteMarker | undefined>;
+  markWrites(): Promise<ChangeLogCheckpoint | undefined>;
   /** Returns the tables written since the marker, or undefined if the backend's change log cannot be read. */
-  writtenSince(marker: WriteMarker): Promise<readonly string[] | undefined>;
+  writtenSince(marker: ChangeLogCheckpoint): Promise<readonly string[] | undefined>;
   /**
    * Returns the sorted ids of the latest completed imports. Once there is one, they uniquely identify this Convex
    * instance.

@@ -3,11 +3,11 @@ import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
-import { apiAddresses } from "../../data/backfill/backfill-access";
+import { resolveAppApiUrls } from "../../data/backfill/backfill-access";
 import { connectToPlatformStorage } from "../../data/convex/platform-storage";
 import { localDataPath, createConvexClients, type ConvexClients } from "../../data/convex/sides";
 import type { ProgressReporter } from "../../command/progress";
-import { reduceSnapshot } from "../../data/snapshot/reduce";
+import { copySnapshotWithEmptiedTables } from "../../data/snapshot/reduce";
 import { omitCredentialVariables } from "../../systems/credentials";
 import { openProcedureClaims } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
@@ -78,7 +78,7 @@ export async function createDataMoveClients(
   return {
     host,
     api: createLegacyApiClient(
-      apiAddresses(connection, "legacy")[0],
+      resolveAppApiUrls(connection, "legacy")[0],
       memoizeSuccess(() => hostValue(API_TOKEN_KEY)),
       signal,
     ),
@@ -103,7 +103,7 @@ export async function createDataMoveClients(
     }),
     snapshots: {
       validate: check,
-      reduce: (from, to, emptied) => reduceSnapshot(from, to, emptied, signal),
+      reduce: (from, to, emptied) => copySnapshotWithEmptiedTables(from, to, emptied, signal),
       diff: async (a, b) =>
         (await diffSnapshots(a, b, { progress, signal })).filter(
           ({ added, removed, changed }) => added + removed + changed > 0,

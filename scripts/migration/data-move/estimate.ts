@@ -5,13 +5,13 @@
 import { STORE_SWITCHES, TABLES_REPLACED_BY } from "../../../contracts/app-store";
 import type { Duration } from "../../../contracts/units";
 import {
-  FIXED_HALT_SECONDS,
+  TRADING_HALT_OVERHEAD_SECONDS,
   POSTGRES_SECONDS_PER_BYTE,
-  REFERENCE_SECONDS,
-  SQLITE_ROW_LOAD,
-  THROTTLED_BYTES,
+  OPERATION_SECONDS_COEFFICIENTS,
+  SQLITE_LOAD_COST_PER_ROW,
+  THROTTLED_BYTES_COEFFICIENTS,
   THROTTLE_BYTES_PER_SECOND,
-  computeCost,
+  estimateCostForDataSize,
 } from "../../data/convex/reference-figures";
 import { TYPICAL_DOCUMENT, computeDataSize, type ConvexDataSize } from "../../data/convex/size";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
@@ -115,7 +115,7 @@ export function estimateTradingHalt(
   const steps = SIZE_DEPENDENT_STEPS.map((step) => estimateStep(step, size, measurements))
     .filter(({ seconds }) => seconds > 0)
     .map((step) => ({ ...step, seconds: Math.ceil(step.seconds) }));
-  const fixedSeconds = Math.ceil(quietFor.milliseconds / 1_000) + FIXED_HALT_SECONDS;
+  const fixedSeconds = Math.ceil(quietFor.milliseconds / 1_000) + TRADING_HALT_OVERHEAD_SECONDS;
   return { seconds: steps.reduce((sum, { seconds }) => sum + seconds, fixedSeconds), size, steps, fixedSeconds };
 }
 
@@ -131,20 +131,21 @@ function estimateStep(step: SizeDependentStep, size: DataSize, measurements: rea
 
 /** Returns the reference duration of one export of legacy's Convex. */
 const referenceExportSeconds = (size: DataSize): number =>
-  computeCost(REFERENCE_SECONDS.export, size) + (size.reloadedRows ?? 0) * SQLITE_ROW_LOAD.seconds;
+  estimateCostForDataSize(OPERATION_SECONDS_COEFFICIENTS.export, size) +
+  (size.reloadedRows ?? 0) * SQLITE_LOAD_COST_PER_ROW.seconds;
 
 /** @param exportSeconds duration of one export of legacy's Convex */
 function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds: number): number {
   const { imported = size } = size;
-  const seconds = (operation: keyof typeof REFERENCE_SECONDS, of: ConvexDataSize = imported): number =>
-    computeCost(REFERENCE_SECONDS[operation], of);
+  const seconds = (operation: keyof typeof OPERATION_SECONDS_COEFFICIENTS, of: ConvexDataSize = imported): number =>
+    estimateCostForDataSize(OPERATION_SECONDS_COEFFICIENTS[operation], of);
   const diff = seconds("diffSnapshots", size);
   switch (step) {
     case "export":
       // With `dataMove.archiveMarketData`, a second snapshot without market data is also written and validated.
       return exportSeconds + seconds("validateSnapshot", size) + (size.imported ? 2 * seconds("validateSnapshot") : 0);
     case "import": {
-      const throttled = computeCost(THROTTLED_BYTES, imported) / THROTTLE_BYTES_PER_SECOND;
+      const throttled = estimateCostForDataSize(THROTTLED_BYTES_COEFFICIENTS, imported) / THROTTLE_BYTES_PER_SECOND;
       return Math.max(seconds("importDocuments"), throttled) + seconds("importFiles");
     }
     case "validate":

@@ -3,7 +3,7 @@
  * They must not contain secrets.
  */
 import type { ImportBackupResult } from "../../data/convex/import-backup";
-import type { WriteMarker } from "../../data/convex/write-marker";
+import type { ChangeLogCheckpoint } from "../../data/convex/write-marker";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 import type { DatabaseWriterProcess } from "../../systems/legacy/types";
@@ -72,7 +72,7 @@ export interface DataMoveStepResults {
     /** The snapshot without market data rows. Set only with `dataMove.archiveMarketData`. */
     readonly imported?: ExportedSnapshot;
     /** Position in legacy Convex's change log just before the export. Set only with `dataMove.archiveMarketData`. */
-    readonly legacyMarker?: WriteMarker;
+    readonly legacyMarker?: ChangeLogCheckpoint;
   };
   readonly import: Record<string, never>;
   readonly validate: { readonly tables: number };
@@ -84,7 +84,7 @@ export interface DataMoveStepResults {
      * A position in legacy Convex's change log, after which that Convex is known to have matched the snapshot. Later
      * steps check for writes since then. Unset if the change log cannot be read.
      */
-    readonly legacyMarker?: WriteMarker;
+    readonly legacyMarker?: ChangeLogCheckpoint;
   };
   readonly timescale: { readonly tables: number; readonly rows: number } | null;
   readonly "close-runs": { readonly closed: number };

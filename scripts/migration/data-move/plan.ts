@@ -1,7 +1,7 @@
 /** The steps of a data move, in execution order. */
 import type { DataMoveStepResults } from "./facts";
 import type { DataMoveStep } from "./step";
-import { keepArchiveStep } from "./steps/archive";
+import { copyArchiveToNodesStep } from "./steps/archive";
 import { checkCapacityStep, takeBaseBackupStep } from "./steps/capacity";
 import {
   closeIngestionRunsStep,
@@ -11,7 +11,7 @@ import {
   copyTimescaleStep,
   validateImportedDataStep,
 } from "./steps/data";
-import { eraseTargetStep } from "./steps/erase";
+import { eraseTargetConvexStep } from "./steps/erase";
 import { stopLegacyWorkerAndApiStep } from "./steps/stop-writers";
 import { verifyNoWritesStep } from "./steps/write-activity";
 import { settleOrdersStep } from "./steps/open-orders";
@@ -37,7 +37,7 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   preflightStep,
   trialExportStep,
   backUpTargetDatabasesStep,
-  eraseTargetStep,
+  eraseTargetConvexStep,
   deployFunctionsStep,
   copyConvexEnvVariablesStep,
   checkCapacityStep,
@@ -61,7 +61,7 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   startLegacyWorkerAndApiStep,
   verifyWritesStep,
   resumeTradingStep,
-  keepArchiveStep,
+  copyArchiveToNodesStep,
   finalizeEvidenceRecordStep,
   takeBaseBackupStep,
 ];

@@ -16,7 +16,7 @@ import type { DataMoveStepResults } from "./facts";
 import type { DataMoveJournal } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import {
-  RECORD_HALT_STEP,
+  RECORD_POST_UNDO_HALT_STEP,
   UNDO_TRADING_HALT_STEP,
   hasOnlyRunReadOnlySteps,
   isMoveHalfDone,
@@ -25,7 +25,7 @@ import {
   hasLegacyRestartBegun,
 } from "./state";
 import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/kill-switch";
-import { applyRewindHalt, recordRewindHalt } from "./steps/rewind-halt";
+import { enablePostUndoKillSwitch, recordPostUndoTradingHalt } from "./steps/rewind-halt";
 import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
 import type { DataMoveClients } from "./clients";
@@ -126,7 +126,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
     steps: [planUndo],
     journal: {
       // Record the trading halt again on every resume, in case an operator ended it while the undo was interrupted.
-      isDone: (step) => step !== RECORD_HALT_STEP && journalState.undone.has(step),
+      isDone: (step) => step !== RECORD_POST_UNDO_HALT_STEP && journalState.undone.has(step),
       recordStart: (step) => journal.append({ event: "undo-begin", step }),
       recordResult: (step, result) => journal.append({ event: "undo-done", step, ...result }),
       recordFailure(step, error) {
@@ -162,7 +162,11 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
       run: async () => ({ killSwitch: await haltTradingForUndo(context, haltedByHand) }),
     };
     const rewindsTrades = hasLegacyRestartBegun(journalState) && context.optionalFact("note-trading")?.killSwitch;
-    const record = { id: RECORD_HALT_STEP, title: "undo: Keep trading halted until it is resumed", run: recordHalt };
+    const record = {
+      id: RECORD_POST_UNDO_HALT_STEP,
+      title: "undo: Keep trading halted until it is resumed",
+      run: recordHalt,
+    };
     const begun = plan.filter((step) => step.undo && journalState.begun.has(step.id)).reverse();
     return [
       ...(halts ? [halt] : []),
@@ -173,9 +177,9 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   }
 
   async function recordHalt(): Promise<UndoResult> {
-    const halt = await recordRewindHalt(context);
+    const halt = await recordPostUndoTradingHalt(context);
     // If "halt-trading" is already undone, an earlier release may have turned the kill switch off: enable it again.
-    if (journalState.undone.has("halt-trading")) await applyRewindHalt(context, halt);
+    if (journalState.undone.has("halt-trading")) await enablePostUndoKillSwitch(context, halt);
     return { halt };
   }
 

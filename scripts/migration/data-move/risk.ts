@@ -46,9 +46,12 @@ export function describeHaltRisk({ positions, positionsError, lostFeeds }: HaltR
 /**
  * Row counts of the Convex tables that the app no longer reads, grouped by the `TIMESCALE_*` flag that replaces them.
  */
-export type UnreadRows = Readonly<Record<string, Readonly<Record<string, number>>>>;
+export type UnusedConvexRowCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
-export function findUnreadRows(counts: ReadonlyMap<string, number>, switchesOn: readonly string[]): UnreadRows {
+export function countUnusedConvexRows(
+  counts: ReadonlyMap<string, number>,
+  switchesOn: readonly string[],
+): UnusedConvexRowCounts {
   return Object.fromEntries(
     Object.entries(TABLES_REPLACED_BY).flatMap(([key, tables]) => {
       const unread = [...counts].filter(([table]) => tables.includes(table));
@@ -57,7 +60,7 @@ export function findUnreadRows(counts: ReadonlyMap<string, number>, switchesOn: 
   );
 }
 
-export function describeUnreadRows(unread: UnreadRows): string[] {
+export function describeUnusedConvexRows(unread: UnusedConvexRowCounts): string[] {
   return Object.entries(unread).map(([key, tables]) => {
     const counts = Object.entries(tables).map(
       ([table, rows]) => `${table} ${rows}${table === "trades" ? " (except for statistics)" : ""}`,

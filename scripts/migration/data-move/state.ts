@@ -14,7 +14,7 @@ export const UNDO_TRADING_HALT_STEP = "halt-again";
  * Journal id of the undo step that records a lasting trading halt, if the legacy processes had already restarted on the
  * platform's Convex.
  */
-export const RECORD_HALT_STEP = "record-halt";
+export const RECORD_POST_UNDO_HALT_STEP = "record-halt";
 
 type MoveState = "open" | "undoing" | "undone" | "finished";
 

@@ -9,7 +9,7 @@ import { UNDO_TRADING_HALT_STEP, replayJournal, hasLegacyRestartBegun, type Jour
 import { MOVE_STEPS } from "./plan";
 import { tradingHaltTimestamps, secondsBetween } from "./evidence-record";
 import type { MoveSettings } from "./step";
-import { describeRewindHalt } from "./steps/rewind-halt";
+import { describePostUndoTradingHalt } from "./steps/rewind-halt";
 
 export interface MoveStatus {
   readonly move: string;
@@ -110,7 +110,7 @@ export function moveStatus(
 
 function nextCommands(journalState: JournalState, commands: MoveSettings["commands"]): string[] {
   const { resume, undo } = commands;
-  if (journalState.state === "undone" && journalState.rewindHalt) return describeRewindHalt(commands);
+  if (journalState.state === "undone" && journalState.rewindHalt) return describePostUndoTradingHalt(commands);
   if (journalState.state === "undoing") return [`finish the undo: ${undo}`];
   if (journalState.state !== "open") return [];
   if (!hasLegacyRestartBegun(journalState)) return [`resume: ${resume}`, `or undo: ${undo}`];

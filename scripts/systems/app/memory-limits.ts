@@ -36,7 +36,10 @@ interface MemoryPlan {
  * service at its limit, in addition to the other jobs' reservations.
  * @param totalsMib total memory of each of `env.nodes`, in the same order
  */
-export function planMemory({ nodes, resources, dataPlane }: Environment, totalsMib: readonly number[]): MemoryPlan {
+export function planAppMemoryLimits(
+  { nodes, resources, dataPlane }: Environment,
+  totalsMib: readonly number[],
+): MemoryPlan {
   const current = APP_MEMORY_REQUIREMENTS.map((need) => {
     const { memory, memoryMax = memory } = resources[need.key];
     return { ...need, currentMib: memoryMax.mib };

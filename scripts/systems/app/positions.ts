@@ -14,7 +14,7 @@ import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../connection";
 import { connectToLegacyDatabase } from "../legacy/connect";
-import { createAppReader } from "./reader";
+import { createAppApiReader } from "./reader";
 
 const LEGACY_TIMEOUT_MS = 15_000;
 
@@ -44,7 +44,7 @@ const readingSchema: z.ZodType<PositionsReading> = z.discriminatedUnion("hasKey"
 
 /** Returns the app's and the exchange's open positions. @throws Error if no replica of the app's API answers */
 export async function readPositions(connection: Connection): Promise<PositionsReading> {
-  const read = createAppReader(connection, "nomad");
+  const read = createAppApiReader(connection, "nomad");
   const answer = await read(POSITIONS_PATH).catch((cause: unknown) => {
     if (!errorMessage(cause).endsWith(" 404")) throw cause;
     const fix = `${gvfxInvocation(connection.env.name)} deploy app`;
@@ -61,7 +61,7 @@ export async function readPositions(connection: Connection): Promise<PositionsRe
  * Like {@link readPositions}, but reads the app's positions and orders from legacy's Postgres, which holds the trades
  * until the data move.
  */
-export async function readPositionsWithLegacyBooks(connection: Connection): Promise<PositionsReading> {
+export async function readPositionsUsingLegacyDatabase(connection: Connection): Promise<PositionsReading> {
   const readBooks = async (): Promise<AppBooks> => {
     const database = connectToLegacyDatabase(connection, AbortSignal.timeout(LEGACY_TIMEOUT_MS));
     return booksSchema.parse(JSON.parse((await database.query(`${APP_BOOKS_SQL};`)).join("")));

@@ -1,7 +1,7 @@
 /** Sends GET requests to the app's API through any app node's gateway. */
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
-import type { AppReader } from "../../../runtime/guardian/agent-runs";
+import type { AppApiGetter } from "../../../runtime/guardian/agent-runs";
 import type { Connection } from "../connection";
 import { readSecretValue } from "../secrets";
 import type { CutoverSide } from "../sides";
@@ -14,7 +14,7 @@ const TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duratio
  * and then the API directly, with API_TOKEN from the secret store.
  * @param side the deployment (legacy or Nomad) to read. @default the side that serves user traffic
  */
-export function createAppReader(connection: Connection, side?: CutoverSide): AppReader {
+export function createAppApiReader(connection: Connection, side?: CutoverSide): AppApiGetter {
   const { nodes, ports } = connection.env;
   const readFromAnyNode = async (port: number, path: string, token?: string): Promise<unknown> => {
     const answered = new AbortController();

@@ -46,7 +46,7 @@ export function createGitRunner(variables: ProcessEnvVariables, signal: AbortSig
 const convexConfigSchema = z.object({ functions: z.string().optional() });
 
 /** Returns the repository paths that a Convex deploy needs. */
-export async function listDeployPaths(git: GitRunner, repository: string, revision: string): Promise<string[]> {
+export async function listConvexDeployPaths(git: GitRunner, repository: string, revision: string): Promise<string[]> {
   const at = (path: string): Promise<string> =>
     git(["-C", repository, "ls-tree", "--name-only", revision, "--", path.replace(/\/$/, "")]);
   const settings =
@@ -67,13 +67,13 @@ export async function listDeployPaths(git: GitRunner, repository: string, revisi
 }
 
 /** Replaces the folder `to` with the commit's functions and `FUNCTION_SUPPORT_PATHS`. */
-export async function extractFunctions(
+export async function extractConvexFunctions(
   git: GitRunner,
   repository: string,
   revision: string,
   to: string,
 ): Promise<void> {
-  const paths = await listDeployPaths(git, repository, revision);
+  const paths = await listConvexDeployPaths(git, repository, revision);
   await rm(to, { recursive: true, force: true });
   await mkdir(to, { recursive: true, mode: 0o700 });
   const archive = join(to, "source.tar");

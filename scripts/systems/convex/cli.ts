@@ -11,14 +11,14 @@ import { readText } from "../../../contracts/text-file";
 import type { ProcessEnvVariables } from "../../command/io";
 import { FUNCTION_SUPPORT_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
-import { currentWriteGuard, untilRevoked } from "../../command/write-guard";
+import { currentWriteGuard, withClaimRevokedSignal } from "../../command/write-guard";
 import { isPrivateUrl } from "../proxy";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 const CLI_VERSION = "1.48.0";
 const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
 /** Marker file in a node_modules folder that holds only the packages that a release's Convex functions import. */
-export const KEPT_PACKAGES_MARKER = ".gvfx-kept";
+export const RELEASE_PACKAGES_MARKER_FILE = ".gvfx-kept";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
  * the CLI), and variables from which the CLI would detect that it runs under automation.
@@ -192,7 +192,7 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
   // Copy a release's saved packages instead of linking them, so that their imports of `convex` resolve in this project.
-  if (existsSync(join(modules, KEPT_PACKAGES_MARKER)))
+  if (existsSync(join(modules, RELEASE_PACKAGES_MARKER_FILE)))
     return cp(modules, join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
   // Resolve the functions' other imports from the app's node_modules.
   for (const name of await readdir(modules))
@@ -210,7 +210,7 @@ async function runCli(
 ): Promise<void> {
   const key = await access.adminKey();
   await currentWriteGuard()?.check();
-  const signal = untilRevoked(interrupt);
+  const signal = withClaimRevokedSignal(interrupt);
   const isDirect = isPrivateUrl(new URL(access.address));
   const kept = Object.fromEntries(
     INHERITED_VARIABLES.filter((name) => !(isDirect && /_proxy$/i.test(name))).flatMap((name) =>

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";
-import { readStackOutputs, type Outputs } from "../terraform/state-outputs";
+import { readStackOutputs, type TerraformStateOutputs } from "../terraform/state-outputs";
 
 /** An API with its token and the CA of its certificate. */
 export interface LabApiEndpoint {
@@ -23,7 +23,7 @@ export interface LabEndpointsAndCredentials {
   readonly hostKeys: Readonly<Record<string, string>>;
 }
 
-function requireStringOutput(outputs: Outputs, name: string): string {
+function requireStringOutput(outputs: TerraformStateOutputs, name: string): string {
   const value = outputs[name]?.value;
   if (typeof value !== "string")
     throw new Error(

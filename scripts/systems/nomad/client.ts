@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { DECLARED_JOB_PREFIX } from "../../../contracts/services";
 import { findLastDeclaredRun } from "../../../runtime/guardian/declared-runs";
-import { findLastRuns, type EndedRun } from "../../../runtime/guardian/failed-runs";
+import { findLastEndedRuns, type EndedRun } from "../../../runtime/guardian/failed-runs";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
@@ -172,7 +172,7 @@ export class NomadClient {
     return jobs.flatMap((job) =>
       job.startsWith(DECLARED_JOB_PREFIX)
         ? findLastDeclaredRun(job, allocations, Date.now())
-        : findLastRuns(allocations, [job]),
+        : findLastEndedRuns(allocations, [job]),
     );
   }
 

@@ -7,7 +7,7 @@ import { findOomKills, type OomKill } from "../../../runtime/guardian/oom-kills"
 import type { NomadApi } from "./api";
 import { allocationsSchema, nodesSchema, deploymentSchema } from "./schemas";
 
-export interface PastEvent {
+export interface NomadHistoryEvent {
   readonly at: number;
   readonly what: string;
 }
@@ -22,7 +22,7 @@ export interface PastAllocation {
   readonly tasks: readonly {
     readonly startedAt: number | undefined;
     readonly finishedAt: number | undefined;
-    readonly events: readonly PastEvent[];
+    readonly events: readonly NomadHistoryEvent[];
   }[];
 }
 
@@ -35,7 +35,7 @@ interface PastDeployment {
 }
 
 export interface NomadHistory {
-  readonly nodes: readonly { readonly name: string; readonly events: readonly PastEvent[] }[];
+  readonly nodes: readonly { readonly name: string; readonly events: readonly NomadHistoryEvent[] }[];
   /** Allocations of service and system jobs. */
   readonly allocations: readonly PastAllocation[];
   readonly deployments: readonly PastDeployment[];

@@ -15,7 +15,7 @@ import {
   type SecretStore,
   type StoredSecret,
 } from "../secret-store";
-import { readStoreReason, requireStoreSuccess } from "../store-error";
+import { extractServerErrorMessage, requireStatus200WithReason } from "../store-error";
 import { NomadApi, type NomadEndpoint } from "./api";
 import { variableSchema } from "./schemas";
 import { NomadVariablesClient } from "./variables";
@@ -45,7 +45,7 @@ export class NomadSecretStore implements SecretStore {
     if (response.status === 404) return undefined;
     if (response.status === 403) throw await this.explainDenial(path, "read", response);
     const what = `Nomad's ${secretVariable(path)}`;
-    const { Items, ModifyIndex } = storedSchema.parse(parseJsonBody(requireStoreSuccess(response, what), what));
+    const { Items, ModifyIndex } = storedSchema.parse(parseJsonBody(requireStatus200WithReason(response, what), what));
     const fields = Object.fromEntries(Object.entries(Items).filter(([name]) => name !== PLACEHOLDER));
     return { fields, version: ModifyIndex };
   }
@@ -93,7 +93,7 @@ export class NomadSecretStore implements SecretStore {
     });
     if (response.status === 409) return false;
     if (response.status === 403) throw await this.explainDenial(path, "write", response);
-    requireStoreSuccess(response, `Writing Nomad's ${variable}`, Object.values(items));
+    requireStatus200WithReason(response, `Writing Nomad's ${variable}`, Object.values(items));
     return true;
   }
 
@@ -104,7 +104,7 @@ export class NomadSecretStore implements SecretStore {
   private async explainDenial(path: string, operation: "read" | "write", denial: HttpResponse): Promise<Error> {
     const { status } = await this.api.send("/v1/acl/token/self");
     if (status !== 403 && status !== 404)
-      return new SecretAccessDenied(NOMAD_STORE_SETTINGS, path, operation, readStoreReason(denial));
+      return new SecretAccessDenied(NOMAD_STORE_SETTINGS, path, operation, extractServerErrorMessage(denial));
     return new RejectedToken(
       "Nomad does not accept the token: it has expired, was replaced, or belongs to another cluster.\n" +
         "Fix: export the operator's token as NOMAD_TOKEN, or unset it to use the one in a local Terraform state",

@@ -1,7 +1,7 @@
 /** Lists, reads, creates and locks Nomad variables. */
 import { z } from "zod";
 import { parseJsonBody, type HttpResponse } from "../http";
-import { readStoreReason } from "../store-error";
+import { extractServerErrorMessage } from "../store-error";
 import { NomadApi, type NomadEndpoint } from "./api";
 import { variableSchema } from "./schemas";
 
@@ -118,7 +118,8 @@ export class NomadVariablesClient {
 
   private requireSuccess(response: HttpResponse, what: string): HttpResponse {
     if (response.status === 200 || response.status === 204) return response;
-    const reason = response.status === 403 ? `permission denied; use ${this.tokenAdvice}` : readStoreReason(response);
+    const reason =
+      response.status === 403 ? `permission denied; use ${this.tokenAdvice}` : extractServerErrorMessage(response);
     throw new Error(`Nomad answered ${response.status} to ${what}${reason && `: ${reason}`}`);
   }
 

@@ -2,7 +2,7 @@
 import { formatDuration, pluralize } from "../../command/format";
 
 /** Callbacks that receive the summary of a Terraform run. */
-export interface SummaryOutput {
+export interface TerraformSummaryCallbacks {
   /** Receives progress, which a later line may replace on a terminal. @default nothing is shown */
   readonly say?: (line: string) => void;
   /** Receives lines that must stay visible: warnings and the log's path. @default `say` */
@@ -35,7 +35,7 @@ const SECTION_START =
  */
 const IRRELEVANT_WARNING = "Warning: Incomplete lock file information";
 
-export class OutputSummary {
+export class TerraformOutputSummarizer {
   /** The resources being changed, each with the output of its provisioner. */
   private readonly pending = new Map<string, string[]>();
   private completed = 0;
@@ -50,7 +50,7 @@ export class OutputSummary {
    */
   constructor(
     private readonly title: string,
-    private readonly output: SummaryOutput,
+    private readonly output: TerraformSummaryCallbacks,
     private readonly shownWarnings = new Set<string>(),
   ) {}
 

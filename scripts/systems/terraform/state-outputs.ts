@@ -5,13 +5,16 @@ import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
 
-export type Outputs = Readonly<Record<string, { readonly value: unknown } | undefined>>;
+export type TerraformStateOutputs = Readonly<Record<string, { readonly value: unknown } | undefined>>;
 
 /** The last content of each state file. One command reads its tokens dozens of times, and a state is large. */
-const parsedStates = new Map<string, { readonly content: Buffer; readonly outputs: Outputs | undefined }>();
+const parsedStates = new Map<
+  string,
+  { readonly content: Buffer; readonly outputs: TerraformStateOutputs | undefined }
+>();
 
 /** Outputs of a deployed stack; undefined when it was never deployed, or was destroyed. */
-export function readStackOutputs(env: Environment, stack: string): Outputs | undefined {
+export function readStackOutputs(env: Environment, stack: string): TerraformStateOutputs | undefined {
   if (env.backend.kind !== "local")
     throw new Error(
       `the state of "${env.name}" is in HCP Terraform; the lab keeps its own in files (backend.kind = "local")`,
@@ -26,7 +29,7 @@ export function readStackOutputs(env: Environment, stack: string): Outputs | und
   return outputs;
 }
 
-function parseOutputs(file: string, text: string): Outputs | undefined {
+function parseOutputs(file: string, text: string): TerraformStateOutputs | undefined {
   // Treat an empty file as an empty state: Terraform creates one when it first locks the state.
   const state = parseJson(text.trim() || "{}");
   if (typeof state !== "object" || state === null)
@@ -34,6 +37,6 @@ function parseOutputs(file: string, text: string): Outputs | undefined {
       `${file} is not a Terraform state, so its outputs cannot be read.\n` +
         `Fix: wait for a running deploy to finish, or restore the file from ${file}.backup`,
     );
-  const { outputs = {} } = state as { outputs?: Outputs };
+  const { outputs = {} } = state as { outputs?: TerraformStateOutputs };
   return Object.keys(outputs).length > 0 ? outputs : undefined;
 }

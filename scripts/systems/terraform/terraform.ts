@@ -18,7 +18,7 @@ import { run, RunFailed, type RunResult, type RunOptions } from "../run";
 import { allocateLogFile } from "./log-files";
 import { readSynthesizedStacks } from "./manifest";
 import { explainApplyError } from "./nomad";
-import { OutputSummary, type SummaryOutput } from "./output-summary";
+import { TerraformOutputSummarizer, type TerraformSummaryCallbacks } from "./output-summary";
 import {
   APPLY_ARGUMENTS,
   PLAN_HAS_CHANGES_STATUS,
@@ -43,7 +43,7 @@ const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
 
 /** `onLine` receives all of Terraform's output, for programs. The summary is for the operator. */
-type ChangeOptions = Pick<RunOptions, "onLine" | "signal"> & SummaryOutput;
+type ChangeOptions = Pick<RunOptions, "onLine" | "signal"> & TerraformSummaryCallbacks;
 
 /** The Terraform operations needed by a command that deploys stacks itself. */
 export type TerraformDeployOperations = Pick<
@@ -89,13 +89,16 @@ export class Terraform {
   }
 
   /** Runs `terraform init` for a stack, unless it is already initialized with the same providers. */
-  async init(stack: PlatformOrLabStackId, output: SummaryOutput = {}): Promise<void> {
+  async init(stack: PlatformOrLabStackId, output: TerraformSummaryCallbacks = {}): Promise<void> {
     const missing = findMissingState(this.env, stack);
     if (missing) throw missing;
     await this.prepare(stack, output);
   }
 
-  private async prepare(stack: PlatformOrLabStackId, { say = showNotice, notify }: SummaryOutput): Promise<void> {
+  private async prepare(
+    stack: PlatformOrLabStackId,
+    { say = showNotice, notify }: TerraformSummaryCallbacks,
+  ): Promise<void> {
     requireExistingState(this.env, stack);
     // Allow planning again if synthesis disabled it because the state was lost: the state may have been restored since.
     setPlanRefusal(this.folder(stack), undefined);
@@ -131,7 +134,7 @@ export class Terraform {
   async plan(
     stack: PlatformOrLabStackId,
     file: string,
-    { refresh = true, ...output }: { readonly refresh?: boolean } & SummaryOutput = {},
+    { refresh = true, ...output }: { readonly refresh?: boolean } & TerraformSummaryCallbacks = {},
   ): Promise<unknown> {
     await this.init(stack, output);
     // Never log `terraform show -json`, which prints sensitive values.
@@ -237,7 +240,7 @@ export class Terraform {
   ): Promise<RunResult> {
     const [command] = args;
     const log = allocateLogFile(this.env.name, stack, command);
-    const summary = new OutputSummary(`${stack} ${command}`, { say, notify }, this.shownWarnings);
+    const summary = new TerraformOutputSummarizer(`${stack} ${command}`, { say, notify }, this.shownWarnings);
     if (command === "apply" || command === "destroy") summary.notify(`Terraform's full log: ${log}`);
     try {
       const read = (line: string): void => {

@@ -1,6 +1,6 @@
 /** Runs the commands of the off-site guide and runbook, from their text, against a real MinIO. */
 import { readFileSync } from "node:fs";
-import type { S3Key } from "../../../../scripts/health/doctor/checks/backup-bucket-probe";
+import type { S3AccessKey } from "../../../../scripts/health/doctor/checks/backup-bucket-probe";
 import type { MinioServer } from "./minio-server";
 
 const GUIDE = "docs/guides/backup.md";
@@ -28,7 +28,7 @@ export async function followOffSiteGuide(
   minio: MinioServer,
   bucket: string,
   edit = (commands: string): string => commands,
-): Promise<S3Key> {
+): Promise<S3AccessKey> {
   const key = { accessKeyId: `${bucket}-nodes`, secretAccessKey: `secret-of-${bucket}` };
   const commands = readCommands(GUIDE, "Create the bucket") + readCommands(GUIDE, "Create the nodes' key");
   await runAsAdministrator(minio, `BUCKET=${bucket}\necho ${key.secretAccessKey} | {\n${edit(commands)}}`);

@@ -1,7 +1,7 @@
 /** A test double of the platform's disks and backups, in memory. */
 import type {
   BackupState,
-  Disk,
+  FolderFreeSpace,
   PlatformStorage,
   StorageUsage,
 } from "../../../../scripts/data/convex/platform-storage";
@@ -35,7 +35,7 @@ export class StorageDouble implements PlatformStorage {
 
   async usage(): Promise<StorageUsage> {
     this.requireReachable();
-    const disk = (node: "data" | "backup", path: string): Disk => ({
+    const disk = (node: "data" | "backup", path: string): FolderFreeSpace => ({
       node,
       path,
       fileSystem: "sda1",

@@ -3,7 +3,7 @@ import { guardianJob } from "../../../../constructs/jobs/guardian";
 import { programModules } from "../../../../constructs/jobs/program";
 import { ruleFile } from "../../../../constructs/metrics/rules";
 import type { GuardianConfig } from "../../../../runtime/guardian/config";
-import { SILENCES_VARIABLE, type PageReport, type Silence } from "../../../../runtime/guardian/paging/silences";
+import { SILENCES_VARIABLE, type OpenPagesResponse, type Silence } from "../../../../runtime/guardian/paging/silences";
 import type { Alert } from "../../../../runtime/shared/alert-formats";
 import { environment, pinned } from "../../../jobs/support/example-environment";
 import type { Answer } from "../../support/doubles";
@@ -90,7 +90,7 @@ export class Simulation {
     this.firing.clear();
   }
 
-  async readPages(): Promise<PageReport> {
+  async readPages(): Promise<OpenPagesResponse> {
     return JSON.parse((await this.guardian.call("GET", "/pages")).text);
   }
 

@@ -113,7 +113,7 @@ export class Contender {
     const event = { ...outcome, at: this.clock() };
     if (event.type === "renewed" || event.type === "session-created")
       this.lastRenewalAt = Math.max(this.lastRenewalAt, (event.sentAt - 1_000_000) / this.traits.rate);
-    const { state, effects } = this.context.protocol.step(this.settings, this.state, event);
+    const { state, effects } = this.context.protocol.applyProtocolEvent(this.settings, this.state, event);
     const { phase } = this.state;
     if (event.type !== "tick" || effects.length > 0)
       this.context.log(

@@ -3,7 +3,7 @@
  * legacy worker runs until it is stopped. The double tracks the moments at which both workers run, or neither.
  */
 import type { CheckOutcome } from "../../../../scripts/command/outcome";
-import type { ReportReading } from "../../../../scripts/data/backfill/worker-report";
+import type { MarketDataReportOrError } from "../../../../scripts/data/backfill/worker-report";
 import type { HandoverResult } from "../../../../scripts/worker/handover";
 import type { LeaseStatus } from "../../../../scripts/worker/assess";
 import type { GuardianEntry } from "../../../../scripts/migration/cutover/guardian-entry";
@@ -12,7 +12,7 @@ import type {
   LegacyProcess,
   LegacyWorkerStatus,
   CutoverSwitches,
-  HistoryCoverage,
+  CandleAndFundingCoverage,
   TrafficCheckResult,
   WorkerInventory,
 } from "../../../../scripts/migration/cutover/clients";
@@ -44,7 +44,7 @@ export class ClientsDouble implements CutoverClients {
     feeds: CheckOutcome;
     coverage: CheckOutcome;
     missingRows: number;
-    workerReport: ReportReading;
+    workerReport: MarketDataReportOrError;
     sections: CheckOutcome;
     legacyWorker: Partial<LegacyWorkerStatus>;
     /** The legacy worker is started again. */
@@ -171,7 +171,7 @@ export class ClientsDouble implements CutoverClients {
           : HEALTHY),
     );
   feeds = () => this.respond("feeds", this.planted.feeds ?? HEALTHY);
-  async coverage(): Promise<HistoryCoverage> {
+  async coverage(): Promise<CandleAndFundingCoverage> {
     await this.before("coverage");
     const { coverage, missingRows = coverage ? 1 : 0 } = this.planted;
     return {

@@ -9,7 +9,7 @@ import { connect, requireLab } from "../../../systems/connect";
 import { createConvexAccess } from "../../../systems/convex/access";
 import { ConvexInstance } from "../../../systems/convex/instance";
 import { shortenExchangeHistory, waitForCatchUp } from "./catch-up";
-import { takeSample } from "./sampler";
+import { takeGrowthSample } from "./sampler";
 import { appendSample, readSamples } from "./samples";
 import { formatGrowth, summarizeGrowth } from "./summary";
 
@@ -28,7 +28,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   requireLab(env);
   const convex = new ConvexInstance(createConvexAccess(connect(env, {}), "nomad"));
   // A trial sample, so that a lab that cannot be measured fails before the wait.
-  const { tasks } = await takeSample(env, convex);
+  const { tasks } = await takeGrowthSample(env, convex);
   if (wait && Object.entries(tasks).some(([task, { isDouble }]) => task.startsWith("worker") && isDouble))
     throw new Error(
       "the lab runs the worker's double, whose writes differ from the app's.\n" +
@@ -42,7 +42,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   const end = Date.now() + duration.milliseconds;
   for (;;) {
     const began = Date.now();
-    await takeSample(env, convex).then(
+    await takeGrowthSample(env, convex).then(
       (sample) => appendSample(file, sample),
       (error: unknown) => say(`skipped a sample: ${errorMessage(error)}`),
     );

@@ -31,7 +31,7 @@ export function parseMemoryStat(text: string): number {
 }
 
 /** @throws Error if a measured job is not running, or a system does not respond */
-export async function takeSample(env: Environment, convex: ConvexInstance): Promise<GrowthSample> {
+export async function takeGrowthSample(env: Environment, convex: ConvexInstance): Promise<GrowthSample> {
   const tasks = await listMeasuredTasks(env);
   const [postgres, worker] = ["postgres", "worker"].map((name) => tasks.find(({ task }) => task === name)!);
   /** Runs an SQL query whose rows are (name, number) pairs, and returns the numbers by name. */

@@ -17,7 +17,10 @@ function requireNoProblems(problems: readonly SnapshotProblem[]): void {
 }
 
 /** @throws Error unless the instance has the snapshot's counts, sampled documents and stored files */
-export async function requireSameData(report: SnapshotValidationReport, instance: ConvexInstance): Promise<void> {
+export async function requireInstanceMatchesSnapshot(
+  report: SnapshotValidationReport,
+  instance: ConvexInstance,
+): Promise<void> {
   const snapshot = await openSnapshot(report.path);
   try {
     requireNoProblems((await compareSnapshotWithInstance(report, snapshot, instance)).problems);
@@ -48,7 +51,7 @@ export const DATASET_CHECKS: readonly ConformanceCheck[] = [
   },
   {
     what: "counts, documents and stored files are those of the snapshot",
-    run: ({ instance, dataset }) => requireSameData(dataset, instance),
+    run: ({ instance, dataset }) => requireInstanceMatchesSnapshot(dataset, instance),
   },
   {
     what: "an export can be canceled until it has ended, and not afterwards",
@@ -79,14 +82,14 @@ export const DATASET_CHECKS: readonly ConformanceCheck[] = [
     what: "that export is imported by the convex CLI, and nothing is lost",
     async run({ instance, cli, dataset, file }) {
       await importSnapshotWithCli(instance, cli, file("there.zip"), {});
-      await requireSameData(dataset, instance);
+      await requireInstanceMatchesSnapshot(dataset, instance);
     },
   },
   {
     what: "functions and a schema are deployed beside the data, which stays",
     async run({ instance, cli, dataset, functions }) {
       await cli.deploy(functions);
-      await requireSameData(dataset, instance);
+      await requireInstanceMatchesSnapshot(dataset, instance);
     },
   },
 ];

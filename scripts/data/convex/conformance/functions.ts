@@ -5,10 +5,10 @@ import { importSnapshot } from "../../../systems/convex/import";
 import type { ConvexInstance } from "../../../systems/convex/instance";
 import { request, requireJson } from "../../../systems/http";
 import { ABANDONED_RUN_STATUS, closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../runs";
-import { createWriteMarker, findTablesWrittenSince } from "../write-marker";
+import { createChangeLogCheckpoint, findTablesWrittenSince } from "../write-marker";
 import { requireEqual, type ConformanceCheck } from "./check";
-import { exportValidSnapshot, requireSameData } from "./dataset";
-import { buildTableMembers, importMembers } from "./imports";
+import { exportValidSnapshot, requireInstanceMatchesSnapshot } from "./dataset";
+import { buildOneTableSnapshotFiles, importSnapshotFromFiles } from "./imports";
 
 type StoredFileId = { readonly storageId: string };
 
@@ -43,7 +43,7 @@ export const FUNCTION_CHECKS: readonly ConformanceCheck[] = [
         { id: "undated", status: "failed" },
         { id: "older", status: "failed", started_at: "2026-01-01T00:00:00.000Z" },
       ];
-      await importMembers(context, buildTableMembers(INGESTION_RUNS_TABLE, runs));
+      await importSnapshotFromFiles(context, buildOneTableSnapshotFiles(INGESTION_RUNS_TABLE, runs));
       requireEqual("runs, descending", await listRuns(context.instance, "id"), ["newer", "older", "undated"]);
     },
   },
@@ -93,7 +93,7 @@ export const FUNCTION_CHECKS: readonly ConformanceCheck[] = [
       const stored = (await instance.call("action", "storage:storeTextFile", args)) as StoredFileId;
       const snapshot = await exportValidSnapshot(context, "written.zip");
       await importSnapshot(instance, snapshot, { recordFolder: file("uploads"), signal });
-      await requireSameData(snapshot, instance);
+      await requireInstanceMatchesSnapshot(snapshot, instance);
       await requireFileContent(instance, stored, args.content);
       // An id starts with its table's number, so all ids of a table share their first three characters.
       for (const table of [INGESTION_RUNS_TABLE, "_storage"]) {
@@ -107,7 +107,7 @@ export const FUNCTION_CHECKS: readonly ConformanceCheck[] = [
     what: "the change log shows an insert, a patch in place and a delete, and nothing without a write",
     async run({ instance, signal }) {
       const requireWritten = async (name: string, tables: string[], work: () => Promise<Value>): Promise<Value> => {
-        const marker = await createWriteMarker(instance, signal);
+        const marker = await createChangeLogCheckpoint(instance, signal);
         const result = await work();
         requireEqual(`tables written by ${name}`, await findTablesWrittenSince(instance, marker, signal), tables);
         return result;

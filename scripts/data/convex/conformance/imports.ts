@@ -16,7 +16,10 @@ const TABLE_NUMBER = 10_020;
 const generateId = (tableNumber: number): string => encodeDocumentId(tableNumber, randomBytes(16));
 
 /** Returns the files of a one-table snapshot, by path in the zip. Rows without `_id` get a valid one. */
-export function buildTableMembers(table: string, rows: readonly Record<string, string>[]): Record<string, string> {
+export function buildOneTableSnapshotFiles(
+  table: string,
+  rows: readonly Record<string, string>[],
+): Record<string, string> {
   return {
     [TABLE_LIST_PATH]: `${JSON.stringify({ name: table, id: TABLE_NUMBER })}\n`,
     [`${table}/documents.jsonl`]: rows
@@ -27,7 +30,7 @@ export function buildTableMembers(table: string, rows: readonly Record<string, s
 }
 
 /** Replaces all data with a snapshot that consists of the given files. @param members content by path */
-export async function importMembers(
+export async function importSnapshotFromFiles(
   { instance, file, signal }: ConformanceContext,
   members: Readonly<Record<string, string>>,
 ): Promise<ImportResult> {
@@ -49,18 +52,19 @@ export const IMPORT_CHECKS: readonly ConformanceCheck[] = [
       const id = generateId(STORAGE_TABLE_NUMBER);
       const row = { _id: id, sha256: createHash("sha256").update("intact").digest("base64") };
       const members = {
-        ...buildTableMembers("notes", [{ text: "new" }]),
+        ...buildOneTableSnapshotFiles("notes", [{ text: "new" }]),
         [STORAGE_DOCUMENTS_PATH]: `${JSON.stringify(row)}\n`,
         [`_storage/${id}`]: "damaged",
       };
-      await requireFailure(importMembers(context, members), /could not import .*sha-?256/is);
+      await requireFailure(importSnapshotFromFiles(context, members), /could not import .*sha-?256/is);
       requireEqual("contents", await readImportTargetContents(context.instance), before);
     },
   },
   {
     what: "an import refuses an id with a wrong checksum, or of another table",
     async run(context) {
-      const importId = (_id: string) => importMembers(context, buildTableMembers("notes", [{ _id }]));
+      const importId = (_id: string) =>
+        importSnapshotFromFiles(context, buildOneTableSnapshotFiles("notes", [{ _id }]));
       const damaged = generateId(TABLE_NUMBER).replace(/.$/, (last) => (last === "0" ? "1" : "0"));
       await requireFailure(importId(damaged), /invalid _id/);
       await requireFailure(importId(generateId(TABLE_NUMBER + 1)), /_id \w+ cannot be imported/);
@@ -70,7 +74,7 @@ export const IMPORT_CHECKS: readonly ConformanceCheck[] = [
     what: "replacing all data keeps the schema's tables, and the stored files if the snapshot has no _storage",
     async run(context) {
       const { instance } = context;
-      await importMembers(context, buildTableMembers("notes", [{ text: "new" }]));
+      await importSnapshotFromFiles(context, buildOneTableSnapshotFiles("notes", [{ text: "new" }]));
       requireEqual("counts", Object.fromEntries(await instance.counts()), { [INGESTION_RUNS_TABLE]: 0, notes: 1 });
       requireEqual("has files", (await readImportTargetContents(instance)).hasFiles, true);
     },

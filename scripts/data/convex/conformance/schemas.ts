@@ -3,7 +3,7 @@ import { cp, mkdtemp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { readIndexCounts } from "../size";
 import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
-import { buildTableMembers, importMembers } from "./imports";
+import { buildOneTableSnapshotFiles, importSnapshotFromFiles } from "./imports";
 
 const INDEXED = 'notes: defineTable(v.any()).index("by_text", ["text"])';
 const NO_CHANGE = { added: [], removed: [] };
@@ -27,7 +27,7 @@ export const SCHEMA_CHECKS: readonly ConformanceCheck[] = [
   {
     what: "evaluating a push lists new and changed indexes, and changes nothing",
     async run(context) {
-      await importMembers(context, buildTableMembers("notes", [{ text: "first" }]));
+      await importSnapshotFromFiles(context, buildOneTableSnapshotFiles("notes", [{ text: "first" }]));
       await deploy(context, INDEXED);
       const changed =
         'notes: defineTable(v.any()).index("by_text", ["text", "pair"]), tags: defineTable(v.any()).index("by_name", ["name"])';

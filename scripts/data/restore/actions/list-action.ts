@@ -4,7 +4,7 @@ import type { RestoreCommandContext } from "../context";
 import { findNewestRestorePoint } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { formatRange, recoverableRanges } from "../select/ranges";
-import { FUTURE_POINT_WARNING } from "./report";
+import { FUTURE_RECOVERY_POINT_WARNING } from "./report";
 import { formatRestorePoints } from "./format-restore";
 import { recoveryTargetTime } from "../types";
 
@@ -31,7 +31,7 @@ export async function printBackupList(
   const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTargetTime(newest) : null;
   const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;
   if (recoveryPoint && +recoveryPoint - +backups.at > env.dataPlane.backup.maxLag.milliseconds)
-    context.logError(`Warning: ${FUTURE_POINT_WARNING}`);
+    context.logError(`Warning: ${FUTURE_RECOVERY_POINT_WARNING}`);
   if (json)
     write(
       JSON.stringify(

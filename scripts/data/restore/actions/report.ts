@@ -1,7 +1,7 @@
 /** Builds a restore's report: the counts and hashes of the restored data, and the timings. */
 import type { BackupManifest } from "../../../../contracts/backup";
 import type { Environment } from "../../../../environments/schema";
-import { formatAcceptOption, type Damage, type DamageKind } from "../verify/damage";
+import { formatAcceptDamageOption, type RestoredDataDefect, type DamageKind } from "../verify/damage";
 import type { TableFingerprint } from "../verify/fingerprint";
 import { summarizeBuckets } from "../verify/object-overlay";
 import type { RestoreResult, StepRecord } from "../procedure";
@@ -11,7 +11,7 @@ import type { WalCommit } from "../verify/wal-replay";
 /** Allowance for scheduling and image pulls between a backup's due time and its start. */
 const START_DELAY_ALLOWANCE_SECONDS = 60;
 
-export const FUTURE_POINT_WARNING =
+export const FUTURE_RECOVERY_POINT_WARNING =
   "the recovery point is in the future, so its age is unknown. Fix: synchronize the clocks of the nodes and this machine";
 
 export interface RestoreReport {
@@ -66,7 +66,7 @@ export interface RestoreReport {
   /** The corruption checks that this restore ran. */
   readonly checked: readonly ("tables" | "indexes" | "page checksums")[];
   /** With `--accept-damage`: the accepted kinds, and every affected item. */
-  readonly damage?: { readonly accepted: readonly DamageKind[]; readonly affected: readonly Damage[] };
+  readonly damage?: { readonly accepted: readonly DamageKind[]; readonly affected: readonly RestoredDataDefect[] };
   readonly warnings: readonly string[];
   readonly error: string | undefined;
   readonly next: readonly string[];
@@ -78,7 +78,7 @@ export function buildRestoreReport(
   execution: RestoreResult,
   startedAt: Date,
   finishedAt: Date,
-  planned: { readonly warnings?: readonly string[]; readonly damage?: readonly Damage[] } = {},
+  planned: { readonly warnings?: readonly string[]; readonly damage?: readonly RestoredDataDefect[] } = {},
 ): RestoreReport {
   const { request } = plan;
   const manifest = execution.files?.manifest;
@@ -136,7 +136,7 @@ export function buildRestoreReport(
     damage: accept && { accepted: accept, affected: planned.damage ?? execution.damage },
     warnings: [
       ...(planned.warnings ?? []),
-      ...(inFuture ? [FUTURE_POINT_WARNING] : []),
+      ...(inFuture ? [FUTURE_RECOVERY_POINT_WARNING] : []),
       ...listVerificationWarnings(execution, accept),
     ],
     error: execution.error,
@@ -162,7 +162,7 @@ function listVerificationWarnings(
   if (stream?.unmarked && !accepted.includes("unmarked-wal"))
     warnings.push(
       `the WAL holds ${stream.unmarked.commits} newer commits, up to ${stream.unmarked.lastCommit.time}, whose objects ` +
-        `may be missing; to restore them too: ${formatAcceptOption(["unmarked-wal", "missing-objects"], accepted)}`,
+        `may be missing; to restore them too: ${formatAcceptDamageOption(["unmarked-wal", "missing-objects"], accepted)}`,
     );
   return warnings;
 }

@@ -9,14 +9,14 @@ import { takeClaimOrConfirmSkip } from "../../../procedure/open-claims";
 import { createRestoreRun } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
 import { END_OF_TIME } from "../select/clock-step";
-import { parseDamageKinds, type Damage, type DamageKind } from "../verify/damage";
+import { parseDamageKinds, type RestoredDataDefect, type DamageKind } from "../verify/damage";
 import { matchPostgresImage, type PostgresImageMatch } from "../plan/postgres-image";
 import { RESTORE_CLAIM_ID, runRestore } from "../procedure";
 import { maxRestoreDowntime, type DataJobControl } from "../swap/jobs";
 import { inspectJobs, inspectNodes } from "../plan/inspection";
 import { parseTimeOrAge, parseRecoveryTime, type TargetNodeAndTime } from "./time-options";
 import { planRestore } from "../plan/plan";
-import { chooseRestorePoint, requireLastMark, type RestorePointSelector } from "../select/points";
+import { chooseRestorePoint, requireLastRecoveryPointOfStream, type RestorePointSelector } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { findRestoreRecord, listVerifiedRestoreRecords } from "../verify/record";
 import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";
@@ -125,7 +125,7 @@ type PreparedRestore =
       readonly plan: RestorePlan;
       readonly bytes: number;
       /** If the plan reuses an earlier restore's folder: the damage that was accepted in that restore. */
-      readonly damage?: readonly Damage[];
+      readonly damage?: readonly RestoredDataDefect[];
     })
   | { readonly problems: readonly { readonly what: string; readonly fix: string }[] };
 
@@ -233,7 +233,7 @@ async function choosePointFromRepository(
   const { env, gvfx } = context;
   const backups = await findBackups(context, place, { nodes, destination });
   const point = chooseRestorePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
-  if (accept?.includes("unmarked-wal")) requireLastMark(backups, point, selector);
+  if (accept?.includes("unmarked-wal")) requireLastRecoveryPointOfStream(backups, point, selector);
   const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(

@@ -16,7 +16,7 @@ import {
 import type { RestoreOperations } from "../operations";
 import { prefixScriptWithRunId } from "../node/owner";
 import { buildPullImageCommand, wrapRemoteShellScript } from "../node/shell";
-import { type SshDependencies, createTargetScriptRunner, requireSources } from "../node/ssh-target";
+import { type SshDependencies, createTargetScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
 
 /**
  * Maximum attempts to fetch a backup. A transfer can fail if a restic prune removes a pack file, or the WAL receiver
@@ -44,7 +44,7 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
   }
 
   function fetchSnapshot(part: ResticSnapshotPath, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
-    const { repository } = requireSources(sources);
+    const { repository } = requireRestoreCredentials(sources);
     const { from } = request;
     if (from.kind === "local" && from.node !== request.target)
       return transfer(from.node, buildDumpSnapshotScript(repository, part), into, onBytes);

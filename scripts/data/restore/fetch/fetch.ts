@@ -5,7 +5,7 @@ import { JOBS } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
 import { RESTORE_STATE_FILE } from "../plan/node-facts";
-import { buildOpenRepositoryCommands, repositorySecrets, type ResticRepository } from "../node/repository";
+import { buildOpenRepositoryCommands, buildResticSecretFiles, type ResticRepository } from "../node/repository";
 import { wrapRemoteShellScript } from "../node/shell";
 import type { BackupStreamReplay } from "../types";
 
@@ -48,7 +48,7 @@ export interface ResticSnapshotPath {
 export function buildDumpSnapshotScript(repository: ResticRepository, { id, path = "/" }: ResticSnapshotPath): string {
   return wrapRemoteShellScript(
     `${buildOpenRepositoryCommands(repository)}\nread_repository dump --archive tar ${id} ${path}`,
-    repositorySecrets(repository),
+    buildResticSecretFiles(repository),
   );
 }
 
@@ -80,7 +80,7 @@ while kill -0 "$running" 2>/dev/null; do
 done
 wait "$running"
 container=`,
-    repositorySecrets(repository),
+    buildResticSecretFiles(repository),
     '[ -z "${container:-}" ] || docker rm --force "$container"',
   );
 }

@@ -8,7 +8,7 @@ import {
   buildRunCleanupScript,
   LOCK_ACQUIRED_OUTPUT,
   restoreLockFolder,
-  lockHeldProblem,
+  describeHeldRestoreLock,
   buildAcquireLockScript,
   parseLockOwner,
   buildReleaseLockScript,
@@ -43,7 +43,7 @@ export function createRestoreRun(
   async function mutex(): Promise<HeldMutex> {
     const answer = await on(node, buildAcquireLockScript(run, `${hostname()} ${now().toISOString()}`));
     if (!answer.includes(LOCK_ACQUIRED_OUTPUT)) {
-      const { what, fix } = lockHeldProblem(node, run.owner, parseLockOwner(answer));
+      const { what, fix } = describeHeldRestoreLock(node, run.owner, parseLockOwner(answer));
       throw new Error(`${what}; nothing was changed; ${fix}`);
     }
     // After taking over a dead run's lock, remove its containers and secrets from the other nodes too, because that run

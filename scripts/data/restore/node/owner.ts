@@ -36,7 +36,11 @@ export function parseLockOwner(lines: readonly string[]): RestoreLockOwner | und
  * Explains that another run holds the node's lock, and how to take it over if that run is dead.
  * @param owner undefined while the lock is being created or removed
  */
-export function lockHeldProblem(node: string, folder: string, owner: RestoreLockOwner | undefined): RestoreProblem {
+export function describeHeldRestoreLock(
+  node: string,
+  folder: string,
+  owner: RestoreLockOwner | undefined,
+): RestoreProblem {
   if (!owner)
     return {
       what: `another restore on ${node} is starting or finishing, or was interrupted as it started`,

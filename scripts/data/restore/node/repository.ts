@@ -30,7 +30,7 @@ export interface ResticRepository {
  */
 const LOCK_WAIT_SECONDS = 60;
 
-export function repositorySecrets({ key, place }: ResticRepository): SecretFiles {
+export function buildResticSecretFiles({ key, place }: ResticRepository): SecretFiles {
   return {
     key,
     ...(place.kind === "s3"

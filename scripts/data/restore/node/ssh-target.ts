@@ -48,7 +48,7 @@ export function createTargetScriptRunner({
     runScript(machine(plan.request.target), prefixScriptWithLockCheck(run, text), { variables, signal, ...options });
 }
 
-export function requireSources(
+export function requireRestoreCredentials(
   sources: RepositoryAndObjectStoreCredentials | undefined,
 ): RepositoryAndObjectStoreCredentials {
   if (!sources) throw new Error("this plan restores nothing from a repository, so none was opened; plan it again");

@@ -5,7 +5,7 @@
  */
 import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
 import { formatBytes } from "../../../command/format";
-import { restoreLockFolder, lockHeldProblem } from "../node/owner";
+import { restoreLockFolder, describeHeldRestoreLock } from "../node/owner";
 import {
   discardOldDataCommandLine,
   inPlaceRestoreCommandLine,
@@ -46,7 +46,7 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Resto
   const problems = [
     ...missingProgramProblems(target),
     ...(target.owner && target.owner.run !== request.takeOver
-      ? [lockHeldProblem(target.name, restoreLockFolder(target.volumesRoot), target.owner)]
+      ? [describeHeldRestoreLock(target.name, restoreLockFolder(target.volumesRoot), target.owner)]
       : []),
     ...runningRestoreProblems(target),
     ...(ready ? [] : [...sourceProblems(facts, request), ...diskSpaceProblems(facts, target)]),

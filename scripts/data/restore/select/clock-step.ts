@@ -7,7 +7,7 @@ export const END_OF_TIME = new Date("9999-01-01T00:00:00Z");
 /**
  * WAL position and time of the backup stream's first recovery point (mark) after the data node's clock was set back.
  */
-export interface ClockStep {
+export interface BackwardClockStep {
   readonly lsn: string;
   readonly time: Date;
 }
@@ -16,13 +16,13 @@ export interface ClockStep {
  * Parses the `step` value (`LSN@time`) of a stream's mark or a restic tag. Returns undefined if it is absent or
  * invalid.
  */
-export function parseClockStep(text: string | undefined): ClockStep | undefined {
+export function parseClockStep(text: string | undefined): BackwardClockStep | undefined {
   const [lsn, time] = streamMarkSchema.shape.step.safeParse(text).data?.split("@") ?? [];
   return lsn ? { lsn, time: new Date(time) } : undefined;
 }
 
 /** Compares two clock steps by WAL position. Positive if `a` is later; undefined sorts first. */
-export function compareClockSteps(a: ClockStep | undefined, b: ClockStep | undefined): number {
+export function compareClockSteps(a: BackwardClockStep | undefined, b: BackwardClockStep | undefined): number {
   return Number(parseLsn(a?.lsn ?? "0/0") - parseLsn(b?.lsn ?? "0/0"));
 }
 

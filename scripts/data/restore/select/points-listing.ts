@@ -17,7 +17,7 @@ import { repositoryFolder } from "../plan/node-facts";
 import type { BaseBackup, BackupCatalog, BackupStreamSource } from "./ranges";
 import {
   resticDockerCommand,
-  repositorySecrets,
+  buildResticSecretFiles,
   FAIL_WITH_RESTIC_ERROR_SHELL,
   type ResticRepository,
 } from "../node/repository";
@@ -68,7 +68,7 @@ if ! snapshots=$(${resticDockerCommand(repository, "restic")} --no-cache --no-lo
 fi
 printf 'snapshots %s\\n' "$snapshots"
 awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE_FOLDER}/*.json 2>/dev/null || true`,
-    repositorySecrets(repository),
+    buildResticSecretFiles(repository),
   );
 }
 
@@ -95,7 +95,7 @@ while read -r id manifest; do
   printf 'point %s\\n%s\\n' "$id" "$manifest"
   { printf '%s\\n' "$manifest" >"$cache/$id.$$" && mv "$cache/$id.$$" "$cache/$id.json" || rm -f "$cache/$id.$$"; } 2>/dev/null || true
 done <"$secrets/manifests"`,
-    repositorySecrets(repository),
+    buildResticSecretFiles(repository),
   );
 }
 

@@ -1,7 +1,7 @@
 /** Pure functions that select the requested recovery point. */
 import { ProblemError } from "../../../../contracts/problem";
 import { Duration } from "../../../../contracts/units";
-import { compareClockSteps, type ClockStep } from "./clock-step";
+import { compareClockSteps, type BackwardClockStep } from "./clock-step";
 import {
   formatRange,
   listReplaySpans,
@@ -16,7 +16,7 @@ import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../types
  * Maximum age at which a node's newest recovery point counts as current. A live backup stream advances every second, so
  * such a node is still receiving backups, and no other node has newer ones.
  */
-export const MAX_CURRENT_LAG = Duration.seconds(10);
+export const MAX_LIVE_STREAM_LAG = Duration.seconds(10);
 
 export interface RestorePointSelector {
   /** Selects the newest recovery point at or before this time. */
@@ -62,10 +62,10 @@ export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): Resto
   const all = listReplaySpans(catalog);
   const current = all.filter(
     ({ state, until }) =>
-      state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_CURRENT_LAG.milliseconds,
+      state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_LIVE_STREAM_LAG.milliseconds,
   );
   // A snapshot from before the clock stepped back is not the newest, even if it has the latest time.
-  const isSuperseded = (part?: { readonly stream: string; readonly step?: ClockStep }): boolean =>
+  const isSuperseded = (part?: { readonly stream: string; readonly step?: BackwardClockStep }): boolean =>
     !at && all.some(({ stream, state }) => stream === part?.stream && compareClockSteps(state.step, part.step) > 0);
   // A stream that is still being received has the newest recovery point, whatever the times of the snapshots.
   const receiving = !at && current.length > 0;
@@ -141,7 +141,7 @@ export function chooseRestorePoint(
  * Checks that a restore point is its stream's last recovery point (mark), as `--accept-damage unmarked-wal` requires.
  * @throws ProblemError otherwise, because the replay would pass the time that the operator chose
  */
-export function requireLastMark(
+export function requireLastRecoveryPointOfStream(
   catalog: BackupCatalog,
   { replay }: RestorePoint,
   { at, to }: RestorePointSelector,

@@ -1,5 +1,5 @@
 /** Pure functions that compute the time ranges recoverable from a repository and the live streams. */
-import { compareClockSteps, type ClockStep } from "./clock-step";
+import { compareClockSteps, type BackwardClockStep } from "./clock-step";
 import type { BackupStreamReplay, RestorePoint } from "../types";
 
 export interface BaseBackup extends RestorePoint {
@@ -9,14 +9,19 @@ export interface BaseBackup extends RestorePoint {
    * The stream that continues this backup; `from` is the earliest time recoverable with it. Absent if the backup
    * restores only one point in time.
    */
-  readonly link?: { readonly stream: string; readonly run: string; readonly from: Date; readonly step?: ClockStep };
+  readonly link?: {
+    readonly stream: string;
+    readonly run: string;
+    readonly from: Date;
+    readonly step?: BackwardClockStep;
+  };
 }
 
 /**
  * A source of streamed WAL and objects: a restic snapshot, or the live folder on a node. It holds every change from the
  * base backup with run id `base` up to `until`.
  */
-export type BackupStreamSource = Omit<BackupStreamReplay, "to"> & { readonly step?: ClockStep };
+export type BackupStreamSource = Omit<BackupStreamReplay, "to"> & { readonly step?: BackwardClockStep };
 
 export interface BackupCatalog {
   /** Base backups, newest first. */

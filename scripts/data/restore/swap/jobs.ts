@@ -102,7 +102,7 @@ export interface DataJobControl {
 }
 
 /** Returns the node to which a job's constraints pin it, if any. */
-export function pinnedNode(job: RegisteredJob): string | undefined {
+export function findPinnedNodeName(job: RegisteredJob): string | undefined {
   const constraints = z
     .array(z.object({ LTarget: z.string().nullish(), RTarget: z.string().nullish(), Operand: z.string().nullish() }))
     .nullish();
@@ -148,7 +148,7 @@ export class NomadDataJobControl implements DataJobControl {
         return {
           id,
           state: !job ? "absent" : job.Stop && !hasRun ? "stopped" : "running",
-          node: job && pinnedNode(job),
+          node: job && findPinnedNodeName(job),
           image,
         };
       }),

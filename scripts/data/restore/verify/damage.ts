@@ -5,7 +5,7 @@ export const DAMAGE_KINDS = ["missing-objects", "unmarked-wal", "corrupt-pages"]
 export type DamageKind = (typeof DAMAGE_KINDS)[number];
 
 /** One defect in the restored data, such as a missing object or a corrupt page. */
-export interface Damage {
+export interface RestoredDataDefect {
   readonly kind: DamageKind;
   readonly what: string;
 }
@@ -28,6 +28,6 @@ export function parseDamageKinds(values: readonly string[]): DamageKind[] {
 }
 
 /** Returns the option that accepts the given kinds, and any that were accepted before. */
-export function formatAcceptOption(kinds: readonly DamageKind[], before: readonly DamageKind[] = []): string {
+export function formatAcceptDamageOption(kinds: readonly DamageKind[], before: readonly DamageKind[] = []): string {
   return `--accept-damage ${parseDamageKinds([...before, ...kinds]).join(",")}`;
 }

@@ -35,10 +35,10 @@ import {
   parseReplayEnd,
   buildScanWalScript,
   buildScanUnmarkedWalScript,
-  endAtCommit,
+  computeReplayEndForCommit,
   parseUnmarkedWal,
 } from "./wal-replay";
-import { type SshDependencies, createTargetScriptRunner, requireSources } from "../node/ssh-target";
+import { type SshDependencies, createTargetScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
 
 export function createVerifyOperations(
   dependencies: SshDependencies,
@@ -110,7 +110,7 @@ export function createVerifyOperations(
       const unmarked = parseUnmarkedWal(beyond, end);
       return {
         ...end,
-        ...(replayAll && unmarked && endAtCommit(unmarked.lastCommit, postgres)),
+        ...(replayAll && unmarked && computeReplayEndForCommit(unmarked.lastCommit, postgres)),
         unmarked,
         objectProblems: problems,
         inventory: applyVersionsToInventory(inventory, versions),
@@ -124,7 +124,7 @@ export function createVerifyOperations(
       return parseDatabaseVerification(lines);
     },
     async loadObjects({ inventory }) {
-      const { objectstore } = requireSources(sources);
+      const { objectstore } = requireRestoreCredentials(sources);
       await runOnTarget(
         buildLoadObjectsScript({
           serverImage: image("minio"),

@@ -37,7 +37,7 @@ export interface WalReplayEnd {
 }
 
 /** The commits after a stream's last recovery point (mark). The backup may lack the objects that they reference. */
-export interface UnmarkedWal {
+export interface CommitsAfterLastRecoveryPoint {
   readonly commits: number;
   readonly lastCommit: WalCommit;
   /** pg_waldump's message on why it stopped reading the WAL. */
@@ -136,11 +136,11 @@ export function parseReplayEnd(
   if (next && parseLsn(next.lsn) < parseLsn(base.endLsn))
     throw new VerificationFailed([`the base backup holds a commit of ${next.time}, after ${to.toISOString()}`]);
   const clockStepped = lines.includes("stepped back") || findStepLsn(base, mark, to) !== undefined;
-  return { ...endAtCommit(lastCommit, base), clockStepped };
+  return { ...computeReplayEndForCommit(lastCommit, base), clockStepped };
 }
 
 /** Returns the point at which WAL replay must stop to include the given commit. */
-export function endAtCommit(lastCommit: WalCommit | undefined, base: PostgresBackupInfo): WalReplayEnd {
+export function computeReplayEndForCommit(lastCommit: WalCommit | undefined, base: PostgresBackupInfo): WalReplayEnd {
   const afterBase = lastCommit && parseLsn(lastCommit.lsn) >= parseLsn(base.endLsn);
   return { lsn: afterBase ? lastCommit.lsn : undefined, lastCommit };
 }
@@ -159,7 +159,10 @@ export function buildScanUnmarkedWalScript(
 }
 
 /** Parses the output of buildScanUnmarkedWalScript. Returns undefined if no commit follows the replay's end. */
-export function parseUnmarkedWal(lines: readonly string[], end: WalReplayEnd): UnmarkedWal | undefined {
+export function parseUnmarkedWal(
+  lines: readonly string[],
+  end: WalReplayEnd,
+): CommitsAfterLastRecoveryPoint | undefined {
   const { lastCommit, count, reason } = parseCommits(lines);
   const commits = count - (end.lastCommit ? 1 : 0);
   return lastCommit && commits > 0 ? { commits, lastCommit, end: reason } : undefined;

@@ -4,12 +4,12 @@ import { AwsV4Signer } from "aws4fetch";
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { quoted } from "../../../../contracts/shell";
 
-export interface S3Key {
+export interface S3AccessKey {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
 }
 
-export interface ProbeResponse {
+export interface S3ProbeResponse {
   readonly ok: boolean;
   /** HTTP status, or 0 without a response. */
   readonly status: number;
@@ -26,7 +26,7 @@ const SEND_FUNCTION = loadShellScript("scripts/health/doctor/checks/backup-bucke
 export class BucketProbe {
   /** @param onNode runs a shell script on the backup node */
   constructor(
-    private readonly key: S3Key,
+    private readonly key: S3AccessKey,
     private readonly region: string,
     private readonly onNode: (script: string) => Promise<readonly string[]>,
   ) {}
@@ -45,7 +45,7 @@ export class BucketProbe {
   }
 
   /** Runs a script of signed commands. Returns a function that finds a response by the name of its request. */
-  async run(script: string): Promise<(name: string) => ProbeResponse> {
+  async run(script: string): Promise<(name: string) => S3ProbeResponse> {
     const rows = (await this.onNode(`${SEND_FUNCTION}{ ${script}; } || true\n`)).map((line) => line.split("\t"));
     return (name) => {
       const [, status = "", code = "", version = ""] = rows.find(([first]) => first === name) ?? [];

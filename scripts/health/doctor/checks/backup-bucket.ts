@@ -13,7 +13,7 @@ import { findStoredSecret } from "../../../systems/secrets";
 import { runScript, SshFailure } from "../../../systems/ssh";
 import { passWithWarning, type DoctorCheck, type SkippedCheck } from "../check";
 import { listNodesToProbe } from "../probe/plan";
-import { BucketProbe, type ProbeResponse, type S3Key } from "./backup-bucket-probe";
+import { BucketProbe, type S3ProbeResponse, type S3AccessKey } from "./backup-bucket-probe";
 
 type S3Settings = NonNullable<Environment["dataPlane"]["backup"]["s3"]>;
 
@@ -23,7 +23,7 @@ const PROTECT_FIX =
   "Give the bucket versioning and Object Lock, and restrict the key: docs/guides/backup.md#protect-the-off-site-backup";
 
 /** Returns the bucket check if the S3 key can be read, and otherwise the reason for skipping it. */
-export async function planBucketCheck(
+export async function createBackupBucketCheckOrSkip(
   connection: Connection,
 ): Promise<{ checks: DoctorCheck[]; skipped: SkippedCheck[] }> {
   const { env } = connection;
@@ -61,7 +61,7 @@ export async function planBucketCheck(
  */
 export async function checkBucket(
   { repository, region }: S3Settings,
-  key: S3Key,
+  key: S3AccessKey,
   onNode: (script: string) => Promise<readonly string[]>,
 ): Promise<CheckOutcome> {
   const { endpoint, bucket, prefix } = parseS3Repository(repository);
@@ -145,7 +145,7 @@ async function checkHistory(
   if (overwritten.ok && overwritten.version === version) return warn("the stored key can overwrite versions");
   if (purged.ok && !purged.version) return warn("the stored key can purge versions");
 
-  const isDecided = ({ ok, status }: ProbeResponse): boolean => ok || status === 400 || status === 403;
+  const isDecided = ({ ok, status }: S3ProbeResponse): boolean => ok || status === 400 || status === 403;
   const again = responseTo("again");
   const unclear = !again.ok ? again : unmarked.status !== 403 ? unmarked : attempts.find((one) => !isDecided(one));
   if (!unclear) return pass("and the stored key cannot delete its versions");

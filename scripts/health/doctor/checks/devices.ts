@@ -24,7 +24,7 @@ export interface ExpectedDevice {
  * Returns one entry per node and for the legacy host, and one each for the external Consul servers and the Vault
  * servers.
  */
-export function expectedDevices(env: TailnetEnvironment): ExpectedDevice[] {
+export function listExpectedTailnetDevices(env: TailnetEnvironment): ExpectedDevice[] {
   const { nodes, witness, consul, vault, legacy, tailnet } = env;
   const machines = [...nodes, witness];
   const required = requiredTags(env);

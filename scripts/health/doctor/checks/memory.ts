@@ -3,7 +3,7 @@ import type { Environment } from "../../../../environments/schema";
 import { Size } from "../../../../contracts/units";
 import { inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { passWithWarning, type DoctorCheck } from "../check";
-import { planMemory } from "../../../systems/app/memory-limits";
+import { planAppMemoryLimits } from "../../../systems/app/memory-limits";
 import { listNodesToProbe } from "../probe/plan";
 
 export function memoryCheck(env: Environment): DoctorCheck {
@@ -32,7 +32,7 @@ export function memoryCheck(env: Environment): DoctorCheck {
  * warning, because the need depends on the RL models and the amount of training history.
  */
 export function checkMemorySufficient(env: Environment, totalsMib: readonly number[]): CheckOutcome {
-  const { limits, smallNodes } = planMemory(env, totalsMib);
+  const { limits, smallNodes } = planAppMemoryLimits(env, totalsMib);
   const low = limits.filter(({ currentMib, neededMib }) => currentMib < neededMib);
   if (low.length + smallNodes.length === 0)
     return pass(limits.map(({ key, currentMib }) => `${key} ${Size.mebibytes(currentMib)}`).join(", "));

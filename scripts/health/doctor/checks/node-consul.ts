@@ -5,8 +5,12 @@ import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { ConsulAgentInspectionResult, InspectedConsulAgent, ConsulAgentTokenRole } from "../existing-consul/agent";
-import { missingUnitSettings, buildSettingsFixCommands, buildTokenSetupCommands } from "../existing-consul/fix";
-import { isAclDefaultDeny, missingSettings } from "../existing-consul/settings";
+import {
+  listMissingSystemdUnitSettings,
+  buildSettingsFixCommands,
+  buildTokenSetupCommands,
+} from "../existing-consul/fix";
+import { isAclDefaultDeny, findMissingConsulAgentSettings } from "../existing-consul/settings";
 import type { ProbedNode } from "../probe/plan";
 import { MIN_EXISTING_CONSUL_VERSION } from "../thresholds";
 import { compareVersions } from "../versions";
@@ -17,8 +21,8 @@ export function consulSettingsOutcome(env: Environment, node: Node, agent: Consu
   if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const unusable = checkUnfixableProblems(env, node, agent);
   if (unusable) return unusable;
-  const settings = missingSettings(env, node, agent);
-  const missing = [...Object.keys(settings), ...missingUnitSettings(agent.process)];
+  const settings = findMissingConsulAgentSettings(env, node, agent);
+  const missing = [...Object.keys(settings), ...listMissingSystemdUnitSettings(agent.process)];
   const { Version, ServerMode } = agent.config;
   if (missing.length === 0) return pass(`Consul ${Version}, ${ServerMode ? "server" : "client"}`);
   return fail(

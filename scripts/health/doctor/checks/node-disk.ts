@@ -11,7 +11,7 @@ import {
   ASSUMED_DATA_SIZE,
   ASSUMED_IMAGES_SIZE,
   BACKUP_SPACE_FACTOR,
-  CONTAINERD_STORE_FACTOR,
+  CONTAINERD_IMAGE_SPACE_FACTOR,
   IMAGE_SPACE_FACTOR,
   MIN_CONSUL_DISK_SPACE,
   MIN_FREE_INODE_FRACTION,
@@ -38,7 +38,7 @@ export function requiredFreeSpace(
   const data = expectedDataSize(env).mib;
   const images = (env.images.expectedSize ?? ASSUMED_IMAGES_SIZE).mib * IMAGE_SPACE_FACTOR;
   const keepsCompressed = docker?.state === "answers" && docker.usesContainerdStore;
-  const forImages = Size.mebibytes(Math.ceil(images * (keepsCompressed ? CONTAINERD_STORE_FACTOR : 1)));
+  const forImages = Size.mebibytes(Math.ceil(images * (keepsCompressed ? CONTAINERD_IMAGE_SPACE_FACTOR : 1)));
   const stored = node.holdsData ? data * VOLUME_SPACE_FACTOR : Math.ceil(data * BACKUP_SPACE_FACTOR) + maxSlotWal.mib;
   // Require at least `BACKUP_DISK_RESERVE` even for little data, because backups stop when less is free.
   const forVolumes = Size.mebibytes(Math.max(stored, BACKUP_DISK_RESERVE.mib)).plus(maxSlotWal);
@@ -131,7 +131,7 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
   );
 }
 
-export function syncLatencyOutcome(
+export function checkDiskSyncWriteLatency(
   node: ProbedNode,
   { syncs }: NodeFacts,
   limit: Duration = MAX_SYNC_LATENCY_P99,

@@ -80,7 +80,7 @@ export function checkCertificateExpiry(
  * Checks the expiry of the node's Nomad agent certificate. A foundation deploy renews it within
  * `nomad.certificateRenewal` of expiry.
  */
-export function agentCertificateOutcome(
+export function checkNomadAgentCertificate(
   { name, nomad }: Pick<Environment, "name" | "nomad">,
   { files, certificates }: NodeFacts,
   now: Date = new Date(),

@@ -5,9 +5,9 @@
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { GRANT_SUDO_FIX } from "../check";
-import { allowCommands } from "../firewall/advice";
+import { buildFirewallAllowCommands } from "../firewall/advice";
 import { chainAcceptsPacket, type BaseChain, type SimulatedPacket } from "../firewall/rules";
-import { requiredPackets } from "../firewall/traffic";
+import { listPacketsFirewallMustAccept } from "../firewall/traffic";
 import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 
@@ -15,7 +15,7 @@ export function checkFirewallAllowsPlatformPorts(env: Environment, node: ProbedN
   const { firewall } = facts;
   if (!firewall)
     return inconclusive("the firewall rules could not be read", `${GRANT_SUDO_FIX}; sudo nft list ruleset`);
-  const packets = requiredPackets(env, node, facts);
+  const packets = listPacketsFirewallMustAccept(env, node, facts);
   const origins = [...new Set(packets.map(originOf))];
   const withVerdict = (verdict: false | undefined): BlockedTraffic[] =>
     firewall.flatMap((chain) =>
@@ -27,7 +27,7 @@ export function checkFirewallAllowsPlatformPorts(env: Environment, node: ProbedN
       }),
     );
   const fix = (findings: readonly BlockedTraffic[]): string => {
-    const commands = findings.flatMap(({ chain, from }) => allowCommands(chain, from, node.address));
+    const commands = findings.flatMap(({ chain, from }) => buildFirewallAllowCommands(chain, from, node.address));
     return [`On ${node.name}:`, ...new Set(commands)].join("\n");
   };
   const [blocked, unknown] = [withVerdict(false), withVerdict(undefined)];

@@ -48,7 +48,7 @@ export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }:
  * Checks that a node reaches its required endpoints. Timeouts are only inconclusive on a tailnet, whose policy may
  * block them until foundation is deployed.
  */
-export function connectivityOutcome(env: Environment, node: ProbedNode, { reach }: NodeFacts): CheckOutcome {
+export function checkNodeReachesEndpoints(env: Environment, node: ProbedNode, { reach }: NodeFacts): CheckOutcome {
   if (!reach)
     return inconclusive("connections could not be tried", `On ${node.name}: apt-get install -y bash coreutils`);
   const seen = requiredEndpoints(env, node).map(({ endpoint, purpose }) => ({

@@ -11,7 +11,10 @@ import { GRANT_SUDO_FIX } from "../check";
  * Fails if the node has a Nomad or Consul that the platform did not install.
  * @param kept the operator's existing Nomad or Consul agents that the environment uses or adopts
  */
-export function checkNoForeignAgents({ marked, foreign }: NodeFacts, kept: readonly string[] = []): CheckOutcome {
+export function checkNoUnmanagedNomadOrConsul(
+  { marked, foreign }: NodeFacts,
+  kept: readonly string[] = [],
+): CheckOutcome {
   if (!foreign)
     return inconclusive(
       "processes and data directories could not be listed",

@@ -13,7 +13,7 @@ import { postgresVersionFile } from "../probe/plan";
 const QUERY = `SELECT current_setting('data_checksums'), (${STALE_COLLATIONS_QUERY})`;
 
 /** @param onNode runs a script as root on the data node, and returns its output lines */
-export async function checkPostgresData(
+export async function checkPostgresChecksumsAndCollation(
   env: Environment,
   { files }: Pick<NodeFacts, "files">,
   onNode: (script: string) => Promise<readonly string[]>,

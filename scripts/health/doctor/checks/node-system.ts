@@ -94,7 +94,7 @@ export function checkNodePlatformAndTools(
  * Checks that the installed Nomad and Consul are not newer than the pinned versions. The foundation stack installs and
  * upgrades them, but never downgrades.
  */
-export function agentVersionsOutcome(
+export function checkNomadAndConsulVersions(
   { versions }: Pick<Environment, "versions">,
   { programs }: NodeFacts,
   names: readonly ("nomad" | "consul")[] = ["nomad", "consul"],

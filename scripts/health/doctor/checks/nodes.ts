@@ -16,19 +16,19 @@ import {
   type ProbedNode,
 } from "../probe/plan";
 import { consulDnsOutcome, consulSettingsOutcome, consulTokensOutcome } from "./node-consul";
-import { diskSpaceOutcome, syncLatencyOutcome, checkVolumesFolder } from "./node-disk";
-import { agentCertificateOutcome, caFileOutcome, gossipKeyOutcome } from "./node-files";
+import { diskSpaceOutcome, checkDiskSyncWriteLatency, checkVolumesFolder } from "./node-disk";
+import { checkNomadAgentCertificate, caFileOutcome, gossipKeyOutcome } from "./node-files";
 import { checkFirewallAllowsPlatformPorts } from "./node-firewall";
 import {
   checkNodeTailnetAddress,
   checkTailscaleKeyExpiry,
   checkPublicAddressAllowlisted,
-  connectivityOutcome,
+  checkNodeReachesEndpoints,
   checkDnsRecursors,
 } from "./node-network";
-import { checkNoForeignAgents } from "./node-ownership";
+import { checkNoUnmanagedNomadOrConsul } from "./node-ownership";
 import { legacyPortConflictOutcome, checkRequiredPortsFree } from "./node-ports";
-import { checkPostgresData } from "./node-postgres";
+import { checkPostgresChecksumsAndCollation } from "./node-postgres";
 import { registryCredentialsOutcome } from "./node-registry";
 import {
   nodeClockOutcome,
@@ -37,7 +37,7 @@ import {
   hostKeyType,
   checkLoginHasRootAccess,
   checkNodePlatformAndTools,
-  agentVersionsOutcome,
+  checkNomadAndConsulVersions,
 } from "./node-system";
 
 export function nodeChecks(env: Environment): DoctorCheck[] {
@@ -87,7 +87,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
     check("host-key", "the host key that Terraform compares", (facts) => hostKeyOutcome(node, facts)),
     check("platform", "platform and tools", (facts) => checkNodePlatformAndTools(env, facts)),
     check("programs", "versions of Nomad and Consul", (facts) =>
-      agentVersionsOutcome(env, facts, existingConsul ? ["nomad"] : ["nomad", "consul"]),
+      checkNomadAndConsulVersions(env, facts, existingConsul ? ["nomad"] : ["nomad", "consul"]),
     ),
     ...(app
       ? [
@@ -97,7 +97,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
         ]
       : []),
     check("ownership", "no foreign Nomad or Consul", (facts) =>
-      checkNoForeignAgents(facts, [
+      checkNoUnmanagedNomadOrConsul(facts, [
         ...(existingConsul ? ["existing Consul agent"] : []),
         ...(env.nomad.adopt ? ["the Nomad to adopt"] : []),
       ]),
@@ -116,7 +116,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
       : []),
     check("clock", "clock", (facts) => nodeClockOutcome(node, facts)),
     check("disk", "disk space", (facts) => diskSpaceOutcome(env, node, facts)),
-    check("fsync", "synchronous writes", (facts) => syncLatencyOutcome(node, facts, env.nomad.maxSyncLatency)),
+    check("fsync", "synchronous writes", (facts) => checkDiskSyncWriteLatency(node, facts, env.nomad.maxSyncLatency)),
     check("address", "tailnet address", (facts) => checkNodeTailnetAddress(node, facts)),
     ...(env.tailnet.enabled
       ? [
@@ -124,7 +124,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
           check("firewall", "host firewall", (facts) => checkFirewallAllowsPlatformPorts(env, node, facts)),
         ]
       : []),
-    check("reach", "outbound connections", (facts) => connectivityOutcome(env, node, facts)),
+    check("reach", "outbound connections", (facts) => checkNodeReachesEndpoints(env, node, facts)),
     check("recursors", "resolvers", (facts) => checkDnsRecursors(node, facts, resolvedName)),
     ...(app && egress
       ? [check("public-address", "public address", (facts) => checkPublicAddressAllowlisted(egress, node, facts))]
@@ -137,7 +137,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
         ]
       : []),
     ...(consulFiles ? [check("gossip-key", "Consul's gossip key", (facts) => gossipKeyOutcome(env, facts))] : []),
-    check("agent-certificate", "Nomad agent certificate", (facts) => agentCertificateOutcome(env, facts)),
+    check("agent-certificate", "Nomad agent certificate", (facts) => checkNomadAgentCertificate(env, facts)),
     ...(consulUsesTls(env) && consulFiles
       ? [check("consul-authority", "Consul CA", (facts) => caFileOutcome(env.consul.caFile, "Consul servers'", facts))]
       : []),
@@ -153,7 +153,9 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
     ...(node.holdsData
       ? [
           check("postgres", "Postgres data", (facts, { sshTarget, programOptions }) =>
-            checkPostgresData(env, facts, (script) => runScript(sshTarget(node), script, programOptions)),
+            checkPostgresChecksumsAndCollation(env, facts, (script) =>
+              runScript(sshTarget(node), script, programOptions),
+            ),
           ),
         ]
       : []),

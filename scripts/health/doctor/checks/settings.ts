@@ -3,7 +3,7 @@ import { listEnvironmentWarnings } from "../../../../environments/warnings";
 import { passWithWarning, type DoctorCheck } from "../check";
 
 /** Returns one check for each warning about the environment's settings. */
-export function settingChecks(env: Environment): DoctorCheck[] {
+export function createSettingWarningChecks(env: Environment): DoctorCheck[] {
   return listEnvironmentWarnings(env).map(({ what, fix }, index) => ({
     id: `app.setting-${index + 1}`,
     target: "app",

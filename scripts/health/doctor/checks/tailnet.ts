@@ -12,7 +12,7 @@ import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { listNodesToProbe } from "../probe/plan";
 import {
-  expectedDevices,
+  listExpectedTailnetDevices,
   checkDeviceAddresses,
   deviceKeyExpiryOutcome,
   checkRequiredDeviceTags,
@@ -58,7 +58,7 @@ export function tailnetChecks(env: Environment, { forDeploy }: DoctorCheckSelect
     judge: (devices: readonly TailnetDevice[]) => CheckOutcome,
   ): DoctorCheck => check(id, title, async (tailscale, context) => judge(await context.devices(tailscale)));
   return [
-    ...expectedDevices(env).flatMap((expected) => {
+    ...listExpectedTailnetDevices(env).flatMap((expected) => {
       const { id, title, tags, personal } = expected;
       return [
         deviceCheck(`${id}.device`, `${title} joined`, (devices) => checkDeviceAddresses(expected, devices)),

@@ -35,11 +35,11 @@ const configSchema = z.object({
   SessionTTLMin: z.string(),
   Telemetry: z.object({ PrometheusOpts: z.object({ Expiration: z.string() }) }),
 });
-export type AgentConfig = z.output<typeof configSchema>;
+export type ConsulAgentRuntimeConfig = z.output<typeof configSchema>;
 
 export type ConsulAgentTokenRole = "agent" | "dns";
 
-export interface AgentProcess {
+export interface ConsulAgentProcess {
   /** The Consul agent's last `-config-dir` argument. Files in that folder override those in earlier ones. */
   readonly configDir: string | undefined;
   readonly configFiles: readonly string[];
@@ -56,8 +56,8 @@ export interface AgentProcess {
 
 export interface InspectedConsulAgent {
   readonly state: "readable";
-  readonly config: AgentConfig;
-  readonly process: AgentProcess;
+  readonly config: ConsulAgentRuntimeConfig;
+  readonly process: ConsulAgentProcess;
   /**
    * The Consul agent's token roles ("agent", "dns") whose token has the required permissions and survives a restart.
    */

@@ -5,7 +5,7 @@
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
 import { consulCurlHint } from "../../../systems/consul/client";
-import type { AgentProcess, InspectedConsulAgent, ConsulAgentTokenRole } from "./agent";
+import type { ConsulAgentProcess, InspectedConsulAgent, ConsulAgentTokenRole } from "./agent";
 import { formatHcl, type ConsulAgentSettings } from "./settings";
 
 const BIND_CAPABILITY = "CAP_NET_BIND_SERVICE";
@@ -22,7 +22,11 @@ const OVERRIDING_FLAGS: Readonly<Record<string, string>> = {
 };
 
 /** Returns the lines that are missing from the `[Service]` section of the agent's systemd unit. */
-export function missingUnitSettings({ leavesOnStop, mayBindDnsPort, mayGainCapability }: AgentProcess): string[] {
+export function listMissingSystemdUnitSettings({
+  leavesOnStop,
+  mayBindDnsPort,
+  mayGainCapability,
+}: ConsulAgentProcess): string[] {
   return [
     ...(mayBindDnsPort ? [] : [`AmbientCapabilities=${BIND_CAPABILITY}`]),
     ...(mayBindDnsPort || mayGainCapability ? [] : [`CapabilityBoundingSet=${BIND_CAPABILITY}`]),
@@ -63,7 +67,7 @@ export function buildSettingsFixCommands(
  * Returns commands that write a new config file. It sorts last, so it overrides the operator's files without replacing
  * any.
  */
-function writeConfigCommands({ configDir, configFiles }: AgentProcess, hcl: readonly string[]): string[] {
+function writeConfigCommands({ configDir, configFiles }: ConsulAgentProcess, hcl: readonly string[]): string[] {
   const dir = (configDir ?? "/etc/consul.d").replace(/\/+$/, "");
   const used = configFiles.map((file) => Number(/\/zz-gvfx-(\d+)\.hcl$/.exec(file)?.[1] ?? 0));
   const file = `${dir}/zz-gvfx-${Math.max(0, ...used) + 1}.hcl`;
@@ -75,14 +79,14 @@ function writeConfigCommands({ configDir, configFiles }: AgentProcess, hcl: read
   ];
 }
 
-function restartCommands(process: AgentProcess): string[] {
+function restartCommands(process: ConsulAgentProcess): string[] {
   const { unit, mayBindDnsPort, executable } = process;
   if (!unit)
     return [
       ...(mayBindDnsPort ? [] : [`sudo setcap ${BIND_CAPABILITY}=+ep ${quoted(executable)}`]),
       "# Restart the agent.",
     ];
-  const lines = missingUnitSettings(process);
+  const lines = listMissingSystemdUnitSettings(process);
   const folder = `/etc/systemd/system/${unit}.d`;
   const dropIn = [
     `sudo mkdir -p ${folder}`,

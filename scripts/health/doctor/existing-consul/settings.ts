@@ -4,7 +4,7 @@
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import type { ProbedNode } from "../probe/plan";
-import type { AgentConfig, InspectedConsulAgent } from "./agent";
+import type { ConsulAgentRuntimeConfig, InspectedConsulAgent } from "./agent";
 
 type SettingValue = string | number | boolean | readonly string[];
 /** Consul settings by HCL path, such as `acl.enabled`. */
@@ -19,7 +19,7 @@ const WILDCARDS = ["0.0.0.0", "[::]"];
  */
 const TIMEOUTS_PER_ELECTION = 3;
 
-export function missingSettings(
+export function findMissingConsulAgentSettings(
   env: Environment,
   node: Node,
   { config, storedTokens }: InspectedConsulAgent,
@@ -69,7 +69,7 @@ export function missingSettings(
   };
 }
 
-export function isAclDefaultDeny({ ACLsEnabled, ACLResolverSettings }: AgentConfig): boolean {
+export function isAclDefaultDeny({ ACLsEnabled, ACLResolverSettings }: ConsulAgentRuntimeConfig): boolean {
   return ACLsEnabled && ACLResolverSettings.ACLDefaultPolicy === "deny";
 }
 

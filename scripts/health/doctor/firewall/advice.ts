@@ -1,6 +1,6 @@
 /** Builds the shell commands that doctor suggests to open a node's firewall, both now and after a reboot. */
 import type { BaseChain } from "./rules";
-import { BRIDGES } from "./traffic";
+import { SAMPLE_ADDRESS_BY_DOCKER_BRIDGE } from "./traffic";
 
 const NFTABLES_FILE = "/etc/nftables.conf";
 const IPTABLES_FILE = "/etc/iptables/rules.v4";
@@ -11,12 +11,12 @@ const IPTABLES_FILE = "/etc/iptables/rules.v4";
  * @param from the inbound interface, or undefined to allow replies to forwarded connections
  * @param address the node's tailnet address, the only address of the node that containers are allowed to reach
  */
-export function allowCommands(
+export function buildFirewallAllowCommands(
   { manager, hook, name, chains }: BaseChain,
   from: string | undefined,
   address: string,
 ): string[] {
-  const isBridge = from !== undefined && from in BRIDGES;
+  const isBridge = from !== undefined && from in SAMPLE_ADDRESS_BY_DOCKER_BRIDGE;
   const only = (clause: string): string => (isBridge && hook === "input" ? ` ${clause} ${address}` : "");
   switch (manager) {
     case "ufw":

@@ -9,7 +9,10 @@ import type { SimulatedPacket } from "./rules";
 /**
  * The Docker bridges that the platform's tasks use, each with a sample container address from Docker's default pools.
  */
-export const BRIDGES: Readonly<Record<string, string>> = { docker0: "172.17.0.2", [EGRESS_NETWORK]: "172.18.0.2" };
+export const SAMPLE_ADDRESS_BY_DOCKER_BRIDGE: Readonly<Record<string, string>> = {
+  docker0: "172.17.0.2",
+  [EGRESS_NETWORK]: "172.18.0.2",
+};
 /** Ports of the node's Consul and Nomad agents that tasks use: DNS, Consul's API, and Nomad's API for metrics. */
 const AGENT_PORTS_FOR_TASKS: readonly number[] = [CLUSTER_PORTS.dns, CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.nomadHttp];
 /** A sample destination that represents the exchange and every other internet service. */
@@ -19,7 +22,7 @@ const EPHEMERAL_PORT = 49_152;
 type Service = Pick<SimulatedPacket, "protocol" | "port">;
 const tcp = (port: number): Service => ({ protocol: "tcp", port });
 
-export function requiredPackets(
+export function listPacketsFirewallMustAccept(
   env: Environment,
   node: ProbedNode,
   { interfaces, uplink = "eth0" }: Pick<NodeFacts, "interfaces" | "uplink">,
@@ -48,7 +51,7 @@ export function requiredPackets(
     ...uses.filter((use) => use.published).map(({ port }) => port),
     ...Object.values(NOMAD_DYNAMIC_PORTS),
   ].map(tcp);
-  const containers = Object.keys(BRIDGES)
+  const containers = Object.keys(SAMPLE_ADDRESS_BY_DOCKER_BRIDGE)
     .filter((bridge) => bridge !== EGRESS_NETWORK || exits)
     .map((bridge) => ({ source: containerAddress(bridge, interfaces), inInterface: bridge }));
   // A container reaches a published port of its own node through docker-proxy (the input hook) or, in newer engines,
@@ -92,7 +95,7 @@ export function requiredPackets(
  */
 function containerAddress(bridge: string, interfaces: NodeFacts["interfaces"]): string {
   const own = [...interfaces].find(([, name]) => name === bridge)?.[0];
-  return own?.replace(/\d+$/, (last) => `${Number(last) + 1}`) ?? BRIDGES[bridge];
+  return own?.replace(/\d+$/, (last) => `${Number(last) + 1}`) ?? SAMPLE_ADDRESS_BY_DOCKER_BRIDGE[bridge];
 }
 
 /** Adds the reply to each forwarded packet, because it passes the same chains. */

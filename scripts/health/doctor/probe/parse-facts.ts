@@ -1,7 +1,7 @@
 /** Converts the probe script's output to typed node facts. */
 import { X509Certificate } from "node:crypto";
 import { z } from "zod";
-import { mostReportedAddress } from "../../../systems/public-address";
+import { selectMostReportedIpAddress } from "../../../systems/public-address";
 import type { ClockOffset } from "../../../systems/http";
 import { parseJson } from "../../../command/json";
 import { parseIptables } from "../firewall/iptables";
@@ -65,7 +65,7 @@ export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffse
           parts("recursor").map(([address, bytes]) => [address, (bytes ?? "").split(" ").filter(Boolean).map(Number)]),
         )
       : undefined,
-    publicAddress: mostReportedAddress(all("public_address")),
+    publicAddress: selectMostReportedIpAddress(all("public_address")),
     disks: parts("disk").flatMap(([path, existing, blocks, inodes]) => diskFacts(path, existing, blocks, inodes)),
     syncs: new Map(
       parts("sync").map(([path, folder, times]) => [

@@ -1,5 +1,5 @@
 /** Reads a running task's log with `docker logs`, which timestamps every line but keeps only the last few megabytes. */
-import type { LoggedTask } from "../../../systems/nomad/task-logs";
+import type { TaskWithLogs } from "../../../systems/nomad/task-logs";
 import { containerName } from "../tasks";
 
 /** Runs a command on a node, passing each line of its standard output and error to `onLine`. */
@@ -8,7 +8,7 @@ export type RunOnNode = (node: string, command: readonly string[], onLine: (line
 /** Matches a line of `docker logs --timestamps`. The timestamps have a fixed width, so they compare as strings. */
 const STAMPED_LINE = /^(\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}Z) ?(.*)$/s;
 
-export const toDockerTime = (time: number): string => new Date(time).toISOString().replace("Z", "000000Z");
+export const formatDockerTimestamp = (time: number): string => new Date(time).toISOString().replace("Z", "000000Z");
 
 /**
  * Passes each log line of a task's container to `onLine`, with its Docker timestamp.
@@ -16,7 +16,7 @@ export const toDockerTime = (time: number): string => new Date(time).toISOString
  */
 export async function readContainerLog(
   run: RunOnNode,
-  { node, name, allocation }: LoggedTask,
+  { node, name, allocation }: TaskWithLogs,
   { follow = false, after }: { readonly follow?: boolean; readonly after?: string },
   onLine: (text: string, stamp: string) => void,
 ): Promise<void> {

@@ -2,10 +2,10 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { groupBy } from "../../../command/collections";
 import { errorMessage, pluralize } from "../../../command/format";
-import { LogsUnavailable, type LoggedTask, type NomadTaskLogs } from "../../../systems/nomad/task-logs";
-import { readContainerLog, toDockerTime, type RunOnNode } from "./container";
+import { LogsUnavailable, type TaskWithLogs, type NomadTaskLogs } from "../../../systems/nomad/task-logs";
+import { readContainerLog, formatDockerTimestamp, type RunOnNode } from "./container";
 import { searchLogFiles } from "./nomad-files";
-import { createLineMatcher, LineSelection, type LogQuery } from "./selection";
+import { createLineMatcher, MatchingLogLineBuffer, type LogQuery } from "./selection";
 
 export interface JobSearchContext {
   readonly nomad: Pick<NomadTaskLogs, "tasks" | "files" | "read">;
@@ -19,8 +19,8 @@ export interface JobSearchContext {
 }
 
 interface TaskLog {
-  readonly task: LoggedTask;
-  readonly selection: LineSelection;
+  readonly task: TaskWithLogs;
+  readonly selection: MatchingLogLineBuffer;
   /** "stdout" or "stderr" for Nomad's log files; undefined for Docker's log, which combines both. */
   readonly stream?: string;
 }
@@ -105,7 +105,7 @@ export class JobLogSearch {
     await Promise.all(followed.values());
   }
 
-  private followTask(task: LoggedTask): Promise<void> {
+  private followTask(task: TaskWithLogs): Promise<void> {
     const isMatch = createLineMatcher(this.query.grep);
     const after = this.cursors.get(taskKey(task));
     return readContainerLog(this.context.run, task, { follow: true, after }, (text, stamp) => {
@@ -120,7 +120,7 @@ export class JobLogSearch {
    * Searches one task's log. Prefers Docker's log, which has exact timestamps, and falls back to Nomad's log files if
    * Docker's does not reach back far enough.
    */
-  private async searchTask(task: LoggedTask): Promise<TaskLog[]> {
+  private async searchTask(task: TaskWithLogs): Promise<TaskLog[]> {
     const { nomad } = this.context;
     // Get the sizes of Nomad's log files before reading Docker's log, so that a line written in between cannot make
     // Docker's log seem truncated.
@@ -136,7 +136,7 @@ export class JobLogSearch {
     const logs: TaskLog[] = [];
     try {
       for (const [stream, rotated] of groupBy(await listing, (file) => file.stream)) {
-        const selection = new LineSelection(this.query, task.createdAt);
+        const selection = new MatchingLogLineBuffer(this.query, task.createdAt);
         logs.push({ task, selection, stream });
         await searchLogFiles(nomad, task, rotated, this.query, selection);
       }
@@ -151,9 +151,11 @@ export class JobLogSearch {
 
   /** Searches the Docker log of a running task. @returns undefined if the log cannot be read */
   private async searchContainer(
-    task: LoggedTask,
-  ): Promise<{ readonly selection: LineSelection; readonly startsAt: number; readonly bytes: number } | undefined> {
-    const read = { selection: new LineSelection(this.query), startsAt: Infinity, bytes: 0 };
+    task: TaskWithLogs,
+  ): Promise<
+    { readonly selection: MatchingLogLineBuffer; readonly startsAt: number; readonly bytes: number } | undefined
+  > {
+    const read = { selection: new MatchingLogLineBuffer(this.query), startsAt: Infinity, bytes: 0 };
     try {
       await readContainerLog(this.context.run, task, {}, (text, stamp) => {
         const time = Date.parse(stamp);
@@ -164,13 +166,13 @@ export class JobLogSearch {
       });
       return read;
     } catch (error) {
-      this.cursors.set(taskKey(task), toDockerTime(Date.now()));
+      this.cursors.set(taskKey(task), formatDockerTimestamp(Date.now()));
       this.notes.add(`${label(task)}: Docker's log, which has exact times, could not be read: ${errorMessage(error)}`);
       return undefined;
     }
   }
 
-  private explain({ node }: LoggedTask, error: unknown): string {
+  private explain({ node }: TaskWithLogs, error: unknown): string {
     const reason = error instanceof LogsUnavailable ? error.reason : "unreachable";
     return {
       collected: "Nomad has garbage-collected the files",
@@ -193,12 +195,12 @@ export class JobLogSearch {
   }
 }
 
-const taskKey = ({ allocation, name }: LoggedTask): string => `${allocation}/${name}`;
+const taskKey = ({ allocation, name }: TaskWithLogs): string => `${allocation}/${name}`;
 
-function label({ node, name, status, allocation }: LoggedTask): string {
+function label({ node, name, status, allocation }: TaskWithLogs): string {
   return `${node}/${name} (${status} ${allocation.slice(0, 8)})`;
 }
 
-function formatLine(task: LoggedTask, text: string, time: number | undefined): string {
+function formatLine(task: TaskWithLogs, text: string, time: number | undefined): string {
   return `${time === undefined ? UNKNOWN_TIME : new Date(time).toISOString()} ${label(task)} | ${text}`;
 }

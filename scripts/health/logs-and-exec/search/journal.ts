@@ -1,5 +1,5 @@
 /** `gvfx logs NODE` with `--since` or `--grep`: searches a systemd unit's journal. */
-import { createLineMatcher, LineSelection, type LogQuery } from "./selection";
+import { createLineMatcher, MatchingLogLineBuffer, type LogQuery } from "./selection";
 
 interface JournalSearchContext {
   /** Runs a command on the node. Resolves to whether it succeeded. */
@@ -23,7 +23,7 @@ export async function searchJournal(
     ...(query.since === undefined ? [] : [`--since=${toJournalTime(query.since)}`]),
     ...(follow ? [`--until=${now}`] : []),
   ];
-  const selection = new LineSelection(query);
+  const selection = new MatchingLogLineBuffer(query);
   const succeeded = await run([...journal, ...period], (line) => selection.add(line));
   for (const { text } of selection.lines) write(text);
   if (selection.omitted > 0 && query.tail > 0)

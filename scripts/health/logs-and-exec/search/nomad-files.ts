@@ -1,7 +1,7 @@
 /** Searches the log files that Nomad keeps for a task. Nomad adds no timestamps to their lines. */
-import type { LogFile, LoggedTask, NomadTaskLogs } from "../../../systems/nomad/task-logs";
+import type { LogFile, TaskWithLogs, NomadTaskLogs } from "../../../systems/nomad/task-logs";
 import { parseLineTime } from "./line-time";
-import type { LineSelection, LogQuery } from "./selection";
+import type { MatchingLogLineBuffer, LogQuery } from "./selection";
 
 /** Tolerated clock skew between the Nomad servers, the nodes and this machine. */
 const CLOCK_TOLERANCE_MS = 60_000;
@@ -15,10 +15,10 @@ const NEWLINE = 0x0a;
  */
 export async function searchLogFiles(
   nomad: Pick<NomadTaskLogs, "read">,
-  task: LoggedTask,
+  task: TaskWithLogs,
   files: readonly LogFile[],
   { since = 0 }: LogQuery,
-  selection: LineSelection,
+  selection: MatchingLogLineBuffer,
 ): Promise<void> {
   let rest: Buffer = Buffer.alloc(0);
   const add = (line: Buffer): void => {

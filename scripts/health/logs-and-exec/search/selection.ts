@@ -43,7 +43,7 @@ export function createLineMatcher(grep: RegExp | undefined): (text: string) => b
   return (text) => (matched = (isContinuation(text) && matched) || !grep || grep.test(text));
 }
 
-export class LineSelection {
+export class MatchingLogLineBuffer {
   private kept: SelectedLine[] = [];
   private matches = 0;
   private afterOlderLine = false;

@@ -4,7 +4,7 @@ import type { Connection } from "../../../systems/connection";
 import { resolveSectionCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
 import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../health/acceptance/result";
 import { marketSectionChecks } from "../../../health/acceptance/sections";
-import { POLLED_ROW_TIMEOUT, smokeChecks } from "../../../health/acceptance/smoke";
+import { POLLED_FEED_WRITE_TIMEOUT, smokeChecks } from "../../../health/acceptance/smoke";
 import type { CutoverSettings } from "../settings";
 import type { CutoverClients } from "../clients";
 
@@ -29,8 +29,12 @@ export async function waitForPolledFeeds(
     checks.flatMap(({ id, outcome }) => (outcome.verdict === "fail" ? [id] : [])).join() !== "fresh";
   const checks = await runOnce();
   if (isFinal(checks)) return checks;
-  say(`waiting up to ${POLLED_ROW_TIMEOUT} for the worker's next poll: some feeds are stale`);
-  return pollUntil(runOnce, isFinal, { ...polling, ms: POLLED_ROW_TIMEOUT.milliseconds, everyMs: POLL_INTERVAL_MS });
+  say(`waiting up to ${POLLED_FEED_WRITE_TIMEOUT} for the worker's next poll: some feeds are stale`);
+  return pollUntil(runOnce, isFinal, {
+    ...polling,
+    ms: POLLED_FEED_WRITE_TIMEOUT.milliseconds,
+    everyMs: POLL_INTERVAL_MS,
+  });
 }
 
 export function createAcceptanceGates(

@@ -6,13 +6,13 @@
 import { FEED_RECORDS } from "../../../../contracts/markets";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { worstVerdict } from "../../../command/verdict";
-import { coverageWindow, type CoverageSettings } from "../../../data/backfill/assess";
+import { computeCoverageWindow, type CoverageSettings } from "../../../data/backfill/assess";
 import type { MarketDataReader } from "../../../data/backfill/market-data";
 import type { CoverageReport, PairFeedCoverage } from "../../../data/backfill/report";
-import { reachesBackTo } from "../../../data/backfill/series";
-import { describeHoles } from "../../../data/backfill/format-coverage";
+import { coversWindowStart } from "../../../data/backfill/series";
+import { describeExchangeCandleGaps } from "../../../data/backfill/format-coverage";
 import { formatTruncatedList } from "../../../health/acceptance/result";
-import type { HistoryCoverage } from "../clients";
+import type { CandleAndFundingCoverage } from "../clients";
 
 interface CoverageCommands {
   readonly coverage: string;
@@ -39,8 +39,8 @@ export async function judgeFeedsBeforeHandover(
     const reasons: string[] = [];
     for (const { interval, rows, missing } of cell.series) {
       if (interval === undefined || missing === 0) continue;
-      const { from } = coverageWindow("candles", settings, Date.parse(report.at), interval);
-      if (rows === 0 || !reachesBackTo(interval, (await data.edges(cell.pair, interval)).oldest, from))
+      const { from } = computeCoverageWindow("candles", settings, Date.parse(report.at), interval);
+      if (rows === 0 || !coversWindowStart(interval, (await data.edges(cell.pair, interval)).oldest, from))
         reasons.push(`${interval}: the candles do not span coverage.history`);
     }
     if (reasons.length === 0) deferred += 1;
@@ -54,9 +54,12 @@ export async function judgeFeedsBeforeHandover(
  * Checks that no candle or funding rate is missing. Skips the feeds that cannot be backfilled, in which the worker
  * handover itself may leave a gap.
  */
-export function judgeHistoryCoverage(report: CoverageReport, commands: CoverageCommands): HistoryCoverage {
+export function checkCandleAndFundingCoverage(
+  report: CoverageReport,
+  commands: CoverageCommands,
+): CandleAndFundingCoverage {
   const cells = report.cells.filter(({ feed }) => FEED_RECORDS[feed].past);
-  const holes = describeHoles(report);
+  const holes = describeExchangeCandleGaps(report);
   const except = holes.length > 0 ? `, except the exchange's own holes: ${formatTruncatedList(holes)}` : "";
   return {
     outcome: judgeCells(cells, `${report.pairs.length} pairs, every candle and funding rate${except}`, commands),

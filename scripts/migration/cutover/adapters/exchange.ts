@@ -1,6 +1,6 @@
 /** Determines the exchange hosts that a worker connects to, and the public address that it connects from. */
 import { quoted } from "../../../../contracts/shell";
-import { mostReportedAddress } from "../../../systems/public-address";
+import { selectMostReportedIpAddress } from "../../../systems/public-address";
 import type { WorkerMachine } from "./machines";
 
 /** The app's default exchange URLs (backend/src/integrations/bingx: client.ts and ws.ts). */
@@ -30,5 +30,5 @@ export async function lookUpPublicAddress(
   run: WorkerMachine["run"],
 ): Promise<string | undefined> {
   const script = `for url in ${addressServices.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
-  return mostReportedAddress(await run(script));
+  return selectMostReportedIpAddress(await run(script));
 }

@@ -1,14 +1,16 @@
 /** Checks that the platform can load the trading agent's models. A `file://` model exists only on the legacy host. */
 import { z } from "zod";
-import { AGENT_PATH, type AppReader } from "../../../../runtime/guardian/agent-runs";
+import { TRADING_AGENT_API_PATH, type AppApiGetter } from "../../../../runtime/guardian/agent-runs";
 import { fail, pass, type CheckOutcome } from "../../../command/outcome";
 
 const versionsSchema = z.array(z.object({ id: z.string(), status: z.string(), artifact_uri: z.string().nullish() }));
 const runsSchema = z.array(z.object({ status: z.string(), agent_version_id: z.string().nullish() }));
 
-export async function checkModelStorage(read: AppReader): Promise<CheckOutcome> {
-  const versions = versionsSchema.parse(await read(`${AGENT_PATH}/versions`));
-  const runs = runsSchema.parse(await read(`${AGENT_PATH}/runs`)).filter(({ status }) => status !== "stopped");
+export async function checkTradingModelsLoadable(read: AppApiGetter): Promise<CheckOutcome> {
+  const versions = versionsSchema.parse(await read(`${TRADING_AGENT_API_PATH}/versions`));
+  const runs = runsSchema
+    .parse(await read(`${TRADING_AGENT_API_PATH}/runs`))
+    .filter(({ status }) => status !== "stopped");
   // A new trading agent run uses the newest promoted model version, or else the newest version.
   const next = versions.find(({ status }) => status === "promoted") ?? versions.at(0);
   const files = versions.filter(({ artifact_uri }) => artifact_uri?.startsWith("file://"));

@@ -9,8 +9,8 @@ import type { SettingDifference } from "../../../systems/legacy/settings/compare
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import type { LegacyProcessControl, WorkerInventory } from "../clients";
 import type { ClientNode } from "../../../systems/nomad/schemas";
-import type { AppReader } from "../../../../runtime/guardian/agent-runs";
-import { checkModelStorage } from "./models";
+import type { AppApiGetter } from "../../../../runtime/guardian/agent-runs";
+import { checkTradingModelsLoadable } from "./models";
 
 export interface PreflightOptions {
   readonly nomad: NomadApi;
@@ -21,7 +21,7 @@ export interface PreflightOptions {
   /** Differences between legacy's settings and the platform's that the operator has not accepted. */
   readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
   /** Sends a read request to the app's API. Omitted if the app's settings disable the trading agent's data store. */
-  readonly readApp?: AppReader;
+  readonly readApp?: AppApiGetter;
   readonly workers: () => Promise<WorkerInventory>;
   /** Returns the Consul keys that a cutover or rollback sets but the token may not write. */
   readonly unwritableKeys: () => Promise<readonly string[]>;
@@ -117,7 +117,7 @@ export async function runPreflightChecks({
           {
             id: "legacy-models",
             title: "legacy: no model in use is a file on its host",
-            outcome: await judgeOrInconclusive(() => checkModelStorage(readApp), "see: gvfx logs api"),
+            outcome: await judgeOrInconclusive(() => checkTradingModelsLoadable(readApp), "see: gvfx logs api"),
           },
         ]
       : []),

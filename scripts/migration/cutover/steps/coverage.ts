@@ -8,7 +8,7 @@ import type { CutoverClients } from "../clients";
  * funding rates (up to 150 s), and its search for gaps. The whole repair has no time limit: it makes one request a
  * second, and each gap may need its own request.
  */
-export const REPAIR_STALL_TIMEOUT = Duration.minutes(10);
+export const BACKFILL_STALL_TIMEOUT = Duration.minutes(10);
 const POLL_INTERVAL = Duration.seconds(15);
 
 export async function waitForCoverage({
@@ -23,7 +23,7 @@ export async function waitForCoverage({
     if (outcome.verdict !== "fail") return outcome;
     const now = clients.clock.now().getTime();
     if (missingRows < fewest) {
-      [fewest, deadline] = [missingRows, now + REPAIR_STALL_TIMEOUT.milliseconds];
+      [fewest, deadline] = [missingRows, now + BACKFILL_STALL_TIMEOUT.milliseconds];
       say(`waiting for Nomad's worker to fill the gaps; rows missing: at least ${missingRows}`);
     }
     if (now >= deadline) return outcome;

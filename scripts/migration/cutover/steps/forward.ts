@@ -6,9 +6,9 @@ import type { CutoverSettings } from "../settings";
 import { markOutcomeUnchanged, type CutoverStepDefinition, type CutoverStepContext } from "../step";
 import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
 import type { CutoverClients } from "../clients";
-import { REPAIR_STALL_TIMEOUT, waitForCoverage } from "./coverage";
+import { BACKFILL_STALL_TIMEOUT, waitForCoverage } from "./coverage";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
-import { checkWorkerAndFreshData, checkWorkerReport, watchPlatformHealth } from "./watch";
+import { checkWorkerAndFreshData, checkWorkerMarketDataReport, watchPlatformHealth } from "./watch";
 
 type CutoverStep = CutoverStepDefinition<CutoverClients>;
 type Context = CutoverStepContext<CutoverClients>;
@@ -129,7 +129,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: "no candle or funding rate is missing",
       proves: "the history that strategies read is complete, apart from the exchange's own holes",
-      normal: `Nomad's worker fills legacy's gaps within minutes. The step waits until no gap has closed for ${REPAIR_STALL_TIMEOUT}`,
+      normal: `Nomad's worker fills legacy's gaps within minutes. The step waits until no gap has closed for ${BACKFILL_STALL_TIMEOUT}`,
       checkCommands: [commands.coverage],
       otherwise: ["Follow the advice below the coverage report.", commands.run, orRollBack],
       acceptable: true,
@@ -206,7 +206,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         await context.clients.recordWatch("none");
         const serving = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         const running = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
-        const ready = running.verdict === "pass" ? await checkWorkerReport(context) : running;
+        const ready = running.verdict === "pass" ? await checkWorkerMarketDataReport(context) : running;
         if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
         await context.clients.recordWatch("pass");
         await context.clients.legacy.stop("frontend");

@@ -4,7 +4,10 @@
  */
 import { Duration } from "../../../../contracts/units";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
-import { failMissingFunctions, judgeExchangeComparison } from "../../../health/acceptance/market-data-report";
+import {
+  createMissingAppExportsFailure,
+  checkMarketDataMatchesExchange,
+} from "../../../health/acceptance/market-data-report";
 import { computeGuardianStatus } from "../guardian";
 import type { CutoverSettings } from "../settings";
 import type { CutoverStepContext, StepOutcome } from "../step";
@@ -29,16 +32,17 @@ const RECHECK_INTERVAL_MS = 10_000;
  * Time allowed after the watch for the worker to compare its market data with the exchange's, which it does every five
  * minutes.
  */
-export const COMPARISON_TIMEOUT = Duration.minutes(10);
+export const MARKET_DATA_COMPARISON_TIMEOUT = Duration.minutes(10);
 
 /**
  * Checks that the app exports the functions that the preload needs, and that the market data stored by Nomad's worker
  * matches the exchange's.
  */
-export async function checkWorkerReport({ clients, signal }: Context): Promise<CheckOutcome> {
+export async function checkWorkerMarketDataReport({ clients, signal }: Context): Promise<CheckOutcome> {
   const report = await clients.workerReport(signal);
-  if (report && !(report instanceof Error) && report.missing.length > 0) return failMissingFunctions(report.missing);
-  return judgeExchangeComparison(report, clients.clock.now().getTime());
+  if (report && !(report instanceof Error) && report.missing.length > 0)
+    return createMissingAppExportsFailure(report.missing);
+  return checkMarketDataMatchesExchange(report, clients.clock.now().getTime());
 }
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
@@ -79,14 +83,14 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
     const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
     if (stop) return stop;
-    const compared = await checkWorkerReport(context);
+    const compared = await checkWorkerMarketDataReport(context);
     if (compared.verdict === "fail") return compared;
 
     const left = settings.watch.milliseconds - progress.healthyMs;
     let waitingFor = progress.pending.map((text) => text.split(":")[0]).join(", ");
     if (left <= 0 && !waitingFor && compared.verdict !== "pass") {
       uncomparedSince ??= now;
-      if (now - uncomparedSince > COMPARISON_TIMEOUT.milliseconds) return compared;
+      if (now - uncomparedSince > MARKET_DATA_COMPARISON_TIMEOUT.milliseconds) return compared;
       waitingFor = `a comparison with the exchange (${compared.detail})`;
     } else if (left <= 0 && !waitingFor) {
       const trading = await checkWorkerAndFreshData(context, settings);

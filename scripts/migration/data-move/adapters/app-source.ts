@@ -13,8 +13,8 @@ import {
   CONVEX_CONFIG_FILE,
   createGitRunner,
   DEFAULT_FUNCTIONS_FOLDER,
-  extractFunctions,
-  listDeployPaths,
+  extractConvexFunctions,
+  listConvexDeployPaths,
   type GitRunner,
 } from "../../../systems/app/repository";
 import { refuseExampleHost } from "../../../systems/example-hosts";
@@ -105,9 +105,9 @@ async function checkoutAppSource(
           `${folder} has changes in ${DEFAULT_FUNCTIONS_FOLDER} or ${CONVEX_CONFIG_FILE} that are not committed, ` +
             `and would not be deployed:\n${changed}\nCommit them and pin that commit, or discard them`,
         );
-      await listDeployPaths(git, folder, revision);
+      await listConvexDeployPaths(git, folder, revision);
     },
-    place: (to) => extractFunctions(git, folder, revision, to),
+    place: (to) => extractConvexFunctions(git, folder, revision, to),
   };
 }
 
@@ -143,11 +143,11 @@ function repositoryAppSource(
       await ensureFetched().catch((error: Error) => {
         throw new Error(`${error.message}. A local checkout also works: --app-source FOLDER`);
       });
-      await listDeployPaths(git, cache, revision);
+      await listConvexDeployPaths(git, cache, revision);
     },
     place: async (to) => {
       await ensureFetched();
-      await extractFunctions(git, cache, revision, to);
+      await extractConvexFunctions(git, cache, revision, to);
     },
   };
 }

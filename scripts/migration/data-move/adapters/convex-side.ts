@@ -5,14 +5,14 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { ProgressReporter } from "../../../command/progress";
 import { isTooLargeToQuery } from "../../../data/convex/query-limit";
 import { openSnapshot } from "../../../data/snapshot/open";
-import { compareSnapshotWithInstance, describeCountedTables } from "../../../data/convex/comparison";
+import { compareSnapshotWithInstance, describeUnsampledTables } from "../../../data/convex/comparison";
 import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
 import type { ConvexClients } from "../../../data/convex/sides";
 import { estimateDataSize } from "../../../data/convex/size";
 import { planSqliteExport } from "../../../data/convex/sqlite-export";
-import { createWriteMarker, findTablesWrittenSince } from "../../../data/convex/write-marker";
+import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../../data/convex/write-marker";
 import type { ConvexAdminClient } from "../clients";
 import type { SnapshotValidator } from "./snapshot-validator";
 
@@ -55,7 +55,7 @@ export function createConvexAdminClient(
     counts: async () => new Map([...(await instance.counts())].filter(([, rows]) => rows > 0)),
     size: (counts) => estimateDataSize(instance, counts),
     sqliteExport: () => planSqliteExport(instance, LEGACY_EXPORTS),
-    markWrites: () => createWriteMarker(instance, signal).catch(ignoreUnlessInterrupted),
+    markWrites: () => createChangeLogCheckpoint(instance, signal).catch(ignoreUnlessInterrupted),
     writtenSince: (marker) => findTablesWrittenSince(instance, marker, signal).catch(ignoreUnlessInterrupted),
     imports: async () =>
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
@@ -108,7 +108,7 @@ export function createConvexAdminClient(
           progress,
           signal,
         });
-        for (const line of describeCountedTables(tables, side)) say(line);
+        for (const line of describeUnsampledTables(tables, side)) say(line);
         return problems.map(({ place, what, more }) => `${place}: ${what}${more ? `, and ${more} more like it` : ""}`);
       } finally {
         await snapshot.close();

@@ -15,7 +15,7 @@ export function selectImportedSnapshot({ fact }: Pick<DataMoveStepContext, "fact
 }
 
 /** Writes the snapshot to import, and verifies that it differs from the complete one only by the archived rows. */
-export async function createReducedSnapshot(
+export async function createSnapshotWithoutMarketData(
   { clients, file }: DataMoveStepContext,
   complete: ExportedSnapshot,
 ): Promise<ExportedSnapshot> {
@@ -36,7 +36,7 @@ export async function createReducedSnapshot(
  * Copies the complete snapshot to both app nodes. It runs after trading has resumed, because the upload may be slow.
  * Until then, legacy's own Convex still has the archived rows.
  */
-export const keepArchiveStep: DataMoveStep<"archive"> = {
+export const copyArchiveToNodesStep: DataMoveStep<"archive"> = {
   id: "archive",
   title: "With archiveMarketData, copy the complete export to both app nodes",
   phase: "thaw",

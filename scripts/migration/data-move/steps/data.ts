@@ -5,7 +5,7 @@ import { leaveImportMode, withImportMode } from "../../../data/convex/import-mod
 import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { ConvexAdminClient, TimescaleMover } from "../clients";
-import { createReducedSnapshot, selectImportedSnapshot } from "./archive";
+import { createSnapshotWithoutMarketData, selectImportedSnapshot } from "./archive";
 import { undoImport } from "./erase";
 import { requireNoWritesSinceFreeze } from "./write-activity";
 import {
@@ -58,7 +58,9 @@ export const exportStep: DataMoveStep<"export"> = {
       tables: report.tables,
       files: report.files,
     };
-    return archive ? { ...complete, imported: await createReducedSnapshot(context, complete), legacyMarker } : complete;
+    return archive
+      ? { ...complete, imported: await createSnapshotWithoutMarketData(context, complete), legacyMarker }
+      : complete;
   },
 };
 

@@ -29,7 +29,7 @@ const POLL_INTERVAL = Duration.seconds(2);
 type Variables = ReadonlyMap<string, string>;
 
 /** Decides whether the move may erase the platform's Convex, and whether it does so before its import. */
-export function planErasure(
+export function planTargetConvexErasure(
   source: { readonly variables: Variables },
   target: { readonly variables: Variables; readonly imports: readonly string[] },
   verdict: string | undefined,
@@ -47,7 +47,7 @@ export function planErasure(
 export const NOT_ERASED_NOTICE =
   "The platform's Convex is not erased, because its variables differ from legacy's or an earlier move has completed. The replaced data will still use disk space.";
 
-export const eraseTargetStep: DataMoveStep<"erase"> = {
+export const eraseTargetConvexStep: DataMoveStep<"erase"> = {
   id: "erase",
   title: "Erase earlier imports from the platform's Convex",
   phase: "prepare",

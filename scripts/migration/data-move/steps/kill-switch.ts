@@ -11,7 +11,7 @@ import { findEnabledTimescaleFlags } from "./safety-checks";
 import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
 import { waitForHealthyApi } from "./stop-writers";
 import { settleOrders } from "./open-orders";
-import { applyRewindHalt, moveHaltReason } from "./rewind-halt";
+import { enablePostUndoKillSwitch, formatDataMoveHaltReason } from "./rewind-halt";
 
 /**
  * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
@@ -67,7 +67,7 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
     if (!killSwitch) return {};
     const now = await api.killSwitch();
     // If `gvfx trading halt` enabled the switch, keep its reason throughout the move.
-    const reason = now.enabled && parseKillSwitchReason(now.reason) ? now.reason : moveHaltReason(move);
+    const reason = now.enabled && parseKillSwitchReason(now.reason) ? now.reason : formatDataMoveHaltReason(move);
     for (const agent of agents) await api.setKillSwitch(agent, { enabled: true, reason });
     if (!(await api.killSwitch()).enabled)
       throw new Error(
@@ -79,7 +79,7 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
     const halt = context.rewindHalt();
     if (!halt) return restoreKillSwitch(context);
     await waitForHealthyApi(context.clients, context.signal);
-    return applyRewindHalt(context, halt);
+    return enablePostUndoKillSwitch(context, halt);
   },
 };
 
@@ -100,13 +100,13 @@ export async function restoreKillSwitch({
   const [now, halt] = await Promise.all([clients.api.killSwitch(), clients.keys.halt()]);
   // A `gvfx trading halt` issued during the move exists only in Consul, so apply it to the kill switch now. A kill
   // switch that was enabled earlier for another reason is restored below.
-  if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled))) {
+  if (halt && (!now.enabled || (now.reason === formatDataMoveHaltReason(move) && !noted.killSwitch.enabled))) {
     for (const agent of noted.agents)
       await clients.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
     say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
     return;
   }
-  if (now.enabled && now.reason !== moveHaltReason(move)) {
+  if (now.enabled && now.reason !== formatDataMoveHaltReason(move)) {
     if (!noted.killSwitch.enabled || now.reason !== noted.killSwitch.reason)
       say(
         `the kill switch is on for another reason (${now.reason ?? "none is given"}), and was left on. An operator has halted trading since the move did, and has to switch it off`,
@@ -121,7 +121,7 @@ export async function restoreKillSwitch({
   }
   for (const agent of noted.agents) await clients.api.setKillSwitch(agent, noted.killSwitch);
   const stored = await clients.api.killSwitch();
-  if (stored.enabled && stored.reason === moveHaltReason(move))
+  if (stored.enabled && stored.reason === formatDataMoveHaltReason(move))
     throw new Error(
       "trading is still halted by this move: the API did not store the kill switch. Fix: check backend-api.log on the legacy host",
     );
@@ -189,9 +189,9 @@ async function reenableKillSwitch({
 }: DataMoveStepContext): Promise<KillSwitchSetting | undefined> {
   const [agents, now] = await Promise.all([api.agents(), api.killSwitch()]);
   // Keep an existing reason: it distinguishes an operator's emergency stop from the move's own halt.
-  const emergency = now.enabled && now.reason !== moveHaltReason(move) ? now : undefined;
+  const emergency = now.enabled && now.reason !== formatDataMoveHaltReason(move) ? now : undefined;
   for (const agent of new Set([...(maybe("note-trading")?.agents ?? []), ...agents]))
-    await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: moveHaltReason(move) });
+    await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: formatDataMoveHaltReason(move) });
   if (!(await api.killSwitch()).enabled)
     throw new Error("the API accepted the kill switch, but its stored configuration shows that it is off");
   return emergency;

@@ -7,10 +7,10 @@ import { formatEstimate } from "../estimate-format";
 import {
   assessHaltRisk,
   describeHaltRisk,
-  describeUnreadRows,
-  findUnreadRows,
+  describeUnusedConvexRows,
+  countUnusedConvexRows,
   type HaltRisk,
-  type UnreadRows,
+  type UnusedConvexRowCounts,
 } from "../risk";
 import type { DataMoveStepContext, MoveSettings } from "../step";
 import { measureDataSize } from "./capacity";
@@ -19,7 +19,7 @@ import { measureDataSize } from "./capacity";
  * The preflight's findings about the trading halt. Every field is unset if another problem prevents determining which
  * data would be moved.
  */
-export interface HaltFindings {
+export interface TradingHaltForecast {
   readonly estimate?: TradingHaltEstimate;
   /**
    * Estimated halt without and with `dataMove.archiveMarketData`. Set only if Convex has market data rows that the app
@@ -27,7 +27,7 @@ export interface HaltFindings {
    */
   readonly alternatives?: { readonly fullSeconds: number; readonly archiveSeconds: number };
   readonly risk?: HaltRisk;
-  readonly unreadRows?: UnreadRows;
+  readonly unreadRows?: UnusedConvexRowCounts;
   /** Set if legacy's Convex is on SQLite. */
   readonly sqlite?: SqliteExportPlan;
   /** Why the data's size could not be read. */
@@ -40,7 +40,7 @@ interface LegacyData {
   readonly movesPostgres: boolean;
 }
 
-export async function assessHalt(
+export async function forecastTradingHalt(
   {
     clients,
     settings,
@@ -48,13 +48,13 @@ export async function assessHalt(
     measurements = [],
   }: Pick<DataMoveStepContext, "clients" | "settings" | "options" | "measurements">,
   { counts, sqlite, movesPostgres }: LegacyData,
-): Promise<HaltFindings> {
+): Promise<TradingHaltForecast> {
   const size = {
     ...(await measureDataSize(clients, counts, movesPostgres)),
     ...(sqlite && { reloadedRows: sqlite.reloadedRows }),
   };
   const full = estimateTradingHalt(size, settings.quietFor, measurements);
-  const unreadRows = findUnreadRows(counts, settings.switchesOn);
+  const unreadRows = countUnusedConvexRows(counts, settings.switchesOn);
   const findings = { sqlite, unreadRows, risk: await assessHaltRisk(clients.api, options.appCannotTrade) };
   if (!settings.archiveMarketData && !unreadRows[STORE_SWITCHES.marketData]) return { ...findings, estimate: full };
   const imported = await clients.source.size(
@@ -69,7 +69,7 @@ export async function assessHalt(
 }
 
 export function describeHaltEstimate(
-  { estimate, alternatives, risk, unreadRows = {}, sqlite, estimateError }: HaltFindings,
+  { estimate, alternatives, risk, unreadRows = {}, sqlite, estimateError }: TradingHaltForecast,
   settings: MoveSettings,
 ): string[] {
   if (!estimate)
@@ -84,6 +84,6 @@ export function describeHaltEstimate(
       : []),
     ...(sqlite ? [describeSqliteExport(sqlite)] : []),
     ...(risk ? describeHaltRisk(risk) : []),
-    ...describeUnreadRows(unreadRows),
+    ...describeUnusedConvexRows(unreadRows),
   ];
 }

@@ -16,11 +16,11 @@ import { formatBytes } from "../../../command/format";
 import { readLegacySettings } from "../../legacy-settings";
 import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
-import { NOT_ERASED_NOTICE, planErasure } from "./erase";
+import { NOT_ERASED_NOTICE, planTargetConvexErasure } from "./erase";
 import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./kill-switch";
 import { findStuckOrderProblems } from "./open-orders";
 import { envFileProblems, inspectEnvFiles, timescaleFlagProblems, timescaleProblems } from "./preflight-env";
-import { assessHalt, describeHaltEstimate, type HaltFindings } from "./preflight-halt";
+import { forecastTradingHalt, describeHaltEstimate, type TradingHaltForecast } from "./preflight-halt";
 import {
   requireHostReachesTargetConvex,
   isLegacyConvexUrl,
@@ -57,7 +57,7 @@ export const preflightStep: DataMoveStep<"preflight"> = {
 export const describeSkippedTimescaleObject = (what: string): string =>
   `not moved, because the platform's Postgres has no Timescale: ${what}`;
 
-interface PreflightFindings extends HaltFindings, SettingFindings {
+interface PreflightFindings extends TradingHaltForecast, SettingFindings {
   readonly facts: DataMoveStepResults["preflight"] | undefined;
   readonly problems: readonly string[];
   /** Unset if the data's size or the nodes' disks could not be read. */
@@ -209,9 +209,9 @@ export async function runPreflight({
   const sqlite =
     source && host && (await tryCheck("the store of legacy's Convex", () => clients.source.sqliteExport()));
   if (sqlite) problems.push(...findSqliteExportProblems(sqlite, options.acceptLowMemory === true));
-  const halt: HaltFindings =
+  const halt: TradingHaltForecast =
     source && host && files
-      ? await assessHalt(
+      ? await forecastTradingHalt(
           { clients, settings, options, measurements },
           { counts: source.counts, sqlite, movesPostgres: timescale.length > 0 },
         ).catch((error: Error) => ({ estimateError: error.message }))
@@ -221,7 +221,8 @@ export async function runPreflight({
     problems.push(
       `the size of legacy's data cannot be read (${halt.estimateError}), so the import might fill a disk. Fix: resolve that, and retry`,
     );
-  const erasure = source && target && evidence && usage && planErasure(source, target, evidence.verdict, usage);
+  const erasure =
+    source && target && evidence && usage && planTargetConvexErasure(source, target, evidence.verdict, usage);
   const capacity = halt.estimate && usage && planImportCapacity(halt.estimate.size, usage, erasure?.beforeImport);
   if (capacity) problems.push(...findCapacityProblems(capacity));
   const comparison: SettingFindings = files

@@ -12,16 +12,18 @@ import { RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-compariso
 import type { DataMoveStepContext, MoveSettings } from "../step";
 
 /** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
-export const moveHaltReason = (move: string): string => `data move ${move}`;
+export const formatDataMoveHaltReason = (move: string): string => `data move ${move}`;
 
 /** Returns the undo's closing message: trading stays halted, and how to resume it. */
-export const describeRewindHalt = ({ resumeTrading }: Pick<MoveSettings["commands"], "resumeTrading">): string[] => [
+export const describePostUndoTradingHalt = ({
+  resumeTrading,
+}: Pick<MoveSettings["commands"], "resumeTrading">): string[] => [
   "Trading is halted until you resume it, because the undo discarded the trades since the thaw.",
   `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${resumeTrading}`,
 ];
 
 /** Stores the halt in Consul, where the gateways and the guardian enforce it. Returns the active halt. */
-export async function recordRewindHalt({ clients, move, say }: DataMoveStepContext): Promise<TradingHalt> {
+export async function recordPostUndoTradingHalt({ clients, move, say }: DataMoveStepContext): Promise<TradingHalt> {
   const wanted = {
     since: clients.clock.now().toISOString(),
     reason: `the undo of data move ${move} discarded the trades since the thaw; reconcile with the exchange`,
@@ -36,14 +38,18 @@ export async function recordRewindHalt({ clients, move, say }: DataMoveStepConte
 }
 
 /** Enables legacy's kill switch with the halt's reason, so that only `gvfx trading resume` clears it. */
-export async function applyRewindHalt(
+export async function enablePostUndoKillSwitch(
   { clients: { api }, optionalFact, emergencyStop, move, say }: DataMoveStepContext,
   halt: TradingHalt,
 ): Promise<void> {
   const noted = optionalFact("note-trading");
   // Keep the reason of an operator's emergency stop, so that `gvfx trading resume` does not clear that stop.
   const emergency = [await api.killSwitch(), emergencyStop(), noted?.killSwitch].find(
-    (it) => it && isKillSwitchLatched(it) && it.reason !== moveHaltReason(move) && !parseKillSwitchReason(it.reason),
+    (it) =>
+      it &&
+      isKillSwitchLatched(it) &&
+      it.reason !== formatDataMoveHaltReason(move) &&
+      !parseKillSwitchReason(it.reason),
   );
   if (emergency)
     say(
