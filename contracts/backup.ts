@@ -48,7 +48,10 @@ export const RECOPIED_TAG = "gvfx-recopied";
 /** Folder shared by the tasks of a backup run, and the root of all paths inside a snapshot. */
 export const RUN_FOLDER = "/alloc/data";
 
-/** Folder in which the tasks of a backup run record their results for each other. It is not included in snapshots. */
+/**
+ * Folder in which the tasks of a backup run record their results for each other. It is not included in snapshots.
+ * @deprecated Kept only because it was released.
+ */
 export const STEPS_FOLDER = `${RUN_FOLDER}/steps`;
 
 /** Paths inside a base backup's restic snapshot. */
@@ -77,7 +80,10 @@ export function objectPath(bucket: string, key: string): string {
   return `${BACKUP_PATHS.objects}/${bucket}/${key}`;
 }
 
-/** Returns the path of the Nomad, Consul or Vault snapshot inside a restic snapshot. */
+/**
+ * Returns the path of the Nomad, Consul or Vault snapshot inside a restic snapshot.
+ * @deprecated Kept only because it was released.
+ */
 export function clusterSnapshotPath(of: ClusterSnapshot): string {
   return `${BACKUP_PATHS.cluster}/${of}.snap`;
 }

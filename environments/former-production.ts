@@ -4,10 +4,12 @@
  */
 import { production as example, type InputWithVault } from "./example";
 
+const { caFile: _renamed, ...nomad } = example.nomad;
+
 export const production: InputWithVault = {
   ...example,
   nomad: {
-    ...example.nomad,
+    ...nomad,
     rotationFile: "environments/production.rotation.json",
     authorityFile: "environments/production.ca.pem",
   },

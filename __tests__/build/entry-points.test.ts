@@ -15,6 +15,17 @@ test("main.ts loads the stacks, and nothing of the CLI", () => {
   expect(files.filter((file) => file.startsWith("scripts/"))).toEqual([]);
 });
 
+test("a daily command loads no drill, generator or lab command, and of the migration only its hooks", () => {
+  const options = { bundle: true, metafile: true, write: false, platform: "node", packages: "external" } as const;
+  const { inputs } = buildSync({ entryPoints: ["scripts/gvfx.ts"], ...options }).metafile;
+  const loaded = new Set(["scripts/gvfx.ts"]);
+  for (const file of loaded)
+    for (const { path, kind } of inputs[file]?.imports ?? []) if (kind !== "dynamic-import") loaded.add(path);
+  expect(loaded).toContain("scripts/health/status/command.ts");
+  const optional = [...loaded].filter((file) => /^(lab|scripts\/(lab|drill|build|migration))\//.test(file));
+  expect(optional).toEqual(["scripts/migration/hooks.ts"]);
+});
+
 test("images/ loads only its own files", () => {
   const programs = readdirSync("images").flatMap((name) => (/\.[cm]?[jt]s$/.test(name) ? `images/${name}` : []));
   expect(programs).toContain("images/build.mjs");

@@ -1,10 +1,25 @@
-/** Every function, class and constant that a release exported still exists. record-exports.mjs adds a release. */
+/**
+ * The public API exists, and so does every function, class and constant of the releases up to 1.2.0.
+ * released-exports.json lists those, and does not grow: a later export is internal unless the manual lists it.
+ */
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import released from "./released-exports.json";
 
 const load = createRequire(__filename);
 
-test.each(Object.entries(released))("%s still has every released export", (file, names) => {
+const table = readFileSync("docs/guides/upgrading.md", "utf8").matchAll(/^\| `([\w/-]+)\.ts` \| ([^|]+) \|/gm);
+const listed = [...table].map(
+  ([, file, names]) => [file, [...names.matchAll(/`(\w+)`/g)].map(([, name]) => name)] as const,
+);
+
+test("the manual lists every function that main.ts imports as public", () => {
+  const imported = [...readFileSync("main.ts", "utf8").matchAll(/^import \{ (\w+) \}/gm)].map(([, name]) => name);
+  expect(imported.length).toBeGreaterThan(0);
+  expect(listed.flatMap(([, names]) => names)).toEqual(expect.arrayContaining(imported));
+});
+
+test.each([...listed, ...Object.entries(released)])("%s still has every released export", (file, names) => {
   const exported = load(`../../${file}.ts`) as Record<string, unknown>;
   expect(names.filter((name) => exported[name] === undefined)).toEqual([]);
 });

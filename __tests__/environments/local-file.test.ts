@@ -11,6 +11,7 @@ import {
   environmentSelector,
   requireUnusedEnvironmentName,
 } from "../../environments/load";
+import { withCurrentNames } from "../../environments/renamed-fields";
 import { problem } from "../command/support/problem";
 import { isUneditedExample } from "./support/unedited-example";
 import formerFiles from "./releases/6530c7e.json";
@@ -93,5 +94,5 @@ test.each([
     rehearsalCpuMhz: 500,
   };
   const dataPlane = { ...former.dataPlane, backup: { ...added, ...former.dataPlane.backup } };
-  expect(readEnvironmentFile(file)).toEqual({ ...former, images, dataPlane });
+  expect(withCurrentNames(readEnvironmentFile(file))).toEqual(withCurrentNames({ ...former, images, dataPlane }));
 });

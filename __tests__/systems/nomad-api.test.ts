@@ -30,7 +30,7 @@ async function nomad(...answers: (readonly [status: number, text: string] | "cut
 }
 const api = (addresses: readonly string[], patience = Duration.seconds(5)) =>
   new NomadApi({ addresses, namespace: "gvfx", token: "t", leaderTimeout: patience });
-const HEALTHY = [200, '{"well":true}'] as const;
+const HEALTHY = [200, '{"healthy":true}'] as const;
 const NOBODY = "http://127.0.0.1:1";
 
 test("uses the first server that responds, in the environment's namespace", async () => {

@@ -1,4 +1,7 @@
 import { programModules } from "./program";
 
-/** Source text of the guardian program, by file name. */
+/**
+ * Source text of the guardian program, by file name.
+ * @deprecated Kept only because it was released.
+ */
 export const GUARDIAN_SOURCE: Readonly<Record<string, string>> = programModules("guardian");

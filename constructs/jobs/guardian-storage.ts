@@ -30,5 +30,8 @@ export function selectMonitoredJobs(records: readonly JobRecord[]): Severities {
   );
 }
 
-/** The platform's own periodic jobs whose failed runs raise an alert, with the alert's severity. */
+/**
+ * The platform's own periodic jobs whose failed runs raise an alert, with the alert's severity.
+ * @deprecated Kept only because it was released.
+ */
 export const MONITORED_PERIODIC_JOBS: Severities = selectMonitoredJobs(JOB_RECORDS);

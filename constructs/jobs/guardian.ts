@@ -31,6 +31,7 @@ import { secretEnvTemplate } from "./templates";
 /** Progress deadline of the guardian's deployment: enough for a ten-minute outage and the startup after it. */
 const PROGRESS_DEADLINE = Duration.minutes(15);
 
+/** @deprecated Import from the module that defines it. */
 export { GUARDIAN_PORT };
 
 export function guardianJob(env: Environment, lock: ImageLock): JobSpec {

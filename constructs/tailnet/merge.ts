@@ -40,6 +40,7 @@ import type { MergeSubject } from "./merge-subject";
 /** @deprecated Import from merge-subject.ts. */
 export type { MergeSubject } from "./merge-subject";
 
+/** @deprecated Import from the module that defines it. */
 export { MERGE, type MergeInput, type MergeLocals } from "./merge-input";
 
 /**
@@ -177,6 +178,7 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
 /**
  * Returns the Terraform locals of the tailnet policy merge, for a caller that has policy entries but no `Environment`.
  * Every port of the caller's tags is treated as a platform port.
+ * @deprecated Kept only because it was released.
  */
 export function mergeLocals(input: MergeInput): MergeLocals {
   return { ...policyLocals(subjectOf(input), input), ...anyPortLocals(input) } as MergeLocals;

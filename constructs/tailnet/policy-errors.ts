@@ -6,6 +6,7 @@ import { admits, CONNECTION, hostOf, mayReach, namesOfDevices, portOf, TARGET } 
 import { needsMarker } from "./policy";
 import type { AccessGrant, AccessTest, TailnetPolicy } from "./policy-types";
 
+/** @deprecated Import from the module that defines it. */
 export { mayReach };
 
 /** Selectors that match an unbounded set of devices. */

@@ -13,6 +13,7 @@ import type { AccessTest, AccessGrant, TailnetEnvironment, TailnetPolicy } from 
 /** @deprecated Import from policy-types.ts. */
 export type { TailnetEnvironment, AccessGrant, AccessTest, TailnetTags, TailnetPolicy } from "./policy-types";
 
+/** @deprecated Import from the module that defines it. */
 export { legacyHasOwnHost, legacyIsTagged, tailnetTags };
 
 /** Returns whether the environment's network is a tailnet. Only such an environment has an access policy. */

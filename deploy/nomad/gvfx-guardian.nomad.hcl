@@ -184,6 +184,7 @@ job "gvfx-guardian" {
             "environment": "production",
             "givenUpJobs": {
               "alertAfter": 3,
+              "checkIntervalMs": 10000,
               "firstPauseMs": 15000,
               "ids": [
                 "gvfx-postgres",
@@ -199,8 +200,7 @@ job "gvfx-guardian" {
                 "gvfx-images",
                 "gvfx-metrics"
               ],
-              "longestPauseMs": 60000,
-              "lookIntervalMs": 10000
+              "longestPauseMs": 60000
             },
             "keys": {
               "claims": "gvfx/evidence/data-move.lock",
@@ -318,13 +318,13 @@ job "gvfx-guardian" {
               "runTimeoutMs": 1800000
             },
             "spread": {
+              "checkIntervalMs": 5000,
               "ids": [
                 "gvfx-api",
                 "gvfx-frontend",
                 "gvfx-rl-service"
               ],
               "longestPauseMs": 3600000,
-              "lookIntervalMs": 5000,
               "settledMs": 15000
             },
             "storage": {
@@ -347,13 +347,13 @@ job "gvfx-guardian" {
             "summaryIntervalMs": 3456000,
             "systemJobs": {
               "alertAfter": 3,
+              "checkIntervalMs": 5000,
               "firstPauseMs": 30000,
               "ids": [
                 "gvfx-gateway",
                 "gvfx-backup-stream"
               ],
-              "longestPauseMs": 600000,
-              "lookIntervalMs": 5000
+              "longestPauseMs": 600000
             },
             "triggers": {
               "apiErrorRatio": {

@@ -29,7 +29,7 @@ test("the image builder's help text is loaded for the terminology check", () => 
 });
 
 test.each([
-  ["CA", /\b(the|an|its|Nomad's) authority\b|\bauthorities\b|\bauthorityFile\b|(gvfx|--|rotate) authority\b/i],
+  ["CA", /\b(the|an|its|Nomad's) authority\b|\bauthorities\b|\.authorityFile\b|(gvfx|--|rotate) authority\b/i],
   ["healthy", /\b(is|are|not) well\b(?!-)|\bunwell\b/i],
   // "mend" in quotes is a JSON field.
   ["fix", /(?<!["`])\bmend(s|ed)?\b/i],

@@ -46,6 +46,7 @@ describe("the double's own endpoints", () => {
       requests: { "GET /openApi/swap/v2/quote/ticker": 1 },
       peak: { perSecond: 1, per10Seconds: 1, perSecondPerEndpoint: 1 },
       refused: 0,
+      errorBans: 0,
     });
     expect((await ask(exchange, "GET", "/lab/connections")).body).toMatchObject({
       connections: [{ address: "10.0.0.5", topics: 40 }],

@@ -44,5 +44,5 @@ test("another editor's change is kept when a key is reverted", () => {
   expect(restoreAssignments("NEW=1\nCONVEX_URL=http://new\n", "CONVEX_URL='http://old' # here\n", ["CONVEX_URL"])).toBe(
     "NEW=1\nCONVEX_URL='http://old' # here\n",
   );
-  expect(() => restoreAssignments("A=1\n", "CONVEX_URL=x\n", ["CONVEX_URL"])).toThrow(/CONVEX_URL.*\b0\b.*\b1\b/);
+  expect(() => restoreAssignments("A=1\n", "CONVEX_URL=x\n", ["CONVEX_URL"])).toThrow(/CONVEX_URL.* from 1 to 0/);
 });

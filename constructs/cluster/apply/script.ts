@@ -22,6 +22,7 @@ import { MAIN } from "./main";
 import { ownershipSettings, REFUSE_FOREIGN_NODE } from "./ownership";
 import { QUORUM } from "./quorum";
 
+/** @deprecated Import from the module that defines it. */
 export { quoted };
 
 /**

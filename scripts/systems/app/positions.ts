@@ -48,9 +48,12 @@ export async function readPositions(connection: Connection): Promise<PositionsRe
   const answer = await read(POSITIONS_PATH).catch((cause: unknown) => {
     if (!errorMessage(cause).endsWith(" 404")) throw cause;
     const fix = `${gvfxInvocation(connection.env.name)} deploy app`;
-    throw new Error(`the app's API cannot report positions: an earlier gvfx version deployed it. Fix: ${fix}`, {
-      cause,
-    });
+    throw new Error(
+      `the app's API cannot report positions: an earlier version of the platform deployed it. Fix: ${fix}`,
+      {
+        cause,
+      },
+    );
   });
   const { data } = readingSchema.safeParse(answer);
   if (!data) throw new Error("the API's reading of the positions has an unknown format");
