@@ -78,7 +78,8 @@ function initFlags(): string {
     coverage,
     "alerts.deadManInterval": alerts.deadManInterval,
     ...Object.fromEntries(Object.entries(moveSettings).map(([name, value]) => [`dataMove.${name}`, value])),
-    cutover,
+    // The baseline comes from legacy's double, which does none of the real app's work.
+    cutover: { ...cutover, ...(readAppCheckoutSettings(process.env) && { perfAtMostRatio: 20 }) },
   };
   return [
     "--nodes server-1,server-2 --witness witness --ssh-user root --legacy trader@legacy --adopt-nomad",

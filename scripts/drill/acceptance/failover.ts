@@ -2,7 +2,7 @@
  * `gvfx drill failover`: drains an app node, then the worker's node. Each time, the jobs must move to the other node
  * and regain their replica counts.
  */
-import { jobsOf } from "../../../contracts/services";
+import { JOBS, jobsOf } from "../../../contracts/services";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage, formatDuration } from "../../command/format";
@@ -163,7 +163,10 @@ function judgeIngestionGap(ms: number | undefined): CheckOutcome {
   if (ms === undefined) return fail("no row was written since the drain began", `${fix}; check this computer's clock`);
   return ms <= MAX_INGESTION_GAP_MS
     ? pass(`${ms} ms`)
-    : fail(`${ms} ms, and ${MAX_INGESTION_GAP_MS} ms are allowed`, fix);
+    : fail(
+        `${ms} ms, and ${MAX_INGESTION_GAP_MS} ms are allowed`,
+        `a busy node delays the worker's start, so check its CPU load; ${fix}`,
+      );
 }
 
 /**
@@ -210,7 +213,8 @@ async function evacuateNode(
 }
 
 /**
- * Imitates a drain: stops one allocation per job, and the next once its replacement is healthy.
+ * Imitates a drain: stops one allocation per job, and the next once its replacement is healthy. The worker moves first
+ * and alone, because its start is part of the ingestion gap, and three other starts would compete with it for the CPU.
  * @returns the failed outcome, or undefined on success
  */
 async function migrateAllocations(
@@ -222,7 +226,9 @@ async function migrateAllocations(
   for (;;) {
     signal.throwIfAborted();
     const before = await cluster.healthyAllocations();
-    const round = MOVABLE_JOBS.flatMap((job) => before.find((copy) => copy.job === job && copy.node === node) ?? []);
+    const left = MOVABLE_JOBS.flatMap((job) => before.find((copy) => copy.job === job && copy.node === node) ?? []);
+    const worker = left.filter(({ job }) => job === JOBS.worker);
+    const round = worker.length > 0 ? worker : left;
     if (round.length === 0) return undefined;
     for (const { id } of round) await cluster.stopAllocation(id);
     const stopped = new Set(round.map(({ id }) => id));
