@@ -3,10 +3,10 @@ import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import type { TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
+import { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
 
-/** Cutover gates (checks with a recorded verdict) that a deploy may require to have passed. */
-export const EVIDENCE_GATES = ["data-move", "watch"] as const;
-export type EvidenceGate = (typeof EVIDENCE_GATES)[number];
+/** @deprecated Import from evidence.ts. */
+export { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
 
 /** Reads the cutover gates' verdicts from Consul, for use in Terraform preconditions. */
 export class Evidence extends Construct {

@@ -3,7 +3,7 @@
  * Without state or providers, it infers each action from the configuration. Has no side effects.
  */
 import { protectedResource } from "../../../constructs/guardrails/protected";
-import { unescapeTemplates } from "../../../constructs/nomad/job";
+import { unescapeTemplates } from "../../../contracts/escaping";
 import { IMAGE_VERSIONS_OUTPUT } from "../../../contracts/images";
 import { pluralize } from "../../command/format";
 import { isRecord, parseJson } from "../../command/json";

@@ -2,7 +2,7 @@
  * Saves and restores the cutover's switches, evidence and ledger. They are written at run time, so no deploy recreates
  * them. Without them, a rebuilt platform sends its users to legacy, and refuses `legacy.retired`.
  */
-import { EVIDENCE_GATES } from "../../../constructs/cutover/evidence";
+import { EVIDENCE_GATES } from "../../../contracts/evidence";
 import { kvPaths } from "../../../contracts/kv";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { isDeepStrictEqual } from "node:util";
