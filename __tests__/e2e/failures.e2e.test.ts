@@ -124,7 +124,7 @@ describeUnless(labMissing(), "failures", () => {
     });
   }, 300_000);
 
-  test("a node container survives a restart of its container: SSH, engine, agents and jobs are back", async () => {
+  test("after a node's container restarts, its SSH, Docker, Consul, Nomad and gateway run again", async () => {
     const began = Date.now();
     await gvfxLab("break", "restart", "server-2");
     await eventually(120, async () => {

@@ -205,13 +205,13 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
     }
   });
 
-  test("one deploy, with no edit in between, ends with a platform that works", async () => {
+  test("doctor, deploy and smoke succeed on blank nodes with no edit in between, and a second deploy changes nothing", async () => {
     writeEnvironment(operatorsEnvironment());
     for (const line of LINES) process.stderr.write(`$ ${line}\n${await typed(line)}\n`);
     expect(await typed("npm run gvfx -- deploy --yes")).not.toContain("Apply complete");
   }, 1_800_000);
 
-  test("with the reader's token and the nodes' key, the platform shows as healthy, except for a first backup that is not due yet", async () => {
+  test("with only read access to Nomad and the nodes' SSH key, logs and exec work, and status reports no problem but the missing first backup", async () => {
     const output = ["-chdir=cdktf.out/stacks/foundation", "output", "-raw", "reader-token"];
     const NOMAD_TOKEN = (await run("terraform", output, { cwd: checkout })).output;
     const gvfx = (...args: string[]) =>

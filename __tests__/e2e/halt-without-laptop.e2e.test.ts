@@ -20,7 +20,7 @@ import {
 import { Operator } from "./support/runbook";
 import { step } from "./support/sequence";
 
-describeUnless(dataTestsMissing(), "a halt without the laptop", () => {
+describeUnless(dataTestsMissing(), "halting trading without the gvfx CLI", () => {
   const scenario = new HaltScenario();
   const section = new Operator(LAB).section("docs/runbooks/stop-trading.md", "Without the laptop");
   const [viaApp, viaConsul, verify] = [...section.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block);
@@ -33,7 +33,7 @@ describeUnless(dataTestsMissing(), "a halt without the laptop", () => {
     await request("http://127.0.0.1:18080/lab/reset", { method: "POST" });
   });
 
-  step("the exchange accepts an order", 6, async () => {
+  step("setup: before any halt, an order sent to the app reaches the exchange", 6, async () => {
     await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
     await scenario.start();
   });
@@ -60,12 +60,12 @@ describeUnless(dataTestsMissing(), "a halt without the laptop", () => {
     await scenario.resume();
   }
 
-  step("a user's device halts through the app, without a token", 5, async () => {
+  step("a user's device halts trading through the app's API, without a token", 5, async () => {
     await follow("device", viaApp);
     await expectBothLayers();
   });
 
-  step("an operator's device halts through Consul, with the cutover operator's token", 5, async () => {
+  step("an operator's device halts trading through Consul's API, with the cutover operator's token", 5, async () => {
     const login = `export CURL_CA_BUNDLE=$(mktemp); echo ${quoted(access().consul.caPem!)} >$CURL_CA_BUNDLE
       CONSUL=https://${environment.consul.servers[0]}:8501
       TOKEN=${readStackOutputs(environment, "cutover")!["operator-consul-token"]!.value}`;

@@ -101,7 +101,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     await Promise.all([recorder?.close(), trading.attempts?.stop()]);
   });
 
-  step("deploy: legacy runs the worker, and Nomad's stands by", 20, async () => {
+  step("deploy: the legacy host runs the only active worker, and the worker on Nomad is on standby", 20, async () => {
     // Removes the journal of an earlier lab.
     rmSync(movesFolder(environment.name), { recursive: true, force: true });
     await gvfx("lab up --owner legacy");
@@ -117,54 +117,66 @@ describeUnless(labMissing(), "lifecycle", () => {
     expect(output).toContain("No changes.");
   });
 
-  check("alerts test delivers an alert", 3, async () => {
+  check("gvfx alerts test delivers exactly one test alert", 3, async () => {
     const since = new Date();
     await gvfx("alerts test");
     expect((await readAlerts(since)).filter(({ kind }) => kind === "test")).toHaveLength(1);
   });
 
-  check("restore --undo with nothing to undo leaves no claim", 2, async () => {
-    expect(await gvfx("data restore --undo --confirm lab", { accept: [1, 2] })).toContain(
-      "no data from before a restore",
-    );
-    await expectNoClaim();
-  });
+  check(
+    "data restore --undo without an earlier restore reports that there is nothing to undo, and leaves no lock in Consul",
+    2,
+    async () => {
+      expect(await gvfx("data restore --undo --confirm lab", { accept: [1, 2] })).toContain(
+        "no data from before a restore",
+      );
+      await expectNoClaim();
+    },
+  );
 
-  step("data move: required before the cutover, and leaves one legacy worker", 12, async () => {
-    expect(await gvfx("cutover plan", { accept: [1] })).toContain("data-move");
-    await gvfx("data move");
-    expect(await readKey(`${KEYS.evidence}/data-move`)).toBe("pass");
-    await expectNoClaim();
-    await expectOneWorker("legacy");
-    // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.
-    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
-    await runCli("data backfill --gold --fresh --wait 4m", { accept: [0, 1] });
-  });
+  step(
+    "data move: the cutover is refused until the data has moved, and after the move exactly one worker runs, on the legacy host",
+    12,
+    async () => {
+      expect(await gvfx("cutover plan", { accept: [1] })).toContain("data-move");
+      await gvfx("data move");
+      expect(await readKey(`${KEYS.evidence}/data-move`)).toBe("pass");
+      await expectNoClaim();
+      await expectOneWorker("legacy");
+      // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.
+      // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+      await runCli("data backfill --gold --fresh --wait 4m", { accept: [0, 1] });
+    },
+  );
 
-  step("cutover: a worker stopped at the start of the watch fails it, and legacy is not retired", 15, async () => {
-    let stopping: Promise<unknown> | undefined;
-    await gvfx("cutover run", {
-      accept: [1, 3],
-      onLine: (line) => {
-        if (stopping || !line.match(/^\d+\/\d+ no rollback trigger fails for /)) return;
-        workerStoppedAt = new Date();
-        stopping = setJobStopped(JOBS.worker, true).then(() => "stopped", String);
-      },
-    });
-    expect((await stopping) ?? "the watch was not reached").toBe("stopped");
-    const { state, stop, steps } = await readCutover();
-    expect([state, stop?.step]).toEqual(["stopped", "watch"]);
-    expect(steps).toContainEqual(expect.objectContaining({ step: "retire-legacy", state: "open" }));
-    expect(await readKey(`${KEYS.evidence}/watch`)).not.toBe("pass");
-    expect(await listLegacyProcesses()).toEqual(["api", "frontend"]);
-  });
+  step(
+    "cutover: if the worker stops during the observation period, the cutover stops and the legacy host is not retired",
+    15,
+    async () => {
+      let stopping: Promise<unknown> | undefined;
+      await gvfx("cutover run", {
+        accept: [1, 3],
+        onLine: (line) => {
+          if (stopping || !line.match(/^\d+\/\d+ no rollback trigger fails for /)) return;
+          workerStoppedAt = new Date();
+          stopping = setJobStopped(JOBS.worker, true).then(() => "stopped", String);
+        },
+      });
+      expect((await stopping) ?? "the watch was not reached").toBe("stopped");
+      const { state, stop, steps } = await readCutover();
+      expect([state, stop?.step]).toEqual(["stopped", "watch"]);
+      expect(steps).toContainEqual(expect.objectContaining({ step: "retire-legacy", state: "open" }));
+      expect(await readKey(`${KEYS.evidence}/watch`)).not.toBe("pass");
+      expect(await listLegacyProcesses()).toEqual(["api", "frontend"]);
+    },
+  );
 
-  check("the stopped worker pages within 60 s", 2, async () => {
+  check("a critical alert arrives within 60 s after the worker's job was stopped during the cutover", 2, async () => {
     await awaitAlert(workerStoppedAt, WAIT_FOR_PAGE_S, isNoWorkerPage);
     await expectPage(workerStoppedAt, isNoWorkerPage);
   });
 
-  step("cutover: resumes once the worker runs, and retires legacy", 12, async () => {
+  step("cutover: a stopped cutover resumes once the worker runs again, and retires the legacy host", 12, async () => {
     const since = new Date();
     await setJobStopped(JOBS.worker, false);
     await expectOneWorker("nomad");
@@ -177,62 +189,74 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("nomad");
   });
 
-  step("the app's pause of its agent pages, and a lock is released only after its holder's death", 8, async () => {
-    const requireNews = (enabled: boolean) =>
-      callApp("PATCH", "/data-sources/config", {
-        sources: [{ sourceType: "news", enabled, freshnessThresholdSeconds: 60 }],
+  step(
+    "an alert is sent when the app pauses its trading agent, and an ingestion lock is released only after the process that holds it dies",
+    8,
+    async () => {
+      const requireNews = (enabled: boolean) =>
+        callApp("PATCH", "/data-sources/config", {
+          sources: [{ sourceType: "news", enabled, freshnessThresholdSeconds: 60 }],
+        });
+      const lock = await startLongBackfill(4_000);
+      await callApp("POST", `${TRADING_AGENT_API_PATH}/start`, { mode: "paper", pair: "XAUTUSDT" });
+      await requireNews(true);
+      await eventually(RECOVER_WITHIN_S, async () => expect((await readRun()).status).toBe("paused"));
+      await expectPauseReported();
+      await killHolderAndExpectRelease(lock);
+      await awaitHealthy();
+      await requireNews(false);
+      await callApp("POST", `${TRADING_AGENT_API_PATH}/stop`);
+    },
+  );
+
+  step(
+    "halt: orders stay blocked despite a save from a stale dashboard, the app's circuit breaker, a gateway restart and a deploy",
+    10,
+    async () => {
+      await trading.start();
+      haltedAt = new Date();
+      expect(await trading.halt("lifecycle")).toMatchObject({ exit: 0, verdict: "halted" });
+      const saved = await run(process.execPath, [".gvfx/lab/trading.cjs", "trading", "status"]);
+      expect(saved.output).toContain("TRADING IS HALTED");
+      await trading.closePosition();
+      await trading.saveStaleDashboard();
+      await trading.tripCircuitBreaker();
+      await trading.restartGateways("lifecycle");
+      await gvfx("deploy app cutover --yes");
+      await expectEqualBooks();
+      await trading.resume();
+      await awaitHealthy();
+    },
+  );
+
+  check("halting and resuming trading send one alert each", 2, () => trading.expectTwoAlerts(haltedAt));
+
+  step(
+    "Consul outage: afterwards the worker restarts unaided, and the guardian completes a trading halt that was requested during the outage",
+    10,
+    async () => {
+      // An outage that the gateway restart caused must be resolved before this one begins.
+      await eventually(RECOVER_WITHIN_S, async () => {
+        const outages = (await readAlerts(haltedAt)).filter(({ kind }) => kind === "outage");
+        expect(outages.at(-1)?.severity ?? "info").toBe("info");
       });
-    const lock = await startLongBackfill(4_000);
-    await callApp("POST", `${TRADING_AGENT_API_PATH}/start`, { mode: "paper", pair: "XAUTUSDT" });
-    await requireNews(true);
-    await eventually(RECOVER_WITHIN_S, async () => expect((await readRun()).status).toBe("paused"));
-    await expectPauseReported();
-    await killHolderAndExpectRelease(lock);
-    await awaitHealthy();
-    await requireNews(false);
-    await callApp("POST", `${TRADING_AGENT_API_PATH}/stop`);
-  });
-
-  step("halt: blocks orders despite a stale dashboard, the breaker, a gateway restart and a deploy", 10, async () => {
-    await trading.start();
-    haltedAt = new Date();
-    expect(await trading.halt("lifecycle")).toMatchObject({ exit: 0, verdict: "halted" });
-    const saved = await run(process.execPath, [".gvfx/lab/trading.cjs", "trading", "status"]);
-    expect(saved.output).toContain("TRADING IS HALTED");
-    await trading.closePosition();
-    await trading.saveStaleDashboard();
-    await trading.tripCircuitBreaker();
-    await trading.restartGateways("lifecycle");
-    await gvfx("deploy app cutover --yes");
-    await expectEqualBooks();
-    await trading.resume();
-    await awaitHealthy();
-  });
-
-  check("the halt and the resume send one alert each", 2, () => trading.expectTwoAlerts(haltedAt));
-
-  step("Consul outage: the worker returns without an operator, and the guardian completes a halt", 10, async () => {
-    // An outage that the gateway restart caused must be resolved before this one begins.
-    await eventually(RECOVER_WITHIN_S, async () => {
-      const outages = (await readAlerts(haltedAt)).filter(({ kind }) => kind === "outage");
-      expect(outages.at(-1)?.severity ?? "info").toBe("info");
-    });
-    consulStoppedAt = new Date();
-    try {
-      await gvfx("lab break stop consul");
-      expect(await trading.halt("no-consul")).toMatchObject({ exit: 4, consul: { state: "unknown" } });
-      await awaitAlert(consulStoppedAt, WAIT_FOR_PAGE_S, isPageFor("consul"));
-    } finally {
-      consulStartedAt = new Date();
-      await gvfx("lab heal");
-    }
-    await expectOneWorker("nomad");
-    await awaitHealthy();
-    await trading.awaitBothLayers("no-consul");
-    // Without Consul's DNS, the API may have lost Postgres in the middle of an order.
-    await flattenBooks();
-    await trading.resume();
-  });
+      consulStoppedAt = new Date();
+      try {
+        await gvfx("lab break stop consul");
+        expect(await trading.halt("no-consul")).toMatchObject({ exit: 4, consul: { state: "unknown" } });
+        await awaitAlert(consulStoppedAt, WAIT_FOR_PAGE_S, isPageFor("consul"));
+      } finally {
+        consulStartedAt = new Date();
+        await gvfx("lab heal");
+      }
+      await expectOneWorker("nomad");
+      await awaitHealthy();
+      await trading.awaitBothLayers("no-consul");
+      // Without Consul's DNS, the API may have lost Postgres in the middle of an order.
+      await flattenBooks();
+      await trading.resume();
+    },
+  );
 
   check("the Consul outage pages within 60 s, names Consul, and resolves once", 5, async () => {
     await awaitAlert(consulStartedAt, RECOVER_WITHIN_S, isResolution);
@@ -245,37 +269,41 @@ describeUnless(labMissing(), "lifecycle", () => {
     expect((await readAlerts(consulStartedAt)).filter(isResolution)).toHaveLength(1);
   });
 
-  step("node loss and restore: the data node's runbook finishes, and a halt holds until its resume", 15, async () => {
-    await expectOneWorker("nomad");
-    const recovered = await loseDataNodeAndRecover({
-      afterKill: async (killedAt) => {
-        nodeKilledAt = killedAt;
-        expect(await trading.halt("no-postgres")).toMatchObject({
-          exit: 4,
-          gateways: [{}, { state: "halted" }],
-          killSwitches: [{ state: "unknown" }],
-        });
-        await awaitAlert(killedAt, WAIT_FOR_PAGE_S, isPageFor(`node:${DATA_NODE}`));
-      },
-      beforeResume: async () => {
-        await trading.expectNoOrders();
-        // The restore lost the last orders before the kill.
-        await flattenBooks(NEW_DATA_NODE);
-      },
-    });
-    await trading.awaitOrder();
-    await trading.attempts.stop();
-    selectEnvironment(recovered.environment);
-    await expectOneWorker("nomad", DATA_NODE);
-    await expectEqualBooks(NEW_DATA_NODE);
-  });
+  step(
+    "data node loss: the runbook restores the data on the other node, and trading stays halted until the runbook resumes it",
+    15,
+    async () => {
+      await expectOneWorker("nomad");
+      const recovered = await loseDataNodeAndRecover({
+        afterKill: async (killedAt) => {
+          nodeKilledAt = killedAt;
+          expect(await trading.halt("no-postgres")).toMatchObject({
+            exit: 4,
+            gateways: [{}, { state: "halted" }],
+            killSwitches: [{ state: "unknown" }],
+          });
+          await awaitAlert(killedAt, WAIT_FOR_PAGE_S, isPageFor(`node:${DATA_NODE}`));
+        },
+        beforeResume: async () => {
+          await trading.expectNoOrders();
+          // The restore lost the last orders before the kill.
+          await flattenBooks(NEW_DATA_NODE);
+        },
+      });
+      await trading.awaitOrder();
+      await trading.attempts.stop();
+      selectEnvironment(recovered.environment);
+      await expectOneWorker("nomad", DATA_NODE);
+      await expectEqualBooks(NEW_DATA_NODE);
+    },
+  );
 
   check("the killed data node pages within 60 s, and is named", 1, async () => {
     expect((await expectPage(nodeKilledAt, isPageFor(`node:${DATA_NODE}`))).summary).toContain(DATA_NODE);
   });
 
   // The rollback checks the gateway and the processes of every node.
-  step("the lost node is replaced", 12, async () => {
+  step("after the lost data node is replaced with a new machine, exactly one worker runs, on Nomad", 12, async () => {
     selectEnvironment((await replaceDataNode()).environment);
     await expectOneWorker("nomad");
   });
@@ -291,15 +319,19 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("legacy");
   });
 
-  check("no two workers ever ran at once, and the workers' ticks show every handover", 1, async () => {
-    const stretches = await ticks().read();
-    const workers = new Set(stretches.map(({ instance }) => instance)).size;
-    log(`  ${stretches.reduce((sum, it) => sum + it.ticks, 0)} ticks of ${workers} workers`);
-    expect(findOverlaps(stretches)).toEqual([]);
-    const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
-    expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
-    // A new worker starts after the deploy, the move, the cutover, the restart, the Consul outage, the restore and the
-    // rollback.
-    expect(workers).toBeGreaterThanOrEqual(7);
-  });
+  check(
+    "the workers' activity records show that no two ever ran at once, and that the worker moved from legacy to Nomad and back",
+    1,
+    async () => {
+      const stretches = await ticks().read();
+      const workers = new Set(stretches.map(({ instance }) => instance)).size;
+      log(`  ${stretches.reduce((sum, it) => sum + it.ticks, 0)} ticks of ${workers} workers`);
+      expect(findOverlaps(stretches)).toEqual([]);
+      const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
+      expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
+      // A new worker starts after the deploy, the move, the cutover, the restart, the Consul outage, the restore and the
+      // rollback.
+      expect(workers).toBeGreaterThanOrEqual(7);
+    },
+  );
 });

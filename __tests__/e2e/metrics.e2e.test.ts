@@ -46,7 +46,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     });
   });
 
-  test("every panel has data", async () => {
+  test("every dashboard panel's query returns data from Prometheus, except the order and backup panels", async () => {
     const panels = defineDashboard(environment).sections.flatMap((section) => section.panels);
     // These panels may be empty: the doubles record orders only at the exchange, and the first backup may take ten
     // minutes.
@@ -60,7 +60,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     });
   });
 
-  test("the exporter counts other roles' connections too, and none of its collectors fails", async () => {
+  test("the Postgres exporter counts the connections of all database roles, and none of its collectors fails", async () => {
     await eventually(60, async () => {
       const [connections] = await requestApp(
         "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'",
@@ -72,7 +72,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     });
   });
 
-  test("a lost witness alerts once with the fix, and again when it returns", async () => {
+  test("killing the witness node sends one alert that includes the fix, and its return sends a resolved notification", async () => {
     const before = (await fetchNotices()).length;
     const { summary, help } = alertRules(environment).find(({ alert }) => alert === "NodeAway")!;
     const said = summary.replace("{{ $labels.node }}", "witness");
@@ -90,7 +90,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     expect(output).not.toMatch(/Not checked/);
   });
 
-  test("job versions are exported as a metric, which marks deploys", async () => {
+  test("the guardian exports each Nomad job's version as a metric, so that deploys can be marked on graphs", async () => {
     expect((await found("gvfx_guardian_job_version")).map(({ metric }) => metric.exported_job)).toContain("gvfx-api");
   });
 });

@@ -38,55 +38,63 @@ async function expectChange(since: Date, seconds: number, change: string, id: st
 }
 
 describeUnless(dataTestsMissing(), "paging", () => {
-  step("Nomad has the traffic, and the platform is healthy", 6, async () => {
+  step("setup: traffic is routed to Nomad, and the platform is healthy", 6, async () => {
     await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
     await awaitHealthy();
   });
 
-  check("a second position difference in one symbol sends a page, although the first is silenced", 8, async () => {
-    const began = new Date();
-    await changeAccount({ positions: [LONG] });
-    await expectChange(began, 150, "new", BOOKS);
-    await gvfx(`alerts silence ${BOOKS} --for 1h`);
-    expect(await gvfx("alerts silence")).toContain(BOOKS);
-    expect(await gvfx("status", { accept: [1] })).toMatch(/positions:books +critical +silenced until/);
-    await eventually(45, async () => {
-      const { text } = await request(`${PROMETHEUS}/api/v1/query?query=gvfx_guardian_page`);
-      expect(text).toMatch(/"id":"positions:books".*"silenced_until"/);
-    });
-    const since = new Date();
-    await changeAccount({ positions: [LONG, { ...LONG, side: "short", size: 50 }] });
-    expect((await expectChange(since, 150, "worse", BOOKS)).summary).toContain("XAUT-USDT short is 50");
-    await gvfx(`alerts silence ${BOOKS} --end`);
-    await changeAccount({ positions: [] });
-    await expectChange(since, 240, "resolved", BOOKS);
-    expect((await readStatus()).silences).toEqual([]);
-  });
+  check(
+    "a second mismatch between the app's and the exchange's positions in one symbol pages, although the alert for the first is silenced",
+    8,
+    async () => {
+      const began = new Date();
+      await changeAccount({ positions: [LONG] });
+      await expectChange(began, 150, "new", BOOKS);
+      await gvfx(`alerts silence ${BOOKS} --for 1h`);
+      expect(await gvfx("alerts silence")).toContain(BOOKS);
+      expect(await gvfx("status", { accept: [1] })).toMatch(/positions:books +critical +silenced until/);
+      await eventually(45, async () => {
+        const { text } = await request(`${PROMETHEUS}/api/v1/query?query=gvfx_guardian_page`);
+        expect(text).toMatch(/"id":"positions:books".*"silenced_until"/);
+      });
+      const since = new Date();
+      await changeAccount({ positions: [LONG, { ...LONG, side: "short", size: 50 }] });
+      expect((await expectChange(since, 150, "worse", BOOKS)).summary).toContain("XAUT-USDT short is 50");
+      await gvfx(`alerts silence ${BOOKS} --end`);
+      await changeAccount({ positions: [] });
+      await expectChange(since, 240, "resolved", BOOKS);
+      expect((await readStatus()).silences).toEqual([]);
+    },
+  );
 
-  check("a page arrives although the destination was down while the guardian's node was killed", 12, async () => {
-    const since = new Date();
-    const [{ NodeName: node }] = await running(JOBS.guardian);
-    const awaitUndelivered = (count: number) =>
-      eventually(150, async () => expect((await readStatus()).undeliveredAlerts?.count).toBe(count));
-    await setDestinationStatus(503);
-    try {
-      await requestApp("INSERT INTO trade_executions (id, status) VALUES ('paging', 'failed')");
-      await awaitUndelivered(1);
-      // The fault ends, so the next guardian can know of it only from the stored alerts.
-      await requestApp("DELETE FROM trade_executions WHERE id = 'paging'");
-      await awaitUndelivered(2);
-      await gvfx(`lab break kill ${node}`);
-      await setDestinationStatus(202);
-      const page = await expectChange(since, 600, "new", "measured:OrdersFailed");
-      expect(page).toMatchObject({ kind: "measured", severity: "critical" });
-      await expectChange(since, 600, "resolved", "measured:OrdersFailed");
-      await expectChange(since, 600, "new", "outage");
-    } finally {
-      await setDestinationStatus(202);
-      await gvfx("lab heal");
-    }
-    await awaitHealthy();
-  });
+  check(
+    "an alert queued while the alert destination is down is still delivered after the guardian's node is killed",
+    12,
+    async () => {
+      const since = new Date();
+      const [{ NodeName: node }] = await running(JOBS.guardian);
+      const awaitUndelivered = (count: number) =>
+        eventually(150, async () => expect((await readStatus()).undeliveredAlerts?.count).toBe(count));
+      await setDestinationStatus(503);
+      try {
+        await requestApp("INSERT INTO trade_executions (id, status) VALUES ('paging', 'failed')");
+        await awaitUndelivered(1);
+        // The fault ends, so the next guardian can know of it only from the stored alerts.
+        await requestApp("DELETE FROM trade_executions WHERE id = 'paging'");
+        await awaitUndelivered(2);
+        await gvfx(`lab break kill ${node}`);
+        await setDestinationStatus(202);
+        const page = await expectChange(since, 600, "new", "measured:OrdersFailed");
+        expect(page).toMatchObject({ kind: "measured", severity: "critical" });
+        await expectChange(since, 600, "resolved", "measured:OrdersFailed");
+        await expectChange(since, 600, "new", "outage");
+      } finally {
+        await setDestinationStatus(202);
+        await gvfx("lab heal");
+      }
+      await awaitHealthy();
+    },
+  );
 
   for (const node of [nodeWithoutData(environment).name, environment.dataPlane.node])
     check(`patch day: the reboot of ${node} sends no critical page`, 12, async () => {

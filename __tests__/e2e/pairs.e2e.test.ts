@@ -172,13 +172,13 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     DATA_MOVE_TIMEOUT_MS,
   );
 
-  test("a second move is refused, and is not recorded as a move", async () => {
+  test("a data move after a finished one is refused, and data move status still reports the finished one", async () => {
     expect((await gvfx("data move --replace-everything")).status).toBe(1);
     expect(listMoveIds(MOVES)).toHaveLength(2);
     expect((await gvfx("data move status")).said).toContain(`Data move ${listMoveIds(MOVES)[0]}: finished`);
   }, 60_000);
 
-  test("a cutover refuses conflicting commands, and an interrupted rollback reports the worker's state", async () => {
+  test("a running cutover refuses conflicting commands, and an interrupted rollback reports whether a worker is running", async () => {
     await gvfxData(["backfill", "--gold", "--fresh"], [0, 1]);
     // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
     await gvfxData(["coverage", "--gold", "--wait", "4m"], [0, 1]);
@@ -233,7 +233,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect((await gvfx("lease give nomad --legacy-worker-stopped")).said).toContain("cutover roll-back");
   }, 2_100_000);
 
-  test("the rollback returns legacy to its own Convex, which has the retained data", async () => {
+  test("resuming cutover roll-back --data points the legacy host at its own Convex again, which still has its data from before the move", async () => {
     const { status, said } = await gvfx("cutover roll-back");
     expect([status, said.slice(-2_000)]).toEqual([0, expect.stringContaining("is back at legacy")]);
     expect(said).toContain("which matches the move's snapshot");

@@ -76,7 +76,7 @@ describeUnless(labMissing(), "the lab", () => {
   const terraform = new Terraform(environment);
   const said = existsSync(UP_OUTPUT) ? readFileSync(UP_OUTPUT, "utf8") : "";
 
-  test("says which parts are real and which are doubles", () => {
+  test("the output of lab up says which components are real and which are test doubles", () => {
     expect(said).toMatch(/Nomad, Consul +real/);
     for (const double of ["Convex", "api, frontend, rl-service, worker", "exchange, alert destination", "legacy host"])
       expect(said).toMatch(new RegExp(`${double} +doubles?`));
@@ -96,10 +96,14 @@ describeUnless(labMissing(), "the lab", () => {
     });
   }, 90_000);
 
-  test.each(environment.nodes)("$name uses cgroup v2, or gives Docker 8192 CPU shares", async ({ name }) => {
-    const script = "cd /sys/fs/cgroup; if [ -e cgroup.controllers ]; then echo v2; else cat cpu/docker/cpu.shares; fi";
-    expect((await inMachine(name, "sh", "-c", script)).output.trim()).toMatch(/^(v2|8192)$/);
-  });
+  test.each(environment.nodes)(
+    "node $name uses cgroup v2, or on cgroup v1 gives Docker's cgroup 8192 CPU shares",
+    async ({ name }) => {
+      const script =
+        "cd /sys/fs/cgroup; if [ -e cgroup.controllers ]; then echo v2; else cat cpu/docker/cpu.shares; fi";
+      expect((await inMachine(name, "sh", "-c", script)).output.trim()).toMatch(/^(v2|8192)$/);
+    },
+  );
 
   describe("requests without a token, or with an unrelated one, are refused", () => {
     test("Nomad's API", async () => {
@@ -136,7 +140,7 @@ describeUnless(labMissing(), "the lab", () => {
       });
     });
 
-    test("gossip is encrypted, Nomad's and Consul's", async () => {
+    test("the gossip traffic of both Nomad and Consul is encrypted", async () => {
       const nomadSelf = await nomadJson<{ stats: { serf: { encrypted: string } } }>("/v1/agent/self");
       const consulSelf = JSON.parse((await requestConsul("/v1/agent/self")).text) as {
         Stats: { serf_lan: { encrypted: string } };
@@ -276,7 +280,7 @@ describeUnless(labMissing(), "the lab", () => {
               : { problem: worker.problem },
           );
 
-    test("exactly one worker holds the lease: Nomad's, as lab up assigned it", async () => {
+    test("after lab up, exactly one worker holds the lease, and it is the one on Nomad", async () => {
       const [worker] = await running(JOBS.worker);
       await eventually(30, async () =>
         expect(await status()).toMatchObject({
@@ -288,7 +292,7 @@ describeUnless(labMissing(), "the lab", () => {
       );
     }, 45_000);
 
-    test("Nomad's worker stands by within seconds when legacy is given the lease, runs when it is given back, and never overlaps", async () => {
+    test("Nomad's worker goes on standby when the lease is assigned to legacy, resumes when it is assigned back, and never overlaps another", async () => {
       // A run lasts ten seconds, so this includes those already in progress.
       const since = new Date(Date.now() - 30_000);
       const before = (await running(JOBS.worker)).map(({ ID }) => ID);
@@ -371,7 +375,7 @@ describeUnless(labMissing(), "the lab", () => {
     ["Ctrl-C", "SIGINT", true],
     ["a crash of the command, whose Terraform runs on", "SIGKILL", false],
   ] as const)(
-    "after %s in the middle of a deploy, lab up resumes",
+    "after a deploy is interrupted by %s, running lab up again completes it",
     async (_what, signal, wholeGroup) => {
       const child = spawn(process.execPath, ["scripts/gvfx.mjs", "lab", "up"], {
         env: { ...process.env, ...GVFX_LAB },
@@ -393,7 +397,7 @@ describeUnless(labMissing(), "the lab", () => {
   );
 
   test.each(["data-plane", "app", "cutover"])(
-    "the order of the stacks is enforced: without foundation's state there is nothing to deploy %s with",
+    "terraform plan of the %s stack fails while the foundation stack has no state, which enforces the order of the stacks",
     async (stack) => {
       const folder = mkdtempSync(join(tmpdir(), "gvfx-order-"));
       try {
@@ -417,7 +421,7 @@ describeUnless(labMissing(), "the lab", () => {
     60_000,
   );
 
-  test("no state and no log of a deploy holds a secret of the catalog", async () => {
+  test("no Terraform state, synthesized stack or deploy log contains the value of any of the platform's secrets", async () => {
     const values = await new LabSecrets(environment, access().vault).values();
     expect(values.length).toBeGreaterThan(10);
     const files = [
@@ -434,7 +438,7 @@ describeUnless(labMissing(), "the lab", () => {
     }
   });
 
-  test("a deploy's output contains no token either", async () => {
+  test("the deploy's logs and output contain no Consul, Vault or Nomad token", async () => {
     const { consul, vault, nomad } = access();
     const secrets = [consul.token, vault!.token, nomad.token];
     for (const stack of LAB_STACKS) {
@@ -446,7 +450,7 @@ describeUnless(labMissing(), "the lab", () => {
     expect(secrets.filter((secret) => said.includes(secret))).toEqual([]);
   });
 
-  test("the witness runs nothing, even when its client is switched on by hand", async () => {
+  test("no job is placed on the witness node, even if its Nomad client is enabled by hand", async () => {
     const config = `${environment.nomad.configDir}/agent.json`;
     await inMachine("witness", "cp", config, "/tmp/agent.json");
     try {

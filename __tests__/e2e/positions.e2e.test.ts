@@ -128,17 +128,21 @@ function checkWithOrders(title: string, minutes: number, orders: number, body: (
 describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set"), "the app's positions", () => {
   afterAll(interruptCommands);
 
-  step("deploy: Nomad has the traffic, and the agent runs live", 40, async () => {
-    await gvfx("lab up");
-    // The worker would backfill years of candles.
-    await sendToExchange("PUT", `candle-history?from=${Date.now() - 3_600_000}`);
-    await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
-    await configureAccount(ORDINARY);
-    await eventually(60, async () => expect(await callApi("GET", "/ops/trading/risk")).toHaveProperty("policy"));
-    await liftRiskLimits();
-    await startLiveRuns(PAIRS);
-    await expectEqualBooks();
-  });
+  step(
+    "setup: after a deploy with traffic routed to Nomad, the trading agent runs in live mode and its positions match the exchange's",
+    40,
+    async () => {
+      await gvfx("lab up");
+      // The worker would backfill years of candles.
+      await sendToExchange("PUT", `candle-history?from=${Date.now() - 3_600_000}`);
+      await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
+      await configureAccount(ORDINARY);
+      await eventually(60, async () => expect(await callApi("GET", "/ops/trading/risk")).toHaveProperty("policy"));
+      await liftRiskLimits();
+      await startLiveRuns(PAIRS);
+      await expectEqualBooks();
+    },
+  );
 
   checkWithOrders("ordinary: fifty entries and a close page nothing", 10, 51, async () => {
     const since = new Date();

@@ -72,7 +72,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
     expect((await streamStatus()).stream).toBe(stream);
   }
 
-  test("data checksums are enabled in a database of an earlier release", async () => {
+  test("the enable-checksums runbook turns on data checksums in a database that was created without them", async () => {
     expect(await requestApp("SHOW data_checksums")).toEqual(["on"]);
     await setJobStopped(JOBS.postgres, true);
     try {
@@ -101,7 +101,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
     expect(await requestApp("SHOW data_checksums")).toEqual(["on"]);
   });
 
-  test("another major version is refused while the server keeps running", async () => {
+  test("deploying a Postgres image of another major version is refused, and the running server is not restarted", async () => {
     const program = "/usr/local/sbin/postgres";
     await publish(
       "99",

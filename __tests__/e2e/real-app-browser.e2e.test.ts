@@ -60,15 +60,18 @@ describeUnless(missing, "the real dashboard in Chromium", () => {
     return (await response).status();
   }
 
-  test.each([DASHBOARD, "http://server-2:3000", "http://100.127.0.12:3000"])("its buttons work at %s", async (url) => {
-    const page = await open(`${url}/controls`);
-    expect(await page.evaluate("isSecureContext")).toBe(false);
-    expect([await click(page, "Enable Agent"), (await readConfig()).enabled]).toEqual([200, true]);
-    expect([await click(page, "Disable Agent"), (await readConfig()).enabled]).toEqual([200, false]);
-    await page.close();
-  });
+  test.each([DASHBOARD, "http://server-2:3000", "http://100.127.0.12:3000"])(
+    "the Enable Agent and Disable Agent buttons work when the dashboard is opened at %s",
+    async (url) => {
+      const page = await open(`${url}/controls`);
+      expect(await page.evaluate("isSecureContext")).toBe(false);
+      expect([await click(page, "Enable Agent"), (await readConfig()).enabled]).toEqual([200, true]);
+      expect([await click(page, "Disable Agent"), (await readConfig()).enabled]).toEqual([200, false]);
+      await page.close();
+    },
+  );
 
-  test("a foreign page changes nothing, and reads nothing", async () => {
+  test("a page from another origin can neither change nor read the app's data", async () => {
     const [config, orders] = [await readConfig(), await readOrders()];
     const page = await open("http://foreign.test/");
     const statuses: number[] = [];
@@ -88,13 +91,13 @@ describeUnless(missing, "the real dashboard in Chromium", () => {
     await page.close();
   });
 
-  test("a page that rebinds its own name to a node cannot write", async () => {
+  test("a page that reaches a node through DNS rebinding gets 403 for a write", async () => {
     const page = await open("http://rebound.test:3000/controls");
     expect([await click(page, "Enable Agent"), (await readConfig()).enabled]).toEqual([403, false]);
     await page.close();
   });
 
-  test("a dashboard that was opened before a halt cannot save the kill switch as off", async () => {
+  test("a dashboard tab opened before a trading halt cannot turn the kill switch off by saving its stale settings", async () => {
     const scenario = new HaltScenario();
     const page = await open(`${DASHBOARD}/controls`);
     expect(await click(page, /^Save/)).toBe(200);

@@ -82,7 +82,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
     return page;
   }
 
-  test.each(SECTIONS)("/%s offers its own pairs and no others", async (section) => {
+  test.each(SECTIONS)("the /%s page offers only the trading pairs of its own market section", async (section) => {
     const page = await open(section);
     for (const panel of await page.locator(".chart-panel").all())
       expect(await panel.locator("select").first().locator("option").allTextContents()).toEqual(markets[section]);
@@ -129,7 +129,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
     await page.close();
   });
 
-  test("gvfx sections fails for a market catalog that the image was not built with", async () => {
+  test("the gvfx sections check fails if the configured trading pairs differ from those that the frontend image was built with", async () => {
     const options = await resolveSectionCheckOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
     const routes = marketSectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));

@@ -68,39 +68,56 @@ describe("real Convex", () => {
     await awaitIngestion("legacy");
   });
 
-  step("evidence: both sides run the backend and the app's functions, and not the double", 3, async () => {
-    for (const side of SIDES) {
-      const convex = connectToConvex(side);
-      log(`  ${side}: version ${await convex.version()}`);
-      expect(await convex.call("query", "e2e:ping", {})).toMatchObject({ ok: true });
-      // Only the double has this function.
-      await expect(convex.call("mutation", "storage:generateUploadUrl", {})).rejects.toMatchObject({
-        reason: "no-function",
-      });
-    }
-    // Prints only the matching arguments, because the command lines contain secrets. The brackets keep the pattern
-    // from matching the search's own command line.
-    const search = "cat /proc/[0-9]*/cmdline | grep -aoE 'convex-local-backen[d]|sqlite[3]|postgres-v[5]|s3-storag[e]'";
-    const [onPlatform, onLegacyHost] = [await inConvex(search), (await onLegacy(search)).output];
-    expect(onPlatform.split("\n")).toEqual(
-      expect.arrayContaining(["convex-local-backend", "postgres-v5", "s3-storage"]),
-    );
-    expect(onLegacyHost.split("\n")).toEqual(expect.arrayContaining(["convex-local-backend", "sqlite3"]));
-  });
+  step(
+    "the legacy host and the platform both run the real Convex backend with the app's functions, not the test double",
+    3,
+    async () => {
+      for (const side of SIDES) {
+        const convex = connectToConvex(side);
+        log(`  ${side}: version ${await convex.version()}`);
+        expect(await convex.call("query", "e2e:ping", {})).toMatchObject({ ok: true });
+        // Only the double has this function.
+        await expect(convex.call("mutation", "storage:generateUploadUrl", {})).rejects.toMatchObject({
+          reason: "no-function",
+        });
+      }
+      // Prints only the matching arguments, because the command lines contain secrets. The brackets keep the pattern
+      // from matching the search's own command line.
+      const search =
+        "cat /proc/[0-9]*/cmdline | grep -aoE 'convex-local-backen[d]|sqlite[3]|postgres-v[5]|s3-storag[e]'";
+      const [onPlatform, onLegacyHost] = [await inConvex(search), (await onLegacy(search)).output];
+      expect(onPlatform.split("\n")).toEqual(
+        expect.arrayContaining(["convex-local-backend", "postgres-v5", "s3-storage"]),
+      );
+      expect(onLegacyHost.split("\n")).toEqual(expect.arrayContaining(["convex-local-backend", "sqlite3"]));
+    },
+  );
 
-  step("move: legacy's rows and files reach the platform, and legacy writes there", 20, moveData);
+  step(
+    "move: data move copies the legacy host's rows and files to the platform's Convex, and the legacy worker then writes there",
+    20,
+    moveData,
+  );
 
-  step("undo: legacy writes to its own Convex again, which is intact", 15, async () => {
-    const models = await readVerifiedModels(urlOf("legacy"));
-    expect(models).not.toEqual([]);
-    await gvfx("data move undo --give-up-new-writes");
-    expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
-    expect(await readVerifiedModels(urlOf("legacy"))).toEqual(models);
-    await awaitIngestion("legacy");
-    await expectHaltAndResume();
-  });
+  step(
+    "undo: after data move undo, the legacy worker writes to its own Convex again, whose data is intact",
+    15,
+    async () => {
+      const models = await readVerifiedModels(urlOf("legacy"));
+      expect(models).not.toEqual([]);
+      await gvfx("data move undo --give-up-new-writes");
+      expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
+      expect(await readVerifiedModels(urlOf("legacy"))).toEqual(models);
+      await awaitIngestion("legacy");
+      await expectHaltAndResume();
+    },
+  );
 
-  step("second move: replaces the data that the first move left", 20, moveData);
+  step(
+    "second move: a data move after an undo replaces the data that the first move left on the platform",
+    20,
+    moveData,
+  );
 
   step("cutover: the platform gets the worker and the traffic", 20, async () => {
     // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.
@@ -113,7 +130,7 @@ describe("real Convex", () => {
     await awaitIngestion("nomad");
   });
 
-  check("restart: a new allocation under API load loses no acknowledged write", 10, () =>
+  check("restart: restarting the Convex job under API load loses no acknowledged write", 10, () =>
     expectRestartLosesNoWrite(() => gvfx(`secrets restart ${JOBS.convex}`)),
   );
 
@@ -125,15 +142,19 @@ describe("real Convex", () => {
     }
   });
 
-  check("model file: it goes to the object store, and the API downloads it from Convex's URL", 3, async () => {
-    const model = await storeModel(urlOf("nomad"), MODEL_BYTES);
-    expect(await readVerifiedModels()).toContainEqual(model);
-    const download = `const response = await fetch(${JSON.stringify(await findModelUrl(model))});
+  check(
+    "model file: Convex stores an uploaded model in the object store, and the API can download it from Convex's URL",
+    3,
+    async () => {
+      const model = await storeModel(urlOf("nomad"), MODEL_BYTES);
+      expect(await readVerifiedModels()).toContainEqual(model);
+      const download = `const response = await fetch(${JSON.stringify(await findModelUrl(model))});
       console.log(new Bun.CryptoHasher("sha256").update(await response.arrayBuffer()).digest("hex"));`;
-    expect((await inTask(JOBS.api, "api", "bun", "-e", download)).output.trim()).toBe(model.sha256);
-    // Without S3, Convex would silently store it here.
-    expect(await inConvex("find /convex/data/storage -type f")).toBe("");
-  });
+      expect((await inTask(JOBS.api, "api", "bun", "-e", download)).output.trim()).toBe(model.sha256);
+      // Without S3, Convex would silently store it here.
+      expect(await inConvex("find /convex/data/storage -type f")).toBe("");
+    },
+  );
 
   check("restore: rows and files from before the target time exist, and later ones do not", 30, async () => {
     await awaitHealthy();
@@ -164,30 +185,38 @@ describe("real Convex", () => {
     await awaitStream({ seconds: STREAM_WITHIN_S, other: stream });
   });
 
-  check("rotation: data and files stay readable, and the old admin key is refused", 15, async () => {
-    await awaitHealthy();
-    await storeModel();
-    const models = await readVerifiedModels();
-    const withOldKey = connectToConvex("nomad");
-    const tables = await withOldKey.tables();
-    await gvfx("secrets rotate INSTANCE_SECRET CONVEX_DB_PASSWORD AWS_SECRET_ACCESS_KEY");
-    await awaitHealthy();
-    await expect(withOldKey.tables()).rejects.toMatchObject({ reason: "key-refused" });
-    expect(await connectToConvex("nomad").tables()).toEqual(expect.arrayContaining(tables));
-    const added = await storeModel();
-    expect(await readVerifiedModels()).toEqual([...models, added]);
-    await awaitIngestion("nomad");
-  });
+  check(
+    "rotation: after Convex's secrets are rotated, data and files stay readable, and the old admin key is refused",
+    15,
+    async () => {
+      await awaitHealthy();
+      await storeModel();
+      const models = await readVerifiedModels();
+      const withOldKey = connectToConvex("nomad");
+      const tables = await withOldKey.tables();
+      await gvfx("secrets rotate INSTANCE_SECRET CONVEX_DB_PASSWORD AWS_SECRET_ACCESS_KEY");
+      await awaitHealthy();
+      await expect(withOldKey.tables()).rejects.toMatchObject({ reason: "key-refused" });
+      expect(await connectToConvex("nomad").tables()).toEqual(expect.arrayContaining(tables));
+      const added = await storeModel();
+      expect(await readVerifiedModels()).toEqual([...models, added]);
+      await awaitIngestion("nomad");
+    },
+  );
 
-  check("rollback: the runbook returns worker and traffic to legacy, which keeps the platform's data", 10, async () => {
-    await awaitHealthy();
-    await storeModel();
-    const models = await readVerifiedModels();
-    for (const command of readRollbackCommands()) await gvfx(command);
-    expect((await readCutover()).state).toBe("back");
-    expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
-    expect(await listLegacyProcesses()).toEqual(["api", "frontend", "worker"]);
-    expect(await readVerifiedModels()).toEqual(models);
-    await awaitIngestion("nomad");
-  });
+  check(
+    "rollback: the runbook returns the worker and traffic to the legacy host, which keeps using the platform's Convex data",
+    10,
+    async () => {
+      await awaitHealthy();
+      await storeModel();
+      const models = await readVerifiedModels();
+      for (const command of readRollbackCommands()) await gvfx(command);
+      expect((await readCutover()).state).toBe("back");
+      expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
+      expect(await listLegacyProcesses()).toEqual(["api", "frontend", "worker"]);
+      expect(await readVerifiedModels()).toEqual(models);
+      await awaitIngestion("nomad");
+    },
+  );
 });

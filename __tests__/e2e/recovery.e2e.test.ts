@@ -31,7 +31,7 @@ describeUnless(labMissing(), "automatic recovery", () => {
   }, 300_000);
 
   test.each(cells.map((cell) => [`${cell.fault.id} away for ${cell.lasts}, ${cell.moment.id}`, cell] as const))(
-    "the platform is healthy within 120 s, and never runs two workers: %s",
+    "after an injected fault (%s), the platform is healthy within 120 s and never runs two workers",
     async (_title, cell) => {
       const result = await runRecoveryMatrixCell(cell, opened.scene);
       say(JSON.stringify(result));
@@ -43,9 +43,9 @@ describeUnless(labMissing(), "automatic recovery", () => {
   );
 });
 
-describeUnless(labMissing(), "a witness that is lost with its data", () => {
+describeUnless(labMissing(), "a witness node that is lost with its data", () => {
   test(
-    "is recreated by one deploy, joins with its own key, and votes",
+    "is recreated by one deploy, joins the tailnet with a new single-use key, and rejoins the Nomad cluster",
     async () => {
       const engine = new DockerClient();
       const usedKeys = async (): Promise<number> => {

@@ -128,7 +128,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
   });
 
   check(
-    "the history lists the good release, the failed one and the rollback, and the logs include the replaced allocations",
+    "release list shows a good release, a failed one and a rollback, and gvfx logs includes the allocations that they replaced",
     3,
     async () => {
       const { releases } = JSON.parse((await runCli("release list --json")).output);
@@ -146,7 +146,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
   );
 
   step(
-    "idle: a pull that outlasts the healthy deadline, and one failing page load, roll nothing back",
+    "idle: a release is not rolled back for an image pull that outlasts Nomad's healthy deadline, or for one failing page load",
     30,
     async () => {
       git("reset", "--quiet", "--hard", original.commits[0]);
@@ -170,7 +170,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     },
   );
 
-  check("idle: a worker that crashes every minute is rolled back", 20, async () => {
+  check("idle: a release whose worker crashes every minute is rolled back, even without user traffic", 20, async () => {
     const before = await observe();
     git("reset", "--quiet", "--hard", original.commits[0]);
     appendFileSync(join(app, "backend/src/jobs/worker.ts"), "setTimeout(() => process.exit(1), 58_000);\n");
@@ -180,20 +180,24 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     expect(await observe()).toEqual(before);
   });
 
-  check("idle: a bad release that replaces an unfinished bad one is rolled back", 30, async () => {
-    const before = await observe();
-    git("reset", "--quiet", "--hard", original.commits[0]);
-    failRequests(FAILS_HALF);
-    commit("Fail half of the requests");
-    const interrupt = new AbortController();
-    const onLine = (line: string) => void (line.includes(WATCH) && interrupt.abort());
-    await runCli(release(), { signal: interrupt.signal, onLine, accept: [130] });
-    appendFileSync(join(app, "README.md"), "No fix.\n");
-    commit("Fix nothing");
-    const { status, output } = await runLogged(release());
-    expect([status, output]).toEqual([1, expect.stringMatching(/rolled back: \d+ of \d+ requests to api failed/)]);
-    expect(await observe()).toEqual(before);
-  });
+  check(
+    "idle: a faulty release that follows an interrupted faulty release is rolled back to the last good one",
+    30,
+    async () => {
+      const before = await observe();
+      git("reset", "--quiet", "--hard", original.commits[0]);
+      failRequests(FAILS_HALF);
+      commit("Fail half of the requests");
+      const interrupt = new AbortController();
+      const onLine = (line: string) => void (line.includes(WATCH) && interrupt.abort());
+      await runCli(release(), { signal: interrupt.signal, onLine, accept: [130] });
+      appendFileSync(join(app, "README.md"), "No fix.\n");
+      commit("Fix nothing");
+      const { status, output } = await runLogged(release());
+      expect([status, output]).toEqual([1, expect.stringMatching(/rolled back: \d+ of \d+ requests to api failed/)]);
+      expect(await observe()).toEqual(before);
+    },
+  );
 });
 
 /** Returns the size of the registry's storage in KiB. */

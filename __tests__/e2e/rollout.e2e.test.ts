@@ -98,7 +98,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     ["is never healthy", "unhealthy", /health check: GET \/health of gvfx-api-alloc/],
     ["crashes", "crash", /health check: GET \/health of gvfx-api-alloc/],
   ])(
-    "a bad version that %s is auto-reverted, no request fails, and the apply says why",
+    "an API version that %s is reverted automatically without a failed request, and terraform apply reports the cause",
     async (_what, fault, message) => {
       const healthy = await versionOfDouble();
       await build(fault, { LAB_FAULT: fault, LAB_VERSION: `bad-${fault}` });

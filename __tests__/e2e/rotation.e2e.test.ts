@@ -150,7 +150,7 @@ describeUnderLoad("rotation, under load", () => {
     for (const [index, text] of after.entries()) expect(text).not.toBe(before[index]);
   }, 480_000);
 
-  test("gvfx rotate ca gossip-key certificates: the old CA is refused, and the old key removed", async () => {
+  test("gvfx rotate ca gossip-key certificates: afterwards the old CA no longer verifies Nomad, and the old gossip key is removed", async () => {
     const [oldCa, oldKeys] = [access().nomad.caPem, await onEachNode(keyringOf)];
     const before = rotation();
     quiet(
@@ -191,7 +191,7 @@ describeUnderLoad("rotation, under load", () => {
     expect(await Promise.all(now.map(holds))).toEqual(now.map(() => true));
   }, 900_000);
 
-  test("gvfx secrets rotate of the exchange's keys: api and worker restart one replica at a time, and the worker hands over", async () => {
+  test("rotating the exchange's API key under load fails no request, and never runs two workers at once", async () => {
     await addExchangeKey({ ...LAB_EXCHANGE_KEY, apiKey: NEW_API_KEY });
     const measured = await underLoad("the exchange's keys", async () => {
       await run(process.execPath, ["scripts/gvfx.mjs", "secrets", "rotate", "BINGX_API_KEY", "--file", "-"], {
@@ -219,7 +219,7 @@ describeUnderLoad("rotation, under load", () => {
     expect([await requested(old), await requested(await apiToken())]).toEqual([401, 200]);
   }, 300_000);
 
-  test("gvfx secrets init and rotate of every other secret, from a file: each reader is restarted, and has the new values", async () => {
+  test("rotating the secrets that have no rotation test of their own gives the API, worker and guardian the new values, and fails no request", async () => {
     // Initializes the secrets that the lab normally omits.
     await gvfxSecrets(["init"], await valuesOfOthers(), [0, 1]);
     const values = await valuesOfOthers();
@@ -249,7 +249,7 @@ describeUnderLoad("rotation, under load", () => {
     }
   }, 300_000);
 
-  test("gvfx secrets rotate of all data plane secrets: service is interrupted by the restarts and recovers; the backups open with the new key", async () => {
+  test("after all data plane secrets are rotated, the worker recovers from the restarts and the backups open with the new key", async () => {
     const measured = await underLoad("passwords of Postgres and MinIO, Convex's secret, the backups' key", () =>
       gvfx("secrets", "rotate", ...DATA_PLANE),
     );

@@ -65,7 +65,7 @@ async function moveWorkerOffDataNode(operator: Operator): Promise<void> {
 }
 
 describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs the lab's tailnet`), "runbooks", () => {
-  test("restore --undo with nothing to undo changes nothing and leaves no claim", async () => {
+  test("data restore --undo without an earlier restore changes nothing, and leaves no lock that would block a deploy", async () => {
     const operator = await restoreOperator(LAB);
     await operator.run(`${GVFX} data restore --discard-old --confirm lab`);
     expect(await operator.run(`${GVFX} data restore --undo --confirm lab`, { accept: [2] })).toContain(
@@ -75,7 +75,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.run(`${GVFX} deploy app`);
   });
 
-  test("Vault is sealed: a lost worker is replaced only after the unseal", async () => {
+  test("while Vault is sealed, a stopped worker allocation is not replaced; after the runbook unseals Vault, it is", async () => {
     // The lab's OpenBao unseals itself when it starts. Sealed by hand, it needs recovery keys, which it creates only
     // once.
     const created = await writeVault("sys/rotate/recovery/init", { secret_shares: 3, secret_threshold: 2 });
@@ -102,7 +102,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.awaitChecks(check.checkCommands, 240);
   });
 
-  test("no quorum: starting the two stopped servers restores it", async () => {
+  test("when Nomad loses quorum because two servers are stopped, the runbook restores it by starting them", async () => {
     const stopped = [otherNode, "witness"];
     for (const name of stopped) await inMachine(name, "systemctl", "stop", "nomad");
     const operator = new Operator(LAB);
@@ -117,7 +117,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.follow(check.otherwise[0]);
   });
 
-  test("a node is lost with the worker, and returns", async () => {
+  test("when the worker's node is killed, the worker moves to the other node, and the node-loss runbook's checks pass once the node returns", async () => {
     const operator = new Operator(LAB);
     const [find, worker, served, returns, check] = await operator.open(nodeLossRunbook);
     await moveWorkerOffDataNode(operator);
@@ -140,7 +140,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.awaitChecks(check.checkCommands, 180);
   });
 
-  test("a node is lost while its worker is being replaced", async () => {
+  test("when a node dies while its worker is being drained, the node-loss runbook gets the worker running on the other node", async () => {
     const operator = new Operator(LAB);
     const [find, worker, , returns] = await operator.open(nodeLossRunbook);
     await moveWorkerOffDataNode(operator);
@@ -165,7 +165,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.awaitChecks(returns.checkCommands, 180);
   });
 
-  test("no quorum: the survivor becomes the only voter, and an app node and the witness are replaced", async () => {
+  test("when two Nomad servers are lost for good, the runbook makes the survivor the only voter, and then replaces both machines", async () => {
     const lost = [otherNode, "witness"];
     await gvfxLab("break", "kill", ...lost);
     const operator = new Operator(LAB);
@@ -181,11 +181,11 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await loseDataNodeAndRecover();
   });
 
-  test("the lost data node is replaced, and takes over the backups", async () => {
+  test("the runbook replaces the lost data node with a new machine, which takes over the backups", async () => {
     await replaceDataNode();
   });
 
-  test("all Nomad servers are lost: the snapshot of a backup restores the jobs", async () => {
+  test("when all Nomad servers are lost, the runbook restores the jobs from the Nomad snapshot in a backup", async () => {
     const operator = new Operator(MOVED);
     const page = operator.section(SERVERS_LOST_PAGE, "Action");
     const [halt, , synth, install, fetch, restore, restart, purge, deploy, , giveLease] = stepsIn(page);

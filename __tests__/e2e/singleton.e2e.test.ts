@@ -49,7 +49,7 @@ describeUnless(labMissing(), "the singleton worker", () => {
     CASE_TAKES.milliseconds,
   );
 
-  test("the evidence is meaningful: both workers ticked, and orders arrived, in every case", () => {
+  test("in every fault scenario, both workers were active at some point and orders were sent, so no scenario passed vacuously", () => {
     expect(runs.map(({ caseId }) => caseId)).toEqual(SMOKE.map(({ id }) => id));
     for (const { caseId, stretches, duplicates } of runs)
       expect([caseId, new Set(stretches.map(({ policy }) => policy)).size, duplicates.ordersSent > 5]).toEqual([

@@ -99,14 +99,14 @@ describeUnless(labMissing(), "total loss", () => {
     rmSync(FOLDER, { recursive: true, force: true });
   });
 
-  step("a lab backs up to an S3 server outside it", 20, async () => {
+  step("setup: a lab starts with its off-site backups going to an S3 server outside the lab", 20, async () => {
     if (!process.env.GVFX_E2E_REUSE) rmSync(FOLDER, { recursive: true, force: true });
     mkdirSync(FOLDER, { recursive: true, mode: 0o700 });
     await useClone("first");
     await startLabWithS3();
   });
 
-  step("the rehearsal job restores both repositories", 12, async () => {
+  step("the restore rehearsal job restores both the local and the S3 backup repository", 12, async () => {
     await useClone("first");
     const status = await rehearse(["local", "s3"]);
     expect([status.localFailure, status.s3Failure]).toEqual([undefined, undefined]);
@@ -122,64 +122,76 @@ describeUnless(labMissing(), "total loss", () => {
     expect(await kitState(operator)).toBe("current");
   });
 
-  step("the laptop is lost: a fresh clone takes over with the kit", 8, async () => {
-    await useClone("second");
-    const operator = new Operator(LAB);
-    const [restore, compare] = listSteps(laptopLostRunbook(operator.env, GVFX));
-    await operator.act(restore, withKit("first"));
-    expect(await operator.runAll(restore.checkCommands, withKit("first"))).not.toContain("written");
-    // Stands in for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
-    for (const file of [".gvfx/state/lab/lab.tfstate", ".gvfx/lab/ca"])
-      cpSync(join(FOLDER, "first", file), file, { recursive: true });
-    const diff = await operator.awaitChecks(compare.checkCommands, 120);
-    for (const stack of ["foundation", "data-plane", "app", "cutover"]) expect(diff).toContain(`${stack}: no change`);
-    expect(await operator.run(`${GVFX} deploy`)).not.toContain("deployed in");
-    expect(await kitState(operator)).toBe("current");
-    rmSync(join(FOLDER, "first"), { recursive: true });
-  });
+  step(
+    "after the operator's laptop is lost, a fresh clone restored from the recovery kit manages the platform with no pending change",
+    8,
+    async () => {
+      await useClone("second");
+      const operator = new Operator(LAB);
+      const [restore, compare] = listSteps(laptopLostRunbook(operator.env, GVFX));
+      await operator.act(restore, withKit("first"));
+      expect(await operator.runAll(restore.checkCommands, withKit("first"))).not.toContain("written");
+      // Stands in for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
+      for (const file of [".gvfx/state/lab/lab.tfstate", ".gvfx/lab/ca"])
+        cpSync(join(FOLDER, "first", file), file, { recursive: true });
+      const diff = await operator.awaitChecks(compare.checkCommands, 120);
+      for (const stack of ["foundation", "data-plane", "app", "cutover"]) expect(diff).toContain(`${stack}: no change`);
+      expect(await operator.run(`${GVFX} deploy`)).not.toContain("deployed in");
+      expect(await kitState(operator)).toBe("current");
+      rmSync(join(FOLDER, "first"), { recursive: true });
+    },
+  );
 
-  step("the secret store is lost: the kit fills a new one", 10, async () => {
-    await useClone("second");
-    const operator = new Operator(LAB);
-    const secrets = await storedSecrets();
-    const runbook = secretStoreLostRunbook(operator.env, GVFX);
-    const [find, restore, check] = listSteps(runbook);
-    await prepareMachines(operator, ["openbao"]);
-    await operator.act(find);
-    expect(await operator.runAll(find.checkCommands, { accept: [1] })).toContain("BACKUP_KEY");
-    await operator.run(`${GVFX} data backups --from s3`, { accept: [1, 2] });
-    await operator.run(
-      `${commandsIn(listParagraphs(runbook).join("\n"))[0]}; ${GVFX} data backups --from s3`,
-      withKit("first"),
-    );
-    await operator.act(restore, withKit("first"));
-    await operator.runAll(restore.checkCommands);
-    expect(await storedSecrets()).toEqual(secrets);
-    await operator.act(check, withKit("first", "second"));
-    await operator.awaitChecks(check.checkCommands, 180);
-    await backup();
-  });
+  step(
+    "after the secret store (Vault) is lost, the recovery kit restores every secret into a new one",
+    10,
+    async () => {
+      await useClone("second");
+      const operator = new Operator(LAB);
+      const secrets = await storedSecrets();
+      const runbook = secretStoreLostRunbook(operator.env, GVFX);
+      const [find, restore, check] = listSteps(runbook);
+      await prepareMachines(operator, ["openbao"]);
+      await operator.act(find);
+      expect(await operator.runAll(find.checkCommands, { accept: [1] })).toContain("BACKUP_KEY");
+      await operator.run(`${GVFX} data backups --from s3`, { accept: [1, 2] });
+      await operator.run(
+        `${commandsIn(listParagraphs(runbook).join("\n"))[0]}; ${GVFX} data backups --from s3`,
+        withKit("first"),
+      );
+      await operator.act(restore, withKit("first"));
+      await operator.runAll(restore.checkCommands);
+      expect(await storedSecrets()).toEqual(secrets);
+      await operator.act(check, withKit("first", "second"));
+      await operator.awaitChecks(check.checkCommands, 180);
+      await backup();
+    },
+  );
 
-  step("the last writes reach S3, and the lab is destroyed", 8, async () => {
-    await useClone("second");
-    // The kit must say that Nomad trades: the rebuilt platform may still not start to.
-    expect(await readKey(KEYS.workerOwner)).toBe("nomad");
-    await stopWorker();
-    const file = await storeFile(1_000);
-    await awaitStream();
-    const before: Before = { file, fingerprint: await readFingerprint(), secrets: await storedSecrets() };
-    await awaitStream();
-    await backup();
-    expect(await readFingerprint()).toEqual(before.fingerprint);
-    expect(before.fingerprint.convex).toContainEqual(expect.objectContaining({ name: "ingestion_runs" }));
-    writeFileSync(join(FOLDER, "before.json"), JSON.stringify(before), { mode: 0o600 });
-    await detachS3();
-    await gvfxLab("down");
-    process.chdir(CHECKOUT);
-    rmSync(join(FOLDER, "second"), { recursive: true });
-    expect(await engine.lines(["ps", "--all", "--quiet", "--filter", "name=^gvfx-lab-"])).toEqual([]);
-    expect(await engine.lines(["volume", "ls", "--quiet", "--filter", "name=^gvfx-lab-"])).toEqual([]);
-  });
+  step(
+    "setup for the rebuild: the last writes are backed up to S3, and then the whole lab is destroyed",
+    8,
+    async () => {
+      await useClone("second");
+      // The kit must say that Nomad trades: the rebuilt platform may still not start to.
+      expect(await readKey(KEYS.workerOwner)).toBe("nomad");
+      await stopWorker();
+      const file = await storeFile(1_000);
+      await awaitStream();
+      const before: Before = { file, fingerprint: await readFingerprint(), secrets: await storedSecrets() };
+      await awaitStream();
+      await backup();
+      expect(await readFingerprint()).toEqual(before.fingerprint);
+      expect(before.fingerprint.convex).toContainEqual(expect.objectContaining({ name: "ingestion_runs" }));
+      writeFileSync(join(FOLDER, "before.json"), JSON.stringify(before), { mode: 0o600 });
+      await detachS3();
+      await gvfxLab("down");
+      process.chdir(CHECKOUT);
+      rmSync(join(FOLDER, "second"), { recursive: true });
+      expect(await engine.lines(["ps", "--all", "--quiet", "--filter", "name=^gvfx-lab-"])).toEqual([]);
+      expect(await engine.lines(["volume", "ls", "--quiet", "--filter", "name=^gvfx-lab-"])).toEqual([]);
+    },
+  );
 
   describe("rebuild", () => {
     const [files, cluster, secrets, data, app, resume, verify] = listSteps(totalLossRunbook(environment, GVFX));
@@ -194,7 +206,7 @@ describeUnless(labMissing(), "total loss", () => {
       return operator;
     }
 
-    step("a fresh clone gets the kit's files, and blank machines are prepared", 10, async () => {
+    step("the recovery kit's files are restored into a fresh clone, and blank machines are prepared", 10, async () => {
       await useClone("third");
       const operator = new Operator(REBUILT);
       await operator.act(files, kits);
@@ -208,7 +220,7 @@ describeUnless(labMissing(), "total loss", () => {
       await attachS3();
     });
 
-    step("an empty cluster runs on the blank machines", 12, async () => {
+    step("the total-loss runbook starts an empty cluster on blank machines", 12, async () => {
       await useClone("third");
       began = Date.now();
       const operator = new Operator(REBUILT);
@@ -216,14 +228,20 @@ describeUnless(labMissing(), "total loss", () => {
       await operator.runAll(cluster.checkCommands);
     });
 
-    step("the new cluster gets the secrets, and its data plane refuses to start without the data", 5, async () => {
-      const operator = await openShell();
-      await operator.act(secrets, kits);
-      await operator.runAll(secrets.checkCommands);
-      expect(await storedSecrets()).toEqual(readBefore().secrets);
-      expect([await readKey(KEYS.workerOwner), await readKey(KEYS.traffic)]).toEqual(["nobody", "nomad"]);
-      expect(await operator.run(`${GVFX} deploy data-plane --alone`, { accept: [1] })).toContain("not the first boot");
-    });
+    step(
+      "the recovery kit's secrets are restored into the new cluster, and the data plane refuses to deploy before its data is restored",
+      5,
+      async () => {
+        const operator = await openShell();
+        await operator.act(secrets, kits);
+        await operator.runAll(secrets.checkCommands);
+        expect(await storedSecrets()).toEqual(readBefore().secrets);
+        expect([await readKey(KEYS.workerOwner), await readKey(KEYS.traffic)]).toEqual(["nobody", "nomad"]);
+        expect(await operator.run(`${GVFX} deploy data-plane --alone`, { accept: [1] })).toContain(
+          "not the first boot",
+        );
+      },
+    );
 
     step("the data is restored from S3", 12, async () => {
       const operator = await openShell();
@@ -231,14 +249,18 @@ describeUnless(labMissing(), "total loss", () => {
       await operator.runAll(data.checkCommands);
     });
 
-    step("every table and the file are as before", 3, async () => {
-      await useClone("third");
-      const { fingerprint, file } = readBefore();
-      await expectRestored(fingerprint);
-      expect(await readFile(file.storageId)).toBe(file.content);
-    });
+    step(
+      "after the restore from S3, every table and an uploaded file have the same content as before the loss",
+      3,
+      async () => {
+        await useClone("third");
+        const { fingerprint, file } = readBefore();
+        await expectRestored(fingerprint);
+        expect(await readFile(file.storageId)).toBe(file.content);
+      },
+    );
 
-    step("the app runs, and nothing trades until the operator says so", 12, async () => {
+    step("the rebuilt app serves requests, but no worker runs until the operator resumes trading", 12, async () => {
       const operator = await openShell();
       // A new lab's legacy host starts its worker, which had been stopped before the loss.
       await connectToLegacyHost(connect(operator.env)).stop("worker");
@@ -250,7 +272,7 @@ describeUnless(labMissing(), "total loss", () => {
       expect(await runsSince(since)).toEqual([]);
     });
 
-    step("trading and off-site backups resume", 10, async () => {
+    step("the runbook's last steps resume trading and off-site backups on the rebuilt platform", 10, async () => {
       const operator = await openShell();
       await operator.act(resume, kits);
       await awaitStream();

@@ -39,7 +39,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await requestConsul(TRAFFIC, { method: "PUT", body: traffic });
   });
 
-  step("the exchange accepts an order", 6, async () => {
+  step("setup: before any halt, an order sent to the app reaches the exchange", 6, async () => {
     traffic = (await requestConsul(`${TRAFFIC}?raw`)).text;
     await requestConsul(TRAFFIC, { method: "PUT", body: "nomad" });
     await scenario.start();
@@ -48,28 +48,36 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await awaitStream();
   });
 
-  step("the halt sets both layers, legacy's too; status and metrics show it; a position can be closed", 3, async () => {
-    expect(await scenario.halt("first")).toMatchObject({ exit: 0, verdict: "halted" });
-    expect((await requestApi("/agent/config", "GET", undefined, LEGACY_API)).body.kill_switch).toBe(true);
-    expect((await scenario.gvfx("status", [0, 1, 3])).output).toMatch(/^TRADING IS HALTED since .* UTC: first$/m);
-    await eventually(60, async () =>
-      expect((await request(`${PROMETHEUS}/api/v1/query?query=gvfx_guardian_trading_halted`)).text).toContain(
-        '"reason":"first"',
-      ),
-    );
-    await scenario.closePosition();
-    await scenario.expectNoOrders();
-    await expectEqualBooks();
-  });
+  step(
+    "blocks orders at the gateways, sets the platform's and legacy's kill switches, shows in status and metrics, and lets a position be closed",
+    3,
+    async () => {
+      expect(await scenario.halt("first")).toMatchObject({ exit: 0, verdict: "halted" });
+      expect((await requestApi("/agent/config", "GET", undefined, LEGACY_API)).body.kill_switch).toBe(true);
+      expect((await scenario.gvfx("status", [0, 1, 3])).output).toMatch(/^TRADING IS HALTED since .* UTC: first$/m);
+      await eventually(60, async () =>
+        expect((await request(`${PROMETHEUS}/api/v1/query?query=gvfx_guardian_trading_halted`)).text).toContain(
+          '"reason":"first"',
+        ),
+      );
+      await scenario.closePosition();
+      await scenario.expectNoOrders();
+      await expectEqualBooks();
+    },
+  );
 
-  step("it survives a stale dashboard, the circuit breaker, a gateway restart and a deploy", 10, async () => {
-    await scenario.saveStaleDashboard();
-    await scenario.tripCircuitBreaker();
-    await scenario.restartGateways("first");
-    await scenario.gvfx("deploy app cutover --yes");
-    await scenario.gvfx(`secrets restart ${JOBS.api}`);
-    await scenario.expectNoOrders();
-  });
+  step(
+    "keeps blocking orders after a save from a stale dashboard, the app's circuit breaker, a gateway restart and a deploy",
+    10,
+    async () => {
+      await scenario.saveStaleDashboard();
+      await scenario.tripCircuitBreaker();
+      await scenario.restartGateways("first");
+      await scenario.gvfx("deploy app cutover --yes");
+      await scenario.gvfx(`secrets restart ${JOBS.api}`);
+      await scenario.expectNoOrders();
+    },
+  );
 
   step("survives a restore to a time before the halt; the halt and the resume send one alert each", 15, async () => {
     await scenario.gvfx(`data restore --in-place --to ${beforeHalt.toISOString()} --confirm ${environment.name}`);
@@ -102,18 +110,22 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     },
   );
 
-  step("with Consul down, sets the kill switch, and the guardian halts the gateways later", 8, async () => {
-    await gvfxLab("break", "stop", "consul");
-    const { exit, consul, killSwitches } = await scenario.halt("no-consul");
-    await gvfxLab("heal");
-    expect([exit, consul, killSwitches[0]]).toMatchObject([4, { state: "unknown" }, { state: "on" }]);
-    await scenario.awaitBothLayers("no-consul");
-    await flattenBooks();
-    await scenario.resume();
-    await awaitHealthy();
-  });
+  step(
+    "with Consul down, sets the app's kill switch, and the guardian blocks orders at the gateways once Consul is back",
+    8,
+    async () => {
+      await gvfxLab("break", "stop", "consul");
+      const { exit, consul, killSwitches } = await scenario.halt("no-consul");
+      await gvfxLab("heal");
+      expect([exit, consul, killSwitches[0]]).toMatchObject([4, { state: "unknown" }, { state: "on" }]);
+      await scenario.awaitBothLayers("no-consul");
+      await flattenBooks();
+      await scenario.resume();
+      await awaitHealthy();
+    },
+  );
 
-  step("the runbook halts and resumes, with the operator's tokens", 3, async () => {
+  step("can be started and ended by following the stop-trading runbook with the operator's tokens", 3, async () => {
     const operator = new Operator(LAB);
     await operator.logIn(operator.section("docs/guides/restore.md", "Credentials"));
     const section = (title: string) => operator.section("docs/runbooks/stop-trading.md", title);
@@ -123,7 +135,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await scenario.awaitOrder();
   });
 
-  step("with a node down it succeeds, and holds through the failover and the node's return", 12, async () => {
+  step("succeeds while a node is down, and stays in force through the failover and the node's return", 12, async () => {
     await gvfxLab("break", "kill", nodeWithoutData(environment).name);
     const report = await scenario.halt("node-down");
     await eventually(180, async () => void (await scenario.gvfx("lease status")));

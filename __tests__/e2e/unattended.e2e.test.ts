@@ -47,30 +47,37 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     await awaitStream();
   });
 
-  check("a changed byte in a table pages with the file's name", 10, async () => {
-    await requestApp("CREATE TABLE damaged WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 100)");
-    await requestApp("CHECKPOINT");
-    const [file] = await requestApp("SELECT pg_relation_filepath('damaged')");
-    const since = new Date();
-    try {
-      await sh(dataNode, `printf X | dd of=${volumesRoot}/${JOBS.postgres}/pgdata/${file} bs=1 seek=8000 conv=notrunc`);
-      await sh(backupNode, `touch ${VOLUME}/base-due`);
-      await put(`job/${JOBS.backup}/periodic/force`);
-      await expectAlert(since, 300, new RegExp(`^critical the backup failed.*${file}`));
-      expect(await unhealthyStatus()).toContain(file);
-      expect(await operator.run(`${GVFX} logs backup`)).toContain(file);
-    } finally {
-      await requestApp("DROP TABLE damaged");
-      await sh(backupNode, `rm -f ${VOLUME}/base-due`);
-    }
-    await backup();
-    await expectAlert(since, 600, /^info the backup works again/);
-    expect(
-      (await readAlerts(since)).filter(({ severity, kind }) => severity === "critical" && /backup|run/.test(kind)),
-    ).toHaveLength(1);
-  });
+  check(
+    "a corrupted byte in a Postgres table file fails the backup, and the critical alert names the file",
+    10,
+    async () => {
+      await requestApp("CREATE TABLE damaged WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 100)");
+      await requestApp("CHECKPOINT");
+      const [file] = await requestApp("SELECT pg_relation_filepath('damaged')");
+      const since = new Date();
+      try {
+        await sh(
+          dataNode,
+          `printf X | dd of=${volumesRoot}/${JOBS.postgres}/pgdata/${file} bs=1 seek=8000 conv=notrunc`,
+        );
+        await sh(backupNode, `touch ${VOLUME}/base-due`);
+        await put(`job/${JOBS.backup}/periodic/force`);
+        await expectAlert(since, 300, new RegExp(`^critical the backup failed.*${file}`));
+        expect(await unhealthyStatus()).toContain(file);
+        expect(await operator.run(`${GVFX} logs backup`)).toContain(file);
+      } finally {
+        await requestApp("DROP TABLE damaged");
+        await sh(backupNode, `rm -f ${VOLUME}/base-due`);
+      }
+      await backup();
+      await expectAlert(since, 600, /^info the backup works again/);
+      expect(
+        (await readAlerts(since)).filter(({ severity, kind }) => severity === "critical" && /backup|run/.test(kind)),
+      ).toHaveLength(1);
+    },
+  );
 
-  check("a failed rehearsal pages with its cause", 12, async () => {
+  check("a failed restore rehearsal sends a critical alert with the cause", 12, async () => {
     const since = new Date();
     await sh(backupNode, `mv ${VOLUME}/restic/data ${VOLUME}/hidden; mkdir ${VOLUME}/restic/data`);
     try {
@@ -84,43 +91,51 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     await expectAlert(since, 660, /^info .*passes again/);
   });
 
-  check("gvfx-image-gc removes an old image from a real engine, and no other", 3, async () => {
-    expect(await sh(backupNode, "systemctl is-active gvfx-image-gc")).toBe("active");
-    // Pretend that an image that only the data node runs was used here once, a week ago.
-    const image = `${environment.images.convex}@${imageLock(environment).convex.digest}`;
-    const id = await sh(backupNode, `docker image inspect --format '{{.Id}}' ${image}`);
-    const list = async () => (await sh(backupNode, "docker image ls --quiet --no-trunc")).split("\n");
-    const before = await list();
-    await sh(
-      backupNode,
-      `cd "$(mktemp -d)"; cp -a /var/lib/gvfx-image-gc/. .; ls last | grep -q .
+  check(
+    "gvfx-image-gc removes an image unused for a week from a node's Docker, and keeps all other images",
+    3,
+    async () => {
+      expect(await sh(backupNode, "systemctl is-active gvfx-image-gc")).toBe("active");
+      // Pretend that an image that only the data node runs was used here once, a week ago.
+      const image = `${environment.images.convex}@${imageLock(environment).convex.digest}`;
+      const id = await sh(backupNode, `docker image inspect --format '{{.Id}}' ${image}`);
+      const list = async () => (await sh(backupNode, "docker image ls --quiet --no-trunc")).split("\n");
+      const before = await list();
+      await sh(
+        backupNode,
+        `cd "$(mktemp -d)"; cp -a /var/lib/gvfx-image-gc/. .; ls last | grep -q .
       touch -d '7 days ago' first/${id.slice(7)} last/${id.slice(7)}; rm -f foreign/*; gvfx-image-gc . ${namespace} 1`,
-    );
-    expect((await list()).sort()).toEqual(before.filter((other) => other !== id).sort());
-    await sh(backupNode, `docker pull ${image}`);
-  });
-
-  check("the trim job deletes old rows with its own identity", 3, async () => {
-    const countOld = () => requestApp("SELECT count(*) FROM bingx_tickers WHERE captured_at < '2001-01-01'");
-    await requestApp(
-      "UPDATE bingx_tickers SET captured_at = '2000-01-01' WHERE ctid = (SELECT min(ctid) FROM bingx_tickers)",
-    );
-    expect(await countOld()).toEqual(["1"]);
-    await put("jobs", {
-      Job: renderJob(trimJob({ ...environment, marketDataRetention: Duration.days(30) }, imageLock(environment))),
-    });
-    try {
-      await put(`job/${JOBS.trim}/periodic/force`);
-      await eventually(90, async () =>
-        expect((await allocations()).filter(({ JobID }) => JobID.startsWith(JOBS.trim))).toMatchObject([
-          { ClientStatus: "complete" },
-        ]),
       );
-      expect(await countOld()).toEqual(["0"]);
-    } finally {
-      await operator.run(`eval "$(${GVFX} open --env)"; nomad job stop -purge -detach ${JOBS.trim}`);
-    }
-  });
+      expect((await list()).sort()).toEqual(before.filter((other) => other !== id).sort());
+      await sh(backupNode, `docker pull ${image}`);
+    },
+  );
+
+  check(
+    "the trim job, with its own workload identity, deletes market data older than the retention period",
+    3,
+    async () => {
+      const countOld = () => requestApp("SELECT count(*) FROM bingx_tickers WHERE captured_at < '2001-01-01'");
+      await requestApp(
+        "UPDATE bingx_tickers SET captured_at = '2000-01-01' WHERE ctid = (SELECT min(ctid) FROM bingx_tickers)",
+      );
+      expect(await countOld()).toEqual(["1"]);
+      await put("jobs", {
+        Job: renderJob(trimJob({ ...environment, marketDataRetention: Duration.days(30) }, imageLock(environment))),
+      });
+      try {
+        await put(`job/${JOBS.trim}/periodic/force`);
+        await eventually(90, async () =>
+          expect((await allocations()).filter(({ JobID }) => JobID.startsWith(JOBS.trim))).toMatchObject([
+            { ClientStatus: "complete" },
+          ]),
+        );
+        expect(await countOld()).toEqual(["0"]);
+      } finally {
+        await operator.run(`eval "$(${GVFX} open --env)"; nomad job stop -purge -detach ${JOBS.trim}`);
+      }
+    },
+  );
 
   check(
     "a stalled backup stream, a late backup, a full disk and a broken WAL chain each send an alert",
@@ -173,27 +188,31 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
   });
 
-  check("expired certificates and a restarted leader are recovered by the runbook", 15, async () => {
-    const section = (title: string) => operator.section("docs/runbooks/certificates-expired.md", title);
-    await put("var/kept", { Items: { kept: "yes" } });
-    const end = new Date(Date.now() + 25_000);
-    const { Servers } = await nomadJson<{ Servers: { Node: string; Leader: boolean }[] }>(
-      "/v1/operator/raft/configuration",
-    );
-    await expireCertificates(end);
-    await sleep(+end - Date.now() + 1_000);
-    const leader = Servers.find(({ Leader }) => Leader)!.Node.split(".")[0];
-    await sh(leader, "systemctl restart nomad");
-    await eventually(60, async () =>
-      expect(await sh(leader, "curl -sk https://127.0.0.1:4646/v1/status/leader")).toMatch(/No cluster leader/),
-    );
-    expect(await operator.follow(section("Check"), { accept: [1] })).toContain("rotate certificates");
+  check(
+    "the certificates-expired runbook recovers a Nomad cluster that lost its leader after its certificates expired, with no data lost",
+    15,
+    async () => {
+      const section = (title: string) => operator.section("docs/runbooks/certificates-expired.md", title);
+      await put("var/kept", { Items: { kept: "yes" } });
+      const end = new Date(Date.now() + 25_000);
+      const { Servers } = await nomadJson<{ Servers: { Node: string; Leader: boolean }[] }>(
+        "/v1/operator/raft/configuration",
+      );
+      await expireCertificates(end);
+      await sleep(+end - Date.now() + 1_000);
+      const leader = Servers.find(({ Leader }) => Leader)!.Node.split(".")[0];
+      await sh(leader, "systemctl restart nomad");
+      await eventually(60, async () =>
+        expect(await sh(leader, "curl -sk https://127.0.0.1:4646/v1/status/leader")).toMatch(/No cluster leader/),
+      );
+      expect(await operator.follow(section("Check"), { accept: [1] })).toContain("rotate certificates");
 
-    await operator.follow(stepsIn(section("Action"))[0]);
-    expect(await operator.awaitChecks(commandsIn(section("Verification")), 300)).toMatch(/no change/i);
-    expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
-    expect(await nomadJson(`/v1/var/kept?namespace=${namespace}`)).toMatchObject({ Items: { kept: "yes" } });
-  });
+      await operator.follow(stepsIn(section("Action"))[0]);
+      expect(await operator.awaitChecks(commandsIn(section("Verification")), 300)).toMatch(/no change/i);
+      expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
+      expect(await nomadJson(`/v1/var/kept?namespace=${namespace}`)).toMatchObject({ Items: { kept: "yes" } });
+    },
+  );
 
   check(
     "a certificate that is due for renewal blocks neither a deploy of the app nor gvfx rotate certificates",

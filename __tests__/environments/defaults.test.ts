@@ -39,24 +39,27 @@ function errorPaths(file: unknown): string[] {
 test.each([
   ...first.map((file) => ["10bdb83", file.name, file] as const),
   ...second.map((file) => ["6530c7e", file.name, file] as const),
-])("defaults change no value that release %s set in its %s environment", (_release, name, file) => {
-  const added = {
-    baseEvery: "24h",
-    keepWal: "7d",
-    maxSlotWal: "4GiB",
-    maxLag: "2m",
-    rehearseS3Every: "7d",
-    rehearsalCpuMhz: 500,
-  };
-  const expected = withCurrentNames({
-    ...file,
-    dataPlane: { ...file.dataPlane, backup: { ...added, ...file.dataPlane.backup } },
-  });
-  expect(withDefaults(file as EnvironmentFile)).toStrictEqual(expected);
-  expect(parseEnvironment(name, file)).toEqual(environmentSchema.parse(expected));
-});
+])(
+  "applying today's defaults changes no value that release %s set in its %s environment file",
+  (_release, name, file) => {
+    const added = {
+      baseEvery: "24h",
+      keepWal: "7d",
+      maxSlotWal: "4GiB",
+      maxLag: "2m",
+      rehearseS3Every: "7d",
+      rehearsalCpuMhz: 500,
+    };
+    const expected = withCurrentNames({
+      ...file,
+      dataPlane: { ...file.dataPlane, backup: { ...added, ...file.dataPlane.backup } },
+    });
+    expect(withDefaults(file as EnvironmentFile)).toStrictEqual(expected);
+    expect(parseEnvironment(name, file)).toEqual(environmentSchema.parse(expected));
+  },
+);
 
-test("names, paths and addresses derive from what the file says", () => {
+test("default names, paths and addresses are derived from the environment's name, machines and other configured fields", () => {
   expect(parseEnvironment("eu", shortest)).toMatchObject({
     protect: true,
     versions: { consul: { url: "https://releases.hashicorp.com/consul/1.20.1/consul_1.20.1_linux_amd64.zip" } },
@@ -78,7 +81,7 @@ test("names, paths and addresses derive from what the file says", () => {
   });
 });
 
-test("optional features and adoption are off by default", () => {
+test("Vault, metrics, S3 backups, adopting an existing Nomad cluster and the data move's optional parts are off by default", () => {
   const { vault, metrics, nomad, dataMove, dataPlane } = withDefaults(shortest);
   expect([vault, metrics, nomad.adopt, dataMove.timescale, dataMove.app, dataPlane.backup.s3]).toEqual(
     Array(6).fill(undefined),
@@ -86,7 +89,7 @@ test("optional features and adoption are off by default", () => {
   expect(withDefaults({ ...shortest, metrics: {} }).metrics).toEqual({ port: 9090, keep: "30d" });
 });
 
-test("defaults fill a group's required fields and merge into maps, but not into lists", () => {
+test("a partly set object gets defaults for its required fields, a map is merged with its defaults, and a list replaces its default", () => {
   const { resources, tuning, markets } = withDefaults({
     ...shortest,
     resources: { api: { memory: "3GiB" } },
@@ -104,7 +107,7 @@ test("defaults fill a group's required fields and merge into maps, but not into 
   expect(markets.crypto).toEqual(["BTC-USDT"]);
 });
 
-test("online learning keeps the training timeout, and the API's allowed origin", () => {
+test("adding the online learning settings to tuning keeps the defaults of RL_SERVICE_TIMEOUT_MS and CORS_ORIGIN", () => {
   const { tuning } = parseEnvironment("eu", { ...shortest, tuning: { api: ONLINE_LEARNING, worker: ONLINE_LEARNING } });
   const expected = { ...ONLINE_LEARNING, RL_SERVICE_TIMEOUT_MS: "1200000" };
   expect(tuning).toMatchObject({
@@ -113,7 +116,7 @@ test("online learning keeps the training timeout, and the API's allowed origin",
   });
 });
 
-test("a backend gets only the defaults of its own kind", () => {
+test("an HCP Terraform state backend gets the HCP defaults, and none of the local backend's", () => {
   const backend = { kind: "hcp", organization: "o", project: "p" } as const;
   expect(withDefaults({ ...shortest, backend }).backend).toEqual({
     ...backend,
@@ -122,13 +125,13 @@ test("a backend gets only the defaults of its own kind", () => {
   });
 });
 
-test("a wrong field is reported without the defaults that derive from it", () => {
+test("an invalid field gives one error, and no further errors for the defaults that are derived from it", () => {
   expect(errorPaths({ ...shortest, images: undefined })).toEqual(["images.registry.host"]);
   expect(errorPaths({ ...shortest, name: "E U" })).toEqual(["name"]);
   expect(errorPaths({ ...shortest, lease: null })).toEqual(["lease"]);
 });
 
-test("a checksum has no default", () => {
+test("the Nomad and Consul download checksums have no default, so omitting them is an error", () => {
   expect(errorPaths({ ...shortest, versions: undefined })).toEqual(["versions.nomad.sha256", "versions.consul.sha256"]);
 });
 

@@ -10,7 +10,7 @@ import { withRealMachines } from "./support/real-machines";
 
 const paths = (environment: object): string[] => findPlaceholders(environment).map(({ path }) => path);
 
-test("finds every placeholder for an operator's own value, and no generic value", () => {
+test("findPlaceholders lists the example values that an operator must replace, but not generic ones such as public image names", () => {
   const found = paths(production);
   expect(found).toEqual(
     expect.arrayContaining([
@@ -35,12 +35,12 @@ test("finds every placeholder for an operator's own value, and no generic value"
   expect(found).not.toContain("images.postgres");
 });
 
-test("a filled-in file has no placeholders, nor has the lab", () => {
+test("neither a filled-in environment file nor the lab environment has placeholder values", () => {
   expect(paths(withRealMachines(production))).toEqual([]);
   expect(paths(lab)).toEqual([]);
 });
 
-test("an address that equals the example's by chance counts as the operator's, once the related values are filled in", () => {
+test("a Consul address that equals the example's is not reported as a placeholder once the related example values are replaced", () => {
   const own = withRealMachines(production);
   expect(paths({ ...own, consul: production.consul })).toEqual([]);
   expect(paths({ ...own, consul: production.consul, lease: production.lease })).toEqual(
@@ -48,14 +48,14 @@ test("an address that equals the example's by chance counts as the operator's, o
   );
 });
 
-test("placeholders in other sections block no command that contacts the cluster", () => {
+test("placeholder values left in the alerts section do not block commands that contact the cluster", () => {
   const later = { ...withRealMachines(production), alerts: production.alerts };
   expect(paths(later)).toEqual(["alerts.destination", "alerts.deadManUrl"]);
   expect(hasClusterPlaceholders(findPlaceholders(later))).toBe(false);
   expect(requireNoClusterPlaceholders(later, "environments/production.ts")).toBe(later);
 });
 
-test("an unedited example is refused, with every value to fill in", () => {
+test("the unedited example environment is refused with an error that lists every value to fill in", () => {
   expect(() => requireNoClusterPlaceholders(production, "environments/production.ts")).toThrow(
     problem("worked-example", { file: "environments/production.ts", paths: paths(production) }),
   );

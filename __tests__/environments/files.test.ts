@@ -31,12 +31,12 @@ test.each<[string, (text: string) => string | Buffer]>([
   ["with Windows' line ends", (text) => text.replaceAll("\n", "\r\n")],
   ["without a last line end", (text) => text.trimEnd()],
   ["with blanks at the ends of lines", (text) => text.replaceAll("\n", " \n")],
-])("files saved %s are read with the same content", (_how, how) => {
+])("the image lock file, the rotation file and the CA file are read the same when saved %s", (_how, how) => {
   expect(saved(how)).toEqual(saved((text) => text));
   expect(readCaFile(env)).toBe(PEM + PEM);
 });
 
-test("an images file that is not JSON is refused, with the fix", () => {
+test("an image lock file that is not valid JSON is refused with an error that names the file", () => {
   writeFileSync(file("images"), "<<<<<<< HEAD\n{}");
   expect(() => imageLock(env)).toThrow(problem("no-json", { file: file("images") }));
 });

@@ -65,7 +65,7 @@ test.each<[string, string, string | Buffer]>([
   expect(environmentSelector("eu")).toBe(file);
 });
 
-test("from another folder, the same state is found", () => {
+test("the state folder is resolved relative to the environment file, whatever the working directory", () => {
   const file = written("eu.json", eu);
   process.chdir(folder);
   expect(loadEnvironment("./eu.json").backend).toEqual({ kind: "local", folder: "state" });
@@ -84,9 +84,12 @@ test.each([
     "two.ts",
     "export const [a, b] = [{ name: 'a', nodes: [] }, { name: 'b', nodes: [] }];",
   ],
-])("%s: the error gives its location", (scene, name, content) => refused(scene, written(name, content)));
+])("the error for an environment file that cannot be loaded says where the problem is (%s)", (scene, name, content) =>
+  refused(scene, written(name, content)),
+);
 
-test("a missing file is not treated as an environment name", () => refused("no such file", join(folder, "absent.ts")));
+test("the path of a missing environment file is reported as a missing file, not as an unknown environment name", () =>
+  refused("no such file", join(folder, "absent.ts")));
 
 test("a copy of production.ts under another file name is refused", async () => {
   copyFileSync(join(root, "environments", "production.ts"), join(folder, "copy.ts"));
@@ -117,7 +120,7 @@ test.each<[string, Partial<EnvironmentInput>]>([
   expect(loadEnvironment(second).nodes).toHaveLength(2);
 });
 
-test("all projects of an HCP Terraform organization share its workspace names", async () => {
+test("two environments with the same workspace prefix in one HCP Terraform organization are refused, even in different projects", async () => {
   const at = (more: object) =>
     ({
       kind: "hcp",

@@ -42,7 +42,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-test("startWorker starts the worker alone, with the app's settings, and only once", async () => {
+test("startWorker starts only the worker, with the settings of backend/.env, and does nothing if it already runs", async () => {
   write(".env.local", "CONVEX_URL=http://overridden\n");
   run(commands.startWorker);
   const pid = read(LEGACY_PID_FILES.worker);
@@ -51,14 +51,14 @@ test("startWorker starts the worker alone, with the app's settings, and only onc
   expect(await awaitLog("backend-jobs.log")).toBe(`http://convex run ${folder}/backend/src/jobs/worker.ts\n`);
 });
 
-test("a CONVEX_URL that only .env.local has is exported, over the login shell's", async () => {
+test("startApi uses the CONVEX_URL of .env.local instead of the login shell's when backend/.env has none", async () => {
   write("backend/.env", "");
   write(".env.local", 'CONVEX_DEPLOYMENT=local:app # team: one\nCONVEX_URL="http://moved"\n');
   run(commands.startApi, { CONVEX_URL: "http://stale" });
   expect(await awaitLog("backend-api.log")).toBe(`http://moved run ${folder}/backend/src/api/server.ts\n`);
 });
 
-test("a worker that the app's script runs under the lease is restarted under it, and the API is not", async () => {
+test("if the app's start script uses the worker-lease wrapper, startWorker uses that wrapper too, and startApi does not", async () => {
   write("scripts/daemonize-backend.sh", 'bun "$HOME/worker-lease/worker-lease.mjs"\n');
   run(commands.startWorker);
   run(commands.startApi);
@@ -71,15 +71,18 @@ test("a worker that the app's script runs under the lease is restarted under it,
 test.each([
   ["package.json", "dev"],
   [".next/BUILD_ID", "start"],
-])("the frontend with %s gets the API's token and no other setting of the backend", async (file, script) => {
-  write("backend/.env", "API_TOKEN='a b'\nPORT=8787\nBINGX_API_KEY=key\n");
-  write(`frontend/${file}`, "");
-  write("bin/bun", '#!/bin/sh\necho "$API_TOKEN|$PORT|$BINGX_API_KEY|$*"\n');
-  run(commands.startFrontend);
-  expect(await awaitLog("frontend.log")).toBe(`a b|3000||run ${script}\n`);
-});
+])(
+  "startFrontend passes API_TOKEN and no other backend setting to a frontend whose folder has %s",
+  async (file, script) => {
+    write("backend/.env", "API_TOKEN='a b'\nPORT=8787\nBINGX_API_KEY=key\n");
+    write(`frontend/${file}`, "");
+    write("bin/bun", '#!/bin/sh\necho "$API_TOKEN|$PORT|$BINGX_API_KEY|$*"\n');
+    run(commands.startFrontend);
+    expect(await awaitLog("frontend.log")).toBe(`a b|3000||run ${script}\n`);
+  },
+);
 
-test("the suggested ssh command starts the worker there, with the login shell's PATH", async () => {
+test("the ssh command that the CLI suggests starts the worker on the legacy host, with the login shell's PATH", async () => {
   const env = parseEnvironment("production", {
     ...production,
     legacy: { ...production.legacy, checkout: folder, commands },

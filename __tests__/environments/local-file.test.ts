@@ -40,26 +40,26 @@ test("a local environment file is selected by name or by path", () => {
   }
 });
 
-test("a local file must define the environment that it is named for", () => {
+test("gvfx.<name>.ts is refused if the environment in it has a different name", () => {
   write("asia", "africa");
   expect(() => loadEnvironment("asia")).toThrow(/name: is "africa"/);
 });
 
-test("two local environments cannot share a state", () => {
+test("two local environment files with the same Terraform state folder are refused", () => {
   write("asia", "asia");
   write("africa", "africa", { backend: { folder: ".gvfx/state/asia" } });
   loadEnvironment("asia");
   expect(() => loadEnvironment("africa")).toThrow(/backend\.folder/);
 });
 
-test("a local file cannot override an environment that has its own machines", () => {
+test("a local gvfx.lab.ts is refused because environments/lab.ts already defines an environment of that name", () => {
   write("lab", "lab");
   expect(() => loadEnvironment("lab")).toThrow(
     problem("environment-defined-twice", { name: "lab", files: ["gvfx.lab.ts", "environments/lab.ts"] }),
   );
 });
 
-test("init may replace the example if only a setting was added; with real machines it refuses and prints a fix", () => {
+test("init may reuse the name production while production.ts has only the example's machines, and refuses with a fix once it has real ones", () => {
   const original = { ...production };
   try {
     Object.assign(production, { nodes: example.nodes, resources: { api: { memoryMax: "4GiB" } } });

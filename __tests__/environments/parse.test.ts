@@ -21,12 +21,12 @@ function findings(edits: Readonly<Record<string, unknown>>): readonly Validation
   }
 }
 
-test("online learning has thresholds that the app accepts", () => {
+test("the online learning settings pass validation as worker tuning", () => {
   const worker = { ...production.tuning.worker, ...ONLINE_LEARNING };
   expect(findings({ "tuning.worker": worker })).toEqual([]);
 });
 
-test("an unknown name lists the valid ones", () => {
+test("loading an unknown environment name fails with an error that lists the valid names", () => {
   for (const name of ["prod", "constructor"])
     expect(() => loadEnvironment(name)).toThrow(problem("no-environment", { name }));
 });
@@ -46,7 +46,7 @@ test("staging shares production's tailnet, but no tag prefix, namespace, domain,
 
 const EGRESS = { addresses: ["198.51.100.7"], addressServices: ["https://api.ipify.org"] };
 
-test("exit nodes require a tailnet", () => {
+test("egress.exitNodes is refused in an environment without a tailnet", () => {
   const egress = { ...EGRESS, exitNodes: ["witness"] };
   expect(findings({ egress })).toEqual([]);
   const lab = { ...labWithoutTailnet, egress } as EnvironmentInput;
@@ -120,9 +120,11 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>])[] = [
   ["an incomplete HCP backend", { backend: { kind: "hcp" } }],
 ];
 
-test.each(PLANTED)("validation reports a planted error: %s", (_name, edits) => expect(findings(edits)).not.toEqual([]));
+test.each(PLANTED)("validation rejects an environment with this mistake: %s", (_name, edits) =>
+  expect(findings(edits)).not.toEqual([]),
+);
 
-test("each error gives its path, the problem and an example", async () => {
+test("each validation error gives the field's path, the problem and an example value", async () => {
   const found = PLANTED.flatMap(([, edits]) => findings(edits));
   const once = new Map(found.map((finding) => [`${finding.path} ${finding.message}`, finding]));
   await expectRefused("every error of an environment", () => {
@@ -130,7 +132,7 @@ test("each error gives its path, the problem and an example", async () => {
   });
 });
 
-test("all errors are listed at once, structural ones and those across sections", () => {
+test("validation lists all errors at once, both those of single fields and conflicts between sections", () => {
   const found = findings({
     "nodes.0.tailnetAddress": "10.0.0.1",
     "ports.api": 3000,
@@ -147,7 +149,7 @@ test("all errors are listed at once, structural ones and those across sections",
   ]);
 });
 
-test("each error shows an example that is itself valid", () => {
+test("the error for an invalid address or duration suggests a valid example value", () => {
   const found = findings({ "nodes.0.tailnetAddress": "10.0.0.1", "nomad.heartbeatGrace": "5" });
   expect(found.map(({ example }) => example)).toEqual(["100.64.0.11", "6s"]);
 });
@@ -182,7 +184,7 @@ test("property: any value in one field gives a typed environment or an Environme
   );
 });
 
-test("pairs are spelled as the exchange does, however they were typed", () => {
+test("trading pair names are normalized to the exchange's spelling, whatever their letter case", () => {
   const edits = { "markets.gold": ["gold-usdt", "xautusdt"], "markets.crypto": ["btc-usdt", "Eth-Usdt"] };
   expect(parseEnvironment("production", edited(production, edits)).markets).toMatchObject({
     gold: ["Gold-USDT", "XAUTUSDT"],
@@ -190,7 +192,7 @@ test("pairs are spelled as the exchange does, however they were typed", () => {
   });
 });
 
-test("key order does not matter", () => {
+test("an environment file parses to the same result whatever the order of its keys", () => {
   const shuffled = (value: unknown): unknown =>
     value && typeof value === "object" && !Array.isArray(value)
       ? Object.fromEntries(

@@ -15,17 +15,17 @@ const incomplete = (from: SchemaComments): string[] =>
     .filter((row) => !/\w.*\.$/.test(row.description) || !/^(required|none|`.+`|\[.+\))$/.test(row.default))
     .map(({ path }) => path);
 
-test("every field has a description and a default", () => {
+test("in the generated environment reference, every field has a description, and a default, 'required' or 'none'", () => {
   expect(rows.length).toBeGreaterThan(250);
   expect(incomplete(comments)).toEqual([]);
 });
 
-test("a field without a comment is reported", () => {
+test("the completeness check of the environment reference reports a schema field that has no doc comment", () => {
   const planted = new Map([...comments, [buildFieldNamesKey(["port", "keep"]), { port: "Dashboard port." }]]);
   expect(incomplete(planted)).toEqual(["metrics.keep"]);
 });
 
-test("an object does not get the field comments of another type whose fields are a subset of its own", () => {
+test("findFieldComments returns no comments for an object whose field names only partly match a documented type", () => {
   expect(findFieldComments(comments, ["port", "keep", "other"])).toEqual({});
 });
 
@@ -44,6 +44,6 @@ test.each([
   ["images.prometheus", "string", '`"prom/prometheus"`'],
   ["nomad.maxSyncLatency", "duration", '`"10ms"`'],
   ["resources.gateway", "object", '`{"cpuMhz":200, "memory":"128MiB"}`'],
-])("%s has the type %s and the default %s", (path, type, value) => {
+])("the environment reference lists the field %s with the type %s and the default %s", (path, type, value) => {
   expect(rows.find((row) => row.path === path)).toMatchObject({ type, default: value });
 });

@@ -4,7 +4,7 @@ import type { EnvironmentFile } from "../../environments/schema";
 
 const parse = (fields: Partial<EnvironmentFile>) => parseEnvironment("test", { ...production, ...fields });
 
-test("a field's former name sets the current one, and can still be read", () => {
+test("a renamed field can still be set and read under its former name", () => {
   const ca = { pem: (production.lease.fallback as { ca: { pem: string } }).ca.pem };
   const [addresses, urls] = [["198.51.100.7"], ["https://address.invalid"]];
   const env = parse({

@@ -60,7 +60,7 @@ function messages(edits: Edits): string[] {
 
 const withId = (id: string) => expect.stringContaining(`[${id}] `);
 
-test("each inequality has planted defects and a unique name", () => {
+test("each lease timing constraint has a unique ID, and test values that violate it", () => {
   expect(Object.keys(PLANTED).sort()).toEqual(LEASE_TIMING_INEQUALITIES.map(({ id }) => id).sort());
   expect(
     LEASE_TIMING_INEQUALITIES.filter(({ atLeast }) => atLeast.milliseconds > 0)
@@ -69,26 +69,32 @@ test("each inequality has planted defects and a unique name", () => {
   ).toEqual([]);
 });
 
-test.each(LEASE_TIMING_INEQUALITIES.map(({ id }) => id))("a narrow violation of %s is refused, by name", (id) => {
-  expect(messages(PLANTED[id].broken)).toContainEqual(withId(id));
-});
+test.each(LEASE_TIMING_INEQUALITIES.map(({ id }) => id))(
+  "values that narrowly violate the lease timing constraint %s are refused with an error that names it",
+  (id) => {
+    expect(messages(PLANTED[id].broken)).toContainEqual(withId(id));
+  },
+);
 
 test.each(LEASE_TIMING_INEQUALITIES.filter(({ id }) => PLANTED[id].half).map(({ id }) => id))(
-  "%s with only half a second of margin is refused, by name",
+  "values that meet the lease timing constraint %s by only 0.5 s instead of 1 s are refused with an error that names it",
   (id) => {
     expect(messages(PLANTED[id].half!)).toContainEqual(expect.stringMatching(new RegExp(`\\[${id}\\] .* 500ms.* 1s `)));
   },
 );
 
-test.each([environment, staging, loadEnvironment("lab")])("$name satisfies every inequality with its margin", (env) => {
-  expect(
-    LEASE_TIMING_INEQUALITIES.filter(
-      (inequality) => inequalityMarginMs(inequality, env) < inequality.atLeast.milliseconds,
-    ).map(({ id }) => id),
-  ).toEqual([]);
-});
+test.each([environment, staging, loadEnvironment("lab")])(
+  "the $name environment satisfies every lease timing constraint with the required margin",
+  (env) => {
+    expect(
+      LEASE_TIMING_INEQUALITIES.filter(
+        (inequality) => inequalityMarginMs(inequality, env) < inequality.atLeast.milliseconds,
+      ).map(({ id }) => id),
+    ).toEqual([]);
+  },
+);
 
-test("the message names the inequality and its values", () => {
+test("the error for a violated lease timing constraint gives its name, its formula and the configured values", () => {
   expect(messages({ "lease.lockDelay": "10500ms" })).toEqual([
     expect.stringMatching(
       /^lease\.lockDelay: \[lock-delay\] lease\.deadAfter ≤ lease\.lockDelay .*500ms.* 1s \(10s ≤ 10s500ms\)/,
@@ -97,21 +103,21 @@ test("the message names the inequality and its values", () => {
   expect(messages({ "lease.lockDelay": "9900ms" })).toEqual([expect.stringMatching(/ 100ms \(10s ≤ 9s900ms\)/)]);
 });
 
-test("each inequality's example value equals the value in the example environment", () => {
+test("the example value that each lease timing constraint suggests equals the value in the example environment", () => {
   for (const { field, example } of LEASE_TIMING_INEQUALITIES) {
     const [section, name] = field.split(".") as ["lease", "ttl"];
     expect([field, production[section][name]]).toEqual([field, example]);
   }
 });
 
-test("a violation in one section is found although another section has its own error", () => {
+test("a violated lease timing constraint is reported even if another section of the environment file is also invalid", () => {
   expect(messages({ "lease.lockDelay": "10500ms", "ports.api": "x" })).toEqual([
     expect.stringContaining("ports.api"),
     withId("lock-delay"),
   ]);
 });
 
-test("the fallback to https servers needs their CA, which only a lab may read from a file", () => {
+test("lease.fallback to Consul servers over HTTPS requires their CA certificate, which only a lab may give as a file path", () => {
   const planted = (fallback: unknown, more: Edits = {}) => messages({ "lease.fallback": fallback as string, ...more });
   expect(planted({ enabled: true })).toEqual([expect.stringMatching(/^lease\.fallback\.ca: /)]);
   expect(planted({ enabled: true }, { "consul.address": "http://100.64.0.21:8500" })).toEqual([]);
@@ -124,7 +130,7 @@ test("the fallback to https servers needs their CA, which only a lab may read fr
   expect(planted({ enabled: false })).toEqual([expect.stringMatching(/^lease\.fallback\.reason: /)]);
 });
 
-test("the kill timeout covers the longest graceful stop, and the client allows that timeout", () => {
+test("the worker's kill timeout is 1 s longer than its longest graceful stop, and below the Nomad client's maximum", () => {
   const { lease } = environment;
   expect(workerKillTimeout(lease).milliseconds - longestStop(lease).milliseconds).toBe(1_000);
   expect(MAX_KILL_TIMEOUT.isLongerThan(workerKillTimeout(lease))).toBe(true);

@@ -69,7 +69,7 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
     backends = [staying];
   });
 
-  test("after more replacements than there are slots, every replica still has a check and gets calls", async () => {
+  test("after more replica replacements than HAProxy has server slots, every replica is still health-checked and gets requests", async () => {
     const gateway = await LiveGateway.start({ dnsPort: dns.port });
     await gateway.serves();
     // Until the gateway is ready, it routes to replicas that have not passed a check yet.
@@ -112,7 +112,7 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
     await gateway.stop();
   });
 
-  test("no call fails while Consul is unresponsive, although calls fail with a short DNS hold time", async () => {
+  test("no request fails while Consul's DNS is unresponsive, whereas a control gateway with a 1 s DNS hold time answers 503", async () => {
     // A shorter DNS timeout, so that the outage spans several queries.
     const soon = ["timeout retry 1s", "timeout retry 100ms"] as const;
     const [gateway, forgetful] = await Promise.all([

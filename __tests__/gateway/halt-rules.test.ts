@@ -20,10 +20,10 @@ test.each([
   ["PUT /trades/7/close", "api", "unknown"],
   ["POST /trades/7/8/close", "api", "unknown"],
   ["POST /lab/echo", "api", "unknown"],
-] as const)("the halt rules classify %s on the port of %s as: %s", (route, service, verdict) =>
+] as const)("the trading halt's rules classify the request %s on the %s port as: %s", (route, service, verdict) =>
   expect(classify(route, service)).toBe(verdict),
 );
 
-test("only a lab admits the route of its load tests", () => {
+test("in a lab environment, the trading halt's rules allow the load test route POST /lab/echo", () => {
   expect(classify("POST /lab/echo", "api", {})).toBe("allowed");
 });

@@ -35,7 +35,7 @@ test("balances over the allocations' SRV records, and can switch back to legacy"
   expect(section("backend api_legacy")).toContain("server legacy 100.64.0.31:8787 no-check");
 });
 
-test("long routes have their own timeout in both backends", () => {
+test("slow API routes get their own server timeout in both the Nomad and the legacy backend", () => {
   for (const backend of ["backend api_nomad", "backend api_legacy"]) {
     for (const route of LONG_ROUTES.filter((r) => r.service === "api"))
       expect(section(backend)).toContain(

@@ -23,7 +23,7 @@ test.each([
   ["api", "GET", "/health", false],
   ["rl-service", "POST", "/training/run", true],
   ["rl-service", "POST", "/inference", false],
-] as const)("%s %s %s has the long timeout: %s", (service, method, path, long) => {
+] as const)("whether the %s route %s %s gets the gateway's longest timeout: %s", (service, method, path, long) => {
   expect(
     LONG_ROUTES.some(
       (route) =>
@@ -35,7 +35,7 @@ test.each([
   ).toBe(long);
 });
 
-test("each route is classified once, and none uses a retryable method", () => {
+test("the gateway's table of write routes has no duplicate, and no route with a method that the gateway retries", () => {
   for (const writes of Object.values(WRITES)) {
     const calls = writes.map(({ method, path }) => `${method} ${path}`);
     expect(calls).toEqual([...new Set(calls)]);
@@ -44,8 +44,11 @@ test("each route is classified once, and none uses a retryable method", () => {
 });
 
 // The fixture lists the app's routes other than GET. Update it when the app adds one.
-test.each(["api", "rl-service"] as const)("every write route of %s is classified", (service) => {
-  const classified = WRITES[service].map(({ method, path }) => `${method} ${path}`);
-  expect(appWriteRoutes[service]).not.toEqual([]);
-  expect(classified).toEqual(expect.arrayContaining(appWriteRoutes[service]));
-});
+test.each(["api", "rl-service"] as const)(
+  "every write route of the app's %s is in the gateway's table of write routes",
+  (service) => {
+    const classified = WRITES[service].map(({ method, path }) => `${method} ${path}`);
+    expect(appWriteRoutes[service]).not.toEqual([]);
+    expect(classified).toEqual(expect.arrayContaining(appWriteRoutes[service]));
+  },
+);

@@ -2,7 +2,7 @@ import { allowedOrigins } from "../../constructs/gateway/origins";
 import { gatewaySchema } from "../../environments/schema/gateway";
 import { environment } from "../jobs/support/example-environment";
 
-test("the dashboard may write under its Consul names, and under each name and address of an app node", () => {
+test("the origins allowed to write are the dashboard's Consul names and every name and address of each app node", () => {
   const nodeNames = (node: string, address: string) => [
     `${node}.example-tailnet.ts.net`,
     node,
@@ -37,6 +37,6 @@ test.each([
   "https://a.test/gold",
   "http://a b",
   "http://a:99999",
-])("%s is not an origin", (origin) =>
+])("%s is refused as an entry of gateway.allowedOrigins", (origin) =>
   expect(gatewaySchema.safeParse({ allowedOrigins: [origin] }).success).toBe(false),
 );

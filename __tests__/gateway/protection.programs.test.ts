@@ -70,23 +70,26 @@ describeWithHaproxy("the gateway's protections", () => {
     "/agents/%2f/runs/7d1f/d%65cisions",
   ];
 
-  test.each(["nomad", "legacy"])("a halt blocks orders to %s, however the request is spelled", async (traffic) => {
-    await switchTo("open");
-    await switchTo("halted", traffic);
-    const statuses = await Promise.all([
-      ...SPELLINGS.flatMap((path) => [
-        send(gateway.api, `POST ${path}`),
-        send(gateway.frontend, `POST /api/backend${path}`),
-      ]),
-      send(gateway.api, "POST http://gateway:8787/agent/enable"),
-      send(gateway.api, "post /agent/enable"),
-      send(gateway.api, "POST /ideas", ["Host: gateway/agent/enable?"]),
-    ]);
-    expect(backend.received).toEqual([]);
-    // HAProxy itself rejects some as malformed.
-    expect(statuses.filter((status) => status !== HALTED_STATUS && status !== 400)).toEqual([]);
-    expect(statuses.slice(0, 2)).toEqual([HALTED_STATUS, HALTED_STATUS]);
-  });
+  test.each(["nomad", "legacy"])(
+    "a trading halt blocks orders while traffic goes to %s, however the request's path is encoded",
+    async (traffic) => {
+      await switchTo("open");
+      await switchTo("halted", traffic);
+      const statuses = await Promise.all([
+        ...SPELLINGS.flatMap((path) => [
+          send(gateway.api, `POST ${path}`),
+          send(gateway.frontend, `POST /api/backend${path}`),
+        ]),
+        send(gateway.api, "POST http://gateway:8787/agent/enable"),
+        send(gateway.api, "post /agent/enable"),
+        send(gateway.api, "POST /ideas", ["Host: gateway/agent/enable?"]),
+      ]);
+      expect(backend.received).toEqual([]);
+      // HAProxy itself rejects some as malformed.
+      expect(statuses.filter((status) => status !== HALTED_STATUS && status !== 400)).toEqual([]);
+      expect(statuses.slice(0, 2)).toEqual([HALTED_STATUS, HALTED_STATUS]);
+    },
+  );
 
   test.each([
     "POST /orders",
@@ -95,7 +98,7 @@ describeWithHaproxy("the gateway's protections", () => {
     "POST /trades/1/close/reverse",
     "POST /v2/agent/disable",
     "POST /",
-  ])("a halt refuses the unknown route %s", async (line) => {
+  ])("during a trading halt, the unknown write route %s is refused with 423", async (line) => {
     const sendEverywhere = () =>
       Promise.all([
         send(gateway.api, line),
@@ -130,7 +133,7 @@ describeWithHaproxy("the gateway's protections", () => {
     },
   );
 
-  test("during a halt, the configuration can be saved only with the kill switch on", async () => {
+  test("during a trading halt, the trading agent's configuration can be saved only with the kill switch on", async () => {
     const save = (value: string) =>
       send(gateway.frontend, "PUT /api/backend/agent/config", [], `{"mode":"paper","kill_switch"${value}}`);
     await switchTo("halted");
@@ -139,7 +142,7 @@ describeWithHaproxy("the gateway's protections", () => {
     expect(await save(":false")).toBe(200);
   });
 
-  test("the in-flight count includes an order or an unknown write until its response, and no other request", async () => {
+  test("the gateway counts orders and writes to unknown routes as in flight until they are answered, and counts no other request", async () => {
     await switchTo("open");
     const inFlight = async () => (await readGatewayTradingState(gateway.api)).inFlight;
     const requests = [
@@ -155,11 +158,11 @@ describeWithHaproxy("the gateway's protections", () => {
     await until(async () => (await inFlight()) === 0, "the count returns to 0");
   });
 
-  describe.each(["api", "frontend", "rlService"] as const)("on the port of %s", (port) => {
+  describe.each(["api", "frontend", "rlService"] as const)("the Origin check on the %s port", (port) => {
     const OWN = "http://gvfx-frontend.service.consul:3000";
     beforeAll(() => switchTo("open"));
 
-    test("writes pass without Origin, and from each name of the dashboard", async () => {
+    test("allows a write that has no Origin header, or any of the dashboard's own origins", async () => {
       const headers = [[], ...allowedOrigins(environment).map((origin) => [`Origin: ${origin}`])];
       const statuses = await Promise.all(headers.map((header) => send(gateway[port], "POST /agent/enable", header)));
       expect(new Set(statuses)).toEqual(new Set([200]));
@@ -174,14 +177,14 @@ describeWithHaproxy("the gateway's protections", () => {
       [["Origin: http://gvfx-frontend.service.consul:9090"]],
       [[`Origin: http://foreign.test, ${OWN}`]],
       [["Origin: http://foreign.test", `Origin: ${OWN}`]],
-    ])("a write with %j is refused", async (headers) => {
+    ])("refuses a write with the headers %j with 403", async (headers) => {
       backend.received.length = 0;
       for (const method of ["POST", "PUT", "PATCH", "DELETE"])
         expect(await send(gateway[port], `${method} /agent/enable`, headers)).toBe(403);
       expect(backend.received).toEqual([]);
     });
 
-    test("the refusal names gateway.allowedOrigins, and a foreign page cannot read a response", async () => {
+    test("names gateway.allowedOrigins when it refuses a write, and removes the CORS header from responses to other origins", async () => {
       const from = (origin: string, method: "GET" | "POST") =>
         request(`${gateway[port]}/trades`, { method, headers: { origin } });
       expect(JSON.parse((await from("null", "POST")).text).error).toContain("gateway.allowedOrigins");
@@ -190,7 +193,7 @@ describeWithHaproxy("the gateway's protections", () => {
     });
   });
 
-  test("a foreign page cannot frame the dashboard", async () => {
+  test("the dashboard's Content-Security-Policy forbids other origins to embed it in a frame", async () => {
     const { headers } = await request(`${gateway.frontend}/controls`);
     expect(headers["content-security-policy"]).toBe("frame-ancestors 'self'");
   });

@@ -76,12 +76,12 @@ describeWithHaproxy("the real HAProxy", () => {
     expect(arrived("GET", "close")).toBe(4);
   });
 
-  test("the planted defect: without the rule, an order arrives several times", async () => {
+  test("control case: without the disable-l7-retry rule, a POST whose connection is closed reaches the backends several times", async () => {
     await call(`${planted.api}/close`, "POST").catch(() => 0);
     expect(arrived("POST", "close")).toBeGreaterThan(1);
   });
 
-  test("a long route gets its own timeout, and an ordinary one does not", async () => {
+  test("a slow request succeeds on a route with an extended timeout, and gets 504 on an ordinary route", async () => {
     await expect(
       Promise.all([call(`${gateway.api}/ops/trading/reconcile`, "POST"), call(`${gateway.api}/wait/800`, "POST")]),
     ).resolves.toEqual([200, 504]);
@@ -98,7 +98,7 @@ describeWithHaproxy("the real HAProxy", () => {
     expect(performance.now() - answeredAt).toBeLessThan(200);
   });
 
-  test("a refused connection is tried elsewhere for any method, before health checks notice", async () => {
+  test("a request of any method is retried on another replica if the connection is refused, before health checks notice the failure", async () => {
     const { port } = backends[0];
     await backends[0].stop();
     const statuses = await Promise.all(

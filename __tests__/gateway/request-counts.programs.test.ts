@@ -44,7 +44,7 @@ describeWithHaproxy("the gateway's request counters", () => {
     expect(await count(`${gateway.api}/close`, { method: "POST" })).toEqual([1, 1]);
   });
 
-  test("an order stays in flight after its caller has gone", async () => {
+  test("an order still counts as in flight after its client disconnects, while the API has not answered", async () => {
     const caller = new AbortController();
     const countInFlight = async () => (await readGatewayTradingState(gateway.api)).inFlight;
     backend.received.length = 0;

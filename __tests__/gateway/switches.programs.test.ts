@@ -8,7 +8,7 @@ import { BackendDouble } from "./support/backend-double";
 import { DnsDouble } from "./support/dns-double";
 import { describeWithHaproxy, type GatewayOptions, LiveGateway, text, until } from "./support/live-gateway";
 
-test("without a key, legacy serves and sections are closed", () => {
+test("if their Consul keys are missing, traffic defaults to legacy and the Gold and Crypto sections default to closed", () => {
   expect(switchesTemplate("gvfx").split("\n").slice(0, 2)).toEqual([
     'traffic {{ keyOrDefault "gvfx/traffic" "legacy" }}',
     'sections {{ keyOrDefault "gvfx/sections" "closed" }}',
@@ -21,10 +21,13 @@ test.each([
   [formatHaltRecord({ state: "halted", since: "T", reason: '{"state":"resumed"' }), true],
   ["stop", true],
   ['{ "state": "resumed" }', true],
-])("the template and the CLI agree on whether the value %j halts", (value, halts) => {
-  const pattern = JSON.parse(/regexMatch (".*") }}open/.exec(switchesTemplate("gvfx"))![1]);
-  expect([!new RegExp(pattern).test(value), parseHaltRecord(value)?.state === "halted"]).toEqual([halts, halts]);
-});
+])(
+  "the gateway's template and the CLI agree on whether the Consul value %j means that trading is halted",
+  (value, halts) => {
+    const pattern = JSON.parse(/regexMatch (".*") }}open/.exec(switchesTemplate("gvfx"))![1]);
+    expect([!new RegExp(pattern).test(value), parseHaltRecord(value)?.state === "halted"]).toEqual([halts, halts]);
+  },
+);
 
 /** Sends a GET with the path as written, and returns the status. `fetch` would normalize dots and slashes. */
 function status(base: string, path: string): Promise<number> {
@@ -103,7 +106,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     "/trades/a%20b",
   ];
 
-  test("closed sections stay closed however their path is written; other pages are served; opening needs no reload", async () => {
+  test("closed /gold and /crypto pages are refused however the path is encoded, other pages are served, and opening them needs no reload", async () => {
     const gateway = gateways.closed;
     await until(async () => (await status(gateway.frontend, "/ops")) === 200, "the frontend serves");
     const answers = async (paths: string[]) =>
@@ -120,7 +123,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     expect(await answers([...PAGES, ...OTHERS])).toEqual(all([...PAGES, ...OTHERS], 200));
   });
 
-  test("HAProxy applies every file change within the bound, a failed attempt is retried, and a malformed value is refused", async () => {
+  test("a traffic change in the map file reaches HAProxy within the time limit, is retried if HAProxy hangs, and is refused if malformed", async () => {
     const gateway = gateways.switched;
     const took: number[] = [];
     for (const [traffic, backend] of [
@@ -152,7 +155,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     expect(gateway.log).toMatch(/traffic is now nomad[\s\S]*traffic is now legacy[\s\S]*traffic is now nomad/);
   });
 
-  test("a switch and a halt still apply after the script was suspended at arbitrary points, as on a busy node", async () => {
+  test("a traffic switch and a trading halt still apply after the gateway's polling script was repeatedly suspended, as on a busy node", async () => {
     const gateway = await LiveGateway.start({ dnsPort: dns.port, legacyPort: legacy.port, pollSeconds: 0 });
     try {
       await gateway.serves();
@@ -173,7 +176,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     }
   }, 180_000);
 
-  test("a read can select its side before the traffic switch; a write cannot, nor can a read select an unknown side", async () => {
+  test("a read can choose Nomad or legacy with the x-gvfx-side header; the header is ignored on a write or with an unknown value", async () => {
     const gateway = gateways.switched;
     gateway.writeSwitches("legacy", "closed");
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");
@@ -196,7 +199,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     expect((await fetch(`${gateway.frontend}/gold`, { headers: { [SIDE_HEADER]: "nomad" } })).status).toBe(404);
   });
 
-  test("a backfill goes to the side that it names; no other path, method or service does", async () => {
+  test("a backfill POST goes to the side (Nomad or legacy) in its x-gvfx-side header; other writes ignore that header", async () => {
     const gateway = gateways.switched;
     gateway.writeSwitches("legacy", "closed");
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");

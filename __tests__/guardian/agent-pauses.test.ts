@@ -38,7 +38,7 @@ beforeEach(() => {
   );
 });
 
-test("the app's pause pages once, with its cause, even after the feed has recovered and the guardian has restarted", async () => {
+test("when the app pauses the trading agent, one page gives the cause, and stays open after the feed recovers and the guardian restarts", async () => {
   app.alerts = [{ metric: "ingestion_lag_seconds", created_at: iso(), metadata: app.status[0] }];
   setStatus("paused");
   await advance(32);
@@ -70,7 +70,7 @@ test("a pause by the operator does not page, even if its audit entry arrives lat
   expect([alerts, recorder.memory.pauses]).toEqual([[], {}]);
 });
 
-test("pages when an agent's decision pauses a run right after the operator resumed it", async () => {
+test("pages when the trading agent's own failed decision pauses a run right after the operator resumed it", async () => {
   setStatus("paused");
   audit("pause");
   await advance(32);
@@ -90,7 +90,7 @@ test("a run that is resumed and paused again between two checks pages again", as
   expect(alerts.map((alert) => alert.split(" ")[0])).toEqual(["critical", "critical"]);
 });
 
-test("a pause pages within two minutes while the audit log is unreadable", async () => {
+test("a paused trading agent pages within two minutes if the audit log does not show who paused it", async () => {
   app.audit = [];
   setStatus("paused");
   await advance(100);
@@ -104,6 +104,6 @@ test("the page for a paused run says to first stop a newer run, which the app wo
   expect(alerts).toEqual([expect.stringContaining("first stop that on BTC-USDT")]);
 });
 
-test("an unexpected response is an error, not an agent without runs", async () => {
+test("an API response that is not a list of agent runs throws, instead of being read as no runs", async () => {
   await expect(readTradingAgentRuns(async () => ({ error: "no" }))).rejects.toThrow("without a list");
 });

@@ -42,7 +42,7 @@ describe("building alert requests", () => {
       { ...ALERT, summary },
     );
 
-  test("an unknown host gets the whole alert as JSON", () => {
+  test("a destination that is not a known chat or paging service gets the whole alert as JSON, with the bearer token", () => {
     expect(build("\uFEFFhttps://alerts.example.com/\r\n")).toMatchObject({
       body: JSON.stringify(ALERT),
       headers: { authorization: "Bearer token" },
@@ -94,7 +94,7 @@ describe("building alert requests", () => {
     ["telegram", "text", 4_096],
     ["ntfy", "", 4_095],
   ] as const)(
-    "%s: long text is truncated at a character boundary, and only ntfy gets the token",
+    "for %s, a long alert is truncated at a character boundary, and the bearer token is sent only if the service is ntfy",
     (format, field, limit) => {
       const { body, headers } = build(URLS[format], "😀<".repeat(5_000));
       const text = field ? JSON.parse(body)[field] : body;
@@ -111,7 +111,9 @@ describe("building alert requests", () => {
     "http://100.64.0.1.example.com/hunter2",
     "https://api.telegram.org/bothunter2/sendMessage",
     "https://events.pagerduty.com/v2/enqueue?key=hunter2",
-  ])("the URL %j is refused without being quoted", (url) => expect(() => build(url)).toThrow(/^(?!.*hunter2).*Fix:/));
+  ])("the invalid destination URL %j is refused with an error that does not repeat the URL", (url) =>
+    expect(() => build(url)).toThrow(/^(?!.*hunter2).*Fix:/),
+  );
 });
 
 test.each([
@@ -122,10 +124,13 @@ test.each([
     { body: expect.stringContaining('"disable_notification":false') },
   ],
   ["ntfy", { headers: { "x-priority": "2" } }, { headers: { "x-priority": "5" } }],
-] as const)("a notice to %s is quiet, and a critical page is not", (format, quiet, loud) => {
-  const build = (severity: string) => buildAlertRequest({ destination: URLS[format] }, {}, { ...ALERT, severity });
-  expect([build("info"), build("critical")]).toMatchObject([quiet, loud]);
-});
+] as const)(
+  "in %s, an info alert is sent as a silent notification, and a critical alert is not",
+  (format, quiet, loud) => {
+    const build = (severity: string) => buildAlertRequest({ destination: URLS[format] }, {}, { ...ALERT, severity });
+    expect([build("info"), build("critical")]).toMatchObject([quiet, loud]);
+  },
+);
 
 describe("PagerDuty", () => {
   const destination = "https://events.eu.pagerduty.com/v2/enqueue?routing_key=key";
@@ -137,7 +142,7 @@ describe("PagerDuty", () => {
     }));
   const page = (revision: number, id = "positions:books") => ({ id, revision });
 
-  test("gets a page as an event of the Events API v2", () => {
+  test("receives a new critical alert as an Events API v2 trigger event", () => {
     expect(build({ change: "new", pages: [page(1)], summary: "😀".repeat(2_000) })).toEqual([
       {
         url: "https://events.eu.pagerduty.com/v2/enqueue",
@@ -173,11 +178,11 @@ describe("PagerDuty", () => {
       ["resolve lab/positions:books#3"],
     ],
     ["a repeated event has the same key", { kind: "rollback" }, [`trigger lab/rollback:${ALERT.at}`]],
-  ])("incident keys: %s", (_, alert, events) => {
+  ])("alerts map to trigger and resolve events by dedup key: %s", (_, alert, events) => {
     expect(build(alert).map((it) => `${it.event_action} ${it.dedup_key}`)).toEqual(events);
   });
 
-  test("gets a notice as a change event, which opens no incident", () => {
+  test("receives an info alert as a change event, which opens no incident", () => {
     expect(build({ severity: "info" })).toMatchObject([
       { url: "https://events.eu.pagerduty.com/v2/change/enqueue", routing_key: "key" },
     ]);
@@ -212,7 +217,7 @@ test.each(["OK (not found)", "OK (rate limited)", '{"ok":false,"msg":"Monitor no
   },
 );
 
-describe("a rejected delivery", () => {
+describe("an alert that the destination rejects", () => {
   const PATH = "/bot123456:s3cr%2Bt-path/sendMessage?chat_id=-42&key=query-secret";
   async function send(respond: Parameters<typeof double>[0]) {
     const server = await double(respond);
@@ -232,7 +237,7 @@ describe("a rejected delivery", () => {
     ["<html><title>Blocked</title><p>long page", ": Blocked"],
     ["\u001b[2Jtwo\r\nlines", ": [2Jtwo lines"],
     ["", ""],
-  ])("with the body %j reports its reason", async (body, reason) => {
+  ])("with the response body %j fails with an error that gives the destination's reason", async (body, reason) => {
     expect((await send(() => ({ status: 400, body }))).error).toBe(`the destination answered 400${reason}`);
   });
 
@@ -241,23 +246,26 @@ describe("a rejected delivery", () => {
     decodeURIComponent(PATH),
     "bad token bearer-secret",
     `${"x".repeat(190)}bearer-secret`,
-  ])("is reported briefly and without secrets: %#", async (body) => {
-    const { error } = await send(() => ({ status: 404, body }));
-    expect(error).toMatch(/^the destination answered 404: .{1,200}$/);
-    expect(error).not.toMatch(/s3cr|secret|bearer|123456/);
-  });
+  ])(
+    "fails with a short error that contains no token or secret URL part, even if the response echoes them (case %#)",
+    async (body) => {
+      const { error } = await send(() => ({ status: 404, body }));
+      expect(error).toMatch(/^the destination answered 404: .{1,200}$/);
+      expect(error).not.toMatch(/s3cr|secret|bearer|123456/);
+    },
+  );
 
   const moved = {
     status: 400,
     body: { description: "upgraded", parameters: { migrate_to_chat_id: -1_001_234_567_890 } },
   };
 
-  test("that names Telegram's new chat is retried with that chat", async () => {
+  test("is resent to the new chat if Telegram's response says that the chat has migrated", async () => {
     const result = await send(({ body }) => (JSON.parse(body).chat_id === "-42" ? moved : { status: 200 }));
     expect(result).toEqual({ error: undefined, chats: ["-42", "-1001234567890"] });
   });
 
-  test("follows Telegram's redirect to a new chat only once", async () => {
+  test("is resent only once if Telegram keeps answering that the chat has migrated", async () => {
     expect(await send(() => moved)).toMatchObject({
       error: "the destination answered 400: upgraded",
       chats: { length: 2 },
@@ -265,7 +273,7 @@ describe("a rejected delivery", () => {
   });
 });
 
-describe("the queue", () => {
+describe("the alert delivery queue", () => {
   let server: Double;
   let alerts: Outbox;
   const flush = () => alerts.flush({ ignorePause: true }).then(() => alerts.failure);
@@ -289,11 +297,14 @@ describe("the queue", () => {
     [413, 1],
     [403, 3],
     [500, 3],
-  ])("an alert rejected with %i is replaced by a notice on attempt %i", async (status, attempts) => {
-    respond = (summary) => (summary === "first" ? status : 200);
-    for (let attempt = 0; attempt < attempts; attempt++) await flush();
-    expect([received, alerts.failure]).toEqual([["rejected", "second"], undefined]);
-  });
+  ])(
+    "an alert that the destination rejects with status %i is replaced by a rejection notice on attempt %i, so that later alerts are sent",
+    async (status, attempts) => {
+      respond = (summary) => (summary === "first" ? status : 200);
+      for (let attempt = 0; attempt < attempts; attempt++) await flush();
+      expect([received, alerts.failure]).toEqual([["rejected", "second"], undefined]);
+    },
+  );
 
   test.each([400, 404, 429, 503])(
     "no alert is lost while the destination answers every request with %i",
@@ -324,7 +335,7 @@ describe("the queue", () => {
     expect(received).toEqual(["first", "second", "resolved", "again", "notice"]);
   });
 
-  test("a heartbeat to another origin carries no token", async () => {
+  test("a heartbeat does not carry the alert token if its URL has a different origin than the alert destination", async () => {
     respond = () => 200;
     await sendHeartbeat(
       { destination: "http://127.0.0.1:1", deadManUrl: { secret: "DEAD_MAN_URL" } },

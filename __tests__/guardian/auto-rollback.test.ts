@@ -54,7 +54,7 @@ function createRollback(settings: object = {}, dataPlaneDownAt = -Infinity) {
   };
 }
 
-test("a failing trigger moves both switches, and each move is recorded and alerted", async () => {
+test("a failing rollback trigger sets the worker owner to nobody and traffic to legacy, and each change is recorded and alerted", async () => {
   const { rollback, runRound, alerts, append, listPages } = createRollback();
   expect(listPages()).toEqual([]);
   expect(await runRound("a", "b")).toMatchObject({ owner: { value: "nobody" }, traffic: { value: "legacy" } });
@@ -73,25 +73,25 @@ test.each([
   ["no trigger fails", "nomad", []],
   ["legacy owns the worker", "legacy", ["errors"]],
   ["the operator has set the owner to nobody", "nobody", ["errors"]],
-])("nothing is checked, moved or alerted while %s", async (_title, owner, reasons) => {
+])("the guardian does not probe legacy, roll back or alert while %s", async (_title, owner, reasons) => {
   kv.set(KEYS.workerOwner, owner);
   const { runRound, alerts } = createRollback();
   expect(await runRound(...reasons)).toBeUndefined();
   expect([legacy.requests, kv.writes, alerts]).toEqual([[], [], []]);
 });
 
-test("nothing is moved before the switches have been read", async () => {
+test("no rollback happens before the worker owner and traffic keys have been read from Consul", async () => {
   expect(await createRollback().rollback.rollBackIfRequired(["errors"], undefined)).toBeUndefined();
   expect(kv.writes).toEqual([]);
 });
 
-test("a rollback is not reported as complete if another client changes the switches concurrently", async () => {
+test("a rollback is not reported as complete if another client changes the worker owner or traffic key concurrently", async () => {
   kv.beforeWrite = (key) => kv.set(key, "legacy");
   const { runRound, alerts } = createRollback();
   expect([await runRound("errors"), alerts]).toEqual([undefined, []]);
 });
 
-test("a rollback is withheld with one warning for each obstacle, and starts when none is left", async () => {
+test("a rollback waits, with one warning per reason, while legacy's API is down or a restore runs, and starts once both have cleared", async () => {
   const { runRound, alerts, listPages } = createRollback();
   legacyStatus = 503;
   await runRound("errors");
@@ -136,11 +136,14 @@ test.each([
   ["an error from 30 s after a data plane outage does not require", 30_000, true, false],
   ["a later error requires", 30_001, true, true],
   ["a later success does not require", 30_001, false, false],
-])("%s a rollback", (_title, sinceOutageMs, error, isRequired) => {
-  const trigger = { windowMs: 300_000, threshold: 0, minimumSamples: 1, missingData: "inconclusive" } as const;
-  const { rollback } = createRollback({}, NOW - sinceOutageMs);
-  expect(rollback.isRollbackRequired(trigger, [{ at: NOW, error }])).toBe(isRequired);
-});
+])(
+  "when deciding on an automatic rollback from API probes, %s a rollback",
+  (_title, sinceOutageMs, error, isRequired) => {
+    const trigger = { windowMs: 300_000, threshold: 0, minimumSamples: 1, missingData: "inconclusive" } as const;
+    const { rollback } = createRollback({}, NOW - sinceOutageMs);
+    expect(rollback.isRollbackRequired(trigger, [{ at: NOW, error }])).toBe(isRequired);
+  },
+);
 
 test.each([
   [{ mode: "act" }, /^The guardian rolls back/],

@@ -42,7 +42,7 @@ async function checkAt(...seconds: number[]): Promise<void> {
   }
 }
 
-test("a stale report pages after maxLag, again after an hour, and resolves", async () => {
+test("a backup stream report older than maxLag pages, pages again after an hour, and is resolved by a fresh report", async () => {
   storeReport(10, 8);
   await checkAt(10, 129, 131, 500, 3_731);
   storeReport(3_740, 3_738);
@@ -63,7 +63,7 @@ test.each([
   expect(alerts).toEqual([[121, "critical"]]);
 });
 
-test("a report from the future counts as missing", async () => {
+test("a backup stream report with a future timestamp counts as missing, and pages after maxLag", async () => {
   storeReport(600, 598);
   await checkAt(0, 121);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[[121, "critical"]], undefined]);
@@ -75,13 +75,13 @@ test("a recovery point in the future gives no lag gauge, instead of a lag of zer
   expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
 });
 
-test("does not page for a lag that the stream's job explains, as during an import", async () => {
+test("a large lag does not page if the backup stream's job does not itself report it as late, as during an import", async () => {
   storeReport(600, 0);
   await checkAt(605);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[], 600]);
 });
 
-test("a lag that the stream's job reports pages once, and only a current recovery point resolves it", async () => {
+test("a lag that the backup stream's job reports as late pages once, and only an up-to-date recovery point resolves the page", async () => {
   storeReport(200, 0, { base: "r1", late: "the newest recovery point is 200 s old" });
   await checkAt(200, 210);
   // A restarted job reports no lag at first.
@@ -95,7 +95,7 @@ test("a lag that the stream's job reports pages once, and only a current recover
   ]);
 });
 
-test("each WAL chain break pages once and resolves with a new base backup; an old break that has one does not page", async () => {
+test("each break in the WAL chain pages once and is resolved by a new base backup; a break that was already repaired does not page", async () => {
   const broken = (at: number) => ({ brokenAt: isoTimeAt(at), broken: "the slot is lost" });
   for (const [second, more] of [
     [0, { ...broken(-3_600), base: "r1" }],
@@ -114,7 +114,7 @@ test("each WAL chain break pages once and resolves with a new base backup; an ol
   ]);
 });
 
-test("missing reports during an outage or a declared downtime do not page, and the job gets the full limit afterwards", async () => {
+test("missing backup stream reports do not page during an outage or planned downtime, and the maxLag timer restarts afterwards", async () => {
   storeReport(0, 0);
   explained = true;
   await checkAt(200, 900);
@@ -123,7 +123,7 @@ test("missing reports during an outage or a declared downtime do not page, and t
   expect(alerts).toEqual([[1_021, "critical"]]);
 });
 
-test("the lag is measured at the report's time, grows once the report is stale, and requires a base backup", async () => {
+test("the lag gauge is the lag at the report's time, grows once the report is stale, and is absent without a base backup", async () => {
   storeReport(10, 8);
   await checkAt(30);
   expect(watch.gauges()).toEqual({ lag_seconds: 2, max_lag_seconds: 120 });

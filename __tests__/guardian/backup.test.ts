@@ -70,7 +70,7 @@ describe("backup monitoring", () => {
     ).toBe(true);
   });
 
-  test("the reason of the last failure is in the alert", async () => {
+  test("the alert for a late backup includes the reason why the last backup run failed", async () => {
     backup({
       recoveryPoint: at(-100),
       lastSuccess: at(-99),
@@ -104,7 +104,7 @@ describe("backup monitoring", () => {
     ]);
   });
 
-  test("an incomplete backup warns once for each missing part, also beside a failure", async () => {
+  test("an incomplete backup warns once for each newly missing part, even while a backup failure is also reported", async () => {
     const monitor = createMonitor();
     const status = { recoveryPoint: at(0), lastSuccess: at(0) };
     for (const warning of ["no snapshot", "no snapshot", "no snapshot; damaged"]) {
@@ -117,7 +117,7 @@ describe("backup monitoring", () => {
     expect(alerts[2].summary).toBe("the backup is incomplete: no snapshot; damaged");
   });
 
-  test("a backup that ran on the data node warns only while a node is down", async () => {
+  test("a backup that had to run on the data node instead of the backup node warns only while a node is down", async () => {
     const monitor = createMonitor();
     backup({
       recoveryPoint: at(0),
@@ -141,7 +141,7 @@ describe("backup monitoring", () => {
     ]);
   });
 
-  test("while Nomad is unreachable, the last status read keeps aging", async () => {
+  test("while Nomad is unreachable, the backup's age is computed from the last status read, so a late backup still alerts", async () => {
     const monitor = createMonitor();
     backup({ recoveryPoint: at(0), lastSuccess: at(1) });
     await checkAtMinute(1, monitor);
@@ -169,7 +169,7 @@ describe("backup monitoring", () => {
     ]);
   });
 
-  test("a recovery point in the future alerts, and has no age", async () => {
+  test("a backup whose recovery point is in the future alerts, and exports no age gauge", async () => {
     const monitor = createMonitor({ copies: true });
     backup({ recoveryPoint: at(10), copied: at(10) });
     await checkAtMinute(0, monitor);
@@ -177,7 +177,7 @@ describe("backup monitoring", () => {
     expect(monitor.gauges()).toEqual({ late_after_seconds: 2_400 });
   });
 
-  test("the gauges include only known values", async () => {
+  test("the backup metrics omit each gauge whose value is not known yet", async () => {
     const monitor = createMonitor();
     expect(monitor.gauges()).toEqual({ late_after_seconds: 2_400 });
     backup({ recoveryPoint: at(0), lastSuccess: at(1), bytes: "123", seconds: "60", checked: at(-60) });

@@ -61,7 +61,7 @@ test.each([
     "Nomad stopped it (Preempted)",
     { ...allocation(0, "complete", STARTED, ended(143)), DesiredStatus: "evict", DesiredDescription: "Preempted" },
   ],
-])("the alert names the cause: %s", async (cause, run) => {
+])("the alert for a failed run of a user-declared periodic job names the cause: %s", async (cause, run) => {
   const guardian = createGuardian();
   expect(await guardian.check([run])).toEqual([`failed-run:${JOB}`]);
   expect([guardian.alerts, guardian.stopped]).toEqual([[expect.stringContaining(cause)], []]);
@@ -89,17 +89,17 @@ test("a run that fails with the same cause does not page again, and a new cause 
   expect(guardian.alerts).toHaveLength(3);
 });
 
-test("a failed run that 1.2.0 has reported is not reported again", async () => {
+test("after an upgrade, a failed run that the guardian of release 1.2.0 already reported is not reported again", async () => {
   const guardian = createGuardian(false, { [JOB]: { handled: [START], open: { lastRun: START } } });
   await guardian.check([exited(0, 1)]);
   expect(guardian.alerts).toEqual([]);
 });
 
-test("a paused job has no open page", async () => {
+test("a failed run of a paused periodic job opens no page", async () => {
   expect(await createGuardian(true).check([exited(0, 1)])).toEqual([]);
 });
 
-test("a run whose node was lost before it started is left to its replacement", async () => {
+test("a run whose node was lost before it started does not alert if its replacement allocation succeeds", async () => {
   const guardian = createGuardian();
   await guardian.check([allocation(0, "lost")]);
   await guardian.check([allocation(0, "lost"), { ...exited(0, 0), CreateIndex: 1 }]);
@@ -115,7 +115,7 @@ test.each([
     [],
   ],
   ["no node is ready", 600, [], [{ JobID: `${JOB}/periodic-${START}` }]],
-])("a run that waits (%s) is stopped after %d s", async (cause, limit, allocations, blocked) => {
+])("a run that cannot start (%s) is stopped and reported after %d s", async (cause, limit, allocations, blocked) => {
   const guardian = createGuardian();
   await guardian.check(allocations, limit, blocked);
   expect([guardian.alerts, guardian.stopped]).toEqual([[], []]);
@@ -123,7 +123,7 @@ test.each([
   expect([guardian.alerts, guardian.stopped]).toEqual([[expect.stringContaining(cause)], [`${JOB}/periodic-${START}`]]);
 });
 
-test("a long run is never stopped", async () => {
+test("a run that has started is not stopped by the guardian, even after a day", async () => {
   const guardian = createGuardian();
   await guardian.check([allocation(0, "running", STARTED)], 86_400);
   expect([guardian.alerts, guardian.stopped]).toEqual([[], []]);

@@ -46,7 +46,7 @@ const resultWithVerdict = (verdict: TriggerVerdict): TriggerResult => ({
 });
 const countPosts = () => api.requests.filter(({ method }) => method === "POST").length;
 
-test("halts trading once, reports the return to one worker, and leaves the kill switch for an operator to reset", async () => {
+test("when two workers run, the guardian halts trading once, reports the return to one worker, and leaves the kill switch on", async () => {
   for (const verdict of ["pass", "fail", "fail", "pass"] as const)
     await guard.check(resultWithVerdict(verdict), "nomad");
   expect([killSwitch.on, countPosts(), alerts.length]).toEqual([true, 1, 2]);
@@ -73,7 +73,7 @@ test("if the operator clears the kill switch while two workers run, the guardian
   expect([killSwitch.on, alerts.length]).toEqual([true, 2]);
 });
 
-test("a new guardian resolves the page only once it could have found a second worker", async () => {
+test("a restarted guardian resolves the two-workers page only after three monitor intervals, the time needed to detect a second worker", async () => {
   let now = 0;
   const recorder = new PageRecorder(
     () => now,
@@ -96,20 +96,20 @@ test("a new guardian resolves the page only once it could have found a second wo
   expect(open).toEqual([["two-workers"], []]);
 });
 
-test("a kill switch that is already on keeps its reason", async () => {
+test("when two workers are detected, a kill switch that is already on is not set again, and keeps its reason", async () => {
   killSwitch = { on: true, reason: "losing money" };
   await guard.check(resultWithVerdict("fail"), "legacy");
   expect([countPosts(), killSwitch.reason]).toEqual([0, "losing money"]);
 });
 
-test("an inconclusive verdict does not halt trading", async () => {
+test("an inconclusive check for duplicate workers neither halts trading nor alerts", async () => {
   await guard.check(undefined, "nomad");
   await guard.check(resultWithVerdict("inconclusive"), "nomad");
   await guard.check({ ...resultWithVerdict("fail"), value: null }, "nomad");
   expect([countPosts(), alerts]).toEqual([0, []]);
 });
 
-test("before the cutover, a passing check does not read the app's configuration, because a read would create it", async () => {
+test("while legacy owns the worker and no duplicate is found, the guardian does not read the app's configuration, since a read would create it", async () => {
   await guard.check(resultWithVerdict("pass"), "legacy");
   expect(api.requests).toEqual([]);
 });
@@ -140,8 +140,11 @@ describe("together with the app's circuit breaker", () => {
     ["two one clear one", false],
     ["two one clear one trip one cooldown", false],
     ["trip one cooldown one", false],
-  ])("after the sequence '%s', the kill switch is on: %s", async (sequence, halted) => {
-    for (const step of sequence.split(" ")) await steps[step as keyof typeof steps]();
-    expect(killSwitch.on).toBe(halted);
-  });
+  ])(
+    "after the worker counts and kill switch events '%s', whether the kill switch is on: %s",
+    async (sequence, halted) => {
+      for (const step of sequence.split(" ")) await steps[step as keyof typeof steps]();
+      expect(killSwitch.on).toBe(halted);
+    },
+  );
 });

@@ -22,7 +22,7 @@ const run = (from: number, to?: number, more: Partial<IngestionRun> = {}): Inges
   ...more,
 });
 
-describe("write failures", () => {
+describe("counting unresolved ingestion write failures", () => {
   const at = WINDOW;
   test("a failed run counts until a later one of the same feed succeeds", () => {
     const failed = run(300, 290, { status: "failed", id: "failed" });
@@ -35,7 +35,7 @@ describe("write failures", () => {
       expect(findFailedRunIds([{ ...failed, error_summary }], at)).toEqual([]);
   });
 
-  test("the last failure does not count while a later run is in progress, so a hand-over passes but repeated failures count", () => {
+  test("a feed's latest failed run is not counted while a later run is in progress, but its earlier failed runs are", () => {
     const failed = (from: number, id: string) => run(from, from - 5, { status: "failed", id });
     expect(findFailedRunIds([failed(300, "stopped"), run(290)], at)).toEqual([]);
     expect(findFailedRunIds([failed(300, "first"), failed(290, "second"), run(280)], at)).toEqual(["first"]);
@@ -52,7 +52,7 @@ describe("write failures", () => {
     expect(findFailedRunIds([failed(300, "stuck"), run(290)], { ...at, timeoutMs: 290_000 })).toEqual(["stuck"]);
   });
 
-  test("a pending retry counts once it is as old as the window, and an abandoned one during the look-back period", () => {
+  test("a pending retry counts once it is as old as the trigger's window, and a failed retry counts until the look-back period ends", () => {
     const item = (status: string, created: number, updated = created) => ({
       id: `${status}-${created}`,
       status,

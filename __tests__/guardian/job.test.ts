@@ -20,7 +20,7 @@ const [task] = job.TaskGroups[0].Tasks;
 const template = (destination: string) => task.Templates!.find((t) => t.DestPath === destination)!;
 const settings = JSON.parse(template("local/settings.json").EmbeddedTmpl) as GuardianSettings;
 
-test("compares positions unless the check is off or the trades are not in Postgres", () => {
+test("the guardian is configured to compare the app's positions with the exchange's, unless that is turned off or trades are not in Postgres", () => {
   const positionsOf = (changes: Partial<Environment>): GuardianSettings["positions"] => {
     const [{ Templates }] = renderJob(guardianJob({ ...environment, ...changes }, pinned)).TaskGroups[0].Tasks;
     return JSON.parse(Templates!.find(({ DestPath }) => DestPath === "local/settings.json")!.EmbeddedTmpl).positions;
@@ -35,7 +35,7 @@ test("compares positions unless the check is off or the trades are not in Postgr
   expect(positionsOf({ tuning: { ...tuning, api: { [STORE_SWITCHES.trading]: "false" } } })).toBeUndefined();
 });
 
-test("satisfies all job rules", () => {
+test("the guardian's Nomad job violates none of the platform's job guardrails", () => {
   expect(jobViolations(job)).toEqual([]);
 });
 
@@ -53,7 +53,7 @@ test("has one replica, its own identity in Nomad, Consul and Vault, and a health
   });
 });
 
-test("delivers the entire program, unchanged by Nomad and Terraform templating", () => {
+test("the job embeds the guardian's whole bundle, with no sequence that Nomad or Terraform templating would alter", () => {
   const text = readFileSync(bundleFile(join(__dirname, "..", ".."), "guardian"), "utf8");
   const programs = task.Templates!.map(({ DestPath }) => DestPath).filter((path) => path.endsWith(".mjs"));
   expect(programs).toEqual(["local/guardian.mjs"]);
@@ -67,7 +67,7 @@ test("delivers the entire program, unchanged by Nomad and Terraform templating",
   expect(template("local/settings.json").EmbeddedTmpl).not.toContain("{{");
 });
 
-test("takes its settings from the environment", () => {
+test("the guardian's settings.json is derived from the environment file: mode, Consul keys, service URLs, triggers and alerts", () => {
   expect(settings).toMatchObject({
     mode: "advise",
     namespace: "gvfx",
@@ -97,7 +97,7 @@ test("takes its settings from the environment", () => {
   });
 });
 
-describe("rounds are frequent enough for every trigger", () => {
+describe("the guardian's generated settings", () => {
   const places = {
     port: port(9465),
     api: "http://api",
@@ -120,7 +120,7 @@ describe("rounds are frequent enough for every trigger", () => {
     },
   });
 
-  test("each window fits twice the minimum number of samples", () => {
+  test("poll often enough that each rollback trigger's window holds twice its minimum number of samples", () => {
     for (const [name, samplesARound, everyMs] of [
       ["apiErrorRatio", 2, settings.probeIntervalMs],
       ["rlErrorRatio", 1, settings.probeIntervalMs],
@@ -140,20 +140,20 @@ describe("rounds are frequent enough for every trigger", () => {
     expect([mode(false), mode(true)]).toEqual(["act", "advise"]);
   });
 
-  test("replicas that share a node on purpose are not rebalanced", () => {
+  test("exclude a service from rebalancing if its replicas are pinned to one node", () => {
     expect(settings.spread.ids).toContain(JOBS.rlService);
     const pinnedToOne = guardianSettings({ ...environment, rlServiceNode: "server-2" }, places);
     expect(pinnedToOne.spread.ids).toEqual([JOBS.api, JOBS.frontend]);
   });
 
-  test("a window too short for its samples fails synth, and the error gives the fix", () => {
+  test("synth fails with a fix if a rollback trigger's window is too short for its minimum number of samples", () => {
     expect(() => guardianSettings(withTrigger("rlErrorRatio", Duration.seconds(9), 10), places)).toThrow(
       /rlErrorRatio needs 10 samples in 9s.*always be inconclusive.*lower minimumSamples/,
     );
   });
 });
 
-test("reads only the alert token and the API token; the alert token is shared only with the backup's runs, which alert if Nomad is down", () => {
+test("the guardian reads only the alert and API tokens, and only the backup and rehearsal jobs share the alert token", () => {
   expect(secretPathsFor(JOBS.guardian)).toEqual(["app/api-token", "ops/alert"]);
   expect(SECRETS.find((secret) => secret.field === "ALERT_TOKEN")?.readers).toEqual([
     JOBS.guardian,
@@ -167,7 +167,7 @@ test("reads only the alert token and the API token; the alert token is shared on
   ]);
 });
 
-test("can change the owner and traffic keys only if it is allowed to act", () => {
+test("the guardian's Consul policy allows writing the worker owner and traffic keys only in act mode, not in advise mode", () => {
   const keys = (guardianMode: "advise" | "act") =>
     jobRules("gvfx", JOBS.guardian, { leaseNodes: ["server-1"], guardianMode });
   const each = (policy: string) => ({

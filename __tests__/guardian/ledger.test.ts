@@ -28,7 +28,7 @@ async function ledger(answer = variables.answer as Parameters<typeof double>[0])
   );
 }
 
-test("each entry is a separate variable, created by check-and-set in its namespace with the workload's token", async () => {
+test("each ledger entry is a separate Nomad variable, created by check-and-set in the job's namespace with the job's token", async () => {
   const book = await ledger();
   book.append("verdict", { trigger: "apiErrorRatio", value: 0.06, reason: "because", previous: null });
   book.append("verdict", { trigger: "rlErrorRatio" });
@@ -57,7 +57,7 @@ test("each entry is a separate variable, created by check-and-set in its namespa
   for (const path of variables.entries.keys()) expect(path).toMatch(/^[a-zA-Z0-9-_~/]{1,128}$/);
 });
 
-test("a lost response does not create a duplicate entry", async () => {
+test("retrying a ledger write whose response was lost does not create a duplicate entry", async () => {
   let lost = 1;
   const book = await ledger((request) => {
     const answer = variables.answer(request);
@@ -72,7 +72,7 @@ test("a lost response does not create a duplicate entry", async () => {
   expect(variables.entries.size).toBe(1);
 });
 
-test("a different entry with the same name is never overwritten", async () => {
+test("a ledger entry whose name is already taken gets a suffix instead of overwriting the existing entry", async () => {
   const book = await ledger();
   const taken = `${FOLDER}/${new Date(now).toISOString().replace(/[-:.]/g, "")}-0123abcd-0001`;
   variables.entries.set(taken, { id: "somebody else's", kind: "other" });
@@ -82,7 +82,7 @@ test("a different entry with the same name is never overwritten", async () => {
   expect([...variables.entries.keys()]).toEqual([taken, `${taken}-2`]);
 });
 
-test("retries with backoff during an outage, and entries arrive in order", async () => {
+test("ledger writes are retried with backoff during a Nomad outage, and the entries arrive in order", async () => {
   const book = await ledger();
   variables.outage = true;
   book.append("first", {});
@@ -105,7 +105,7 @@ test("retries with backoff during an outage, and entries arrive in order", async
   expect(nonEmpty(logged).every((line) => line.includes("the ledger cannot be written"))).toBe(true);
 });
 
-test("the task API's Unix socket takes precedence over an address", async () => {
+test("the ledger writer uses Nomad's Task API Unix socket if both a socket and an address are configured", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-"));
   nomad = await double(variables.answer, join(folder, "api.sock"));
   const book = new CutoverLedgerWriter(
@@ -120,7 +120,7 @@ test("the task API's Unix socket takes precedence over an address", async () => 
   rmSync(folder, { recursive: true });
 });
 
-test("a full backlog drops summaries first, then the oldest entries, but never the one in flight", async () => {
+test("a full delivery queue drops periodic summaries first, then its oldest items, but never the item being sent", async () => {
   nomad = await double(() => ({ status: 200 }));
   let release = () => undefined as void;
   const delivered: string[] = [];

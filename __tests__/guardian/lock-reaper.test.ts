@@ -56,13 +56,13 @@ beforeEach(async () => {
 });
 afterEach(() => Promise.all([convex, ...tasks].map((server) => server.close())));
 
-test("a lock without a holder is released on the second check, not on the first", async () => {
+test("an ingestion lock that no allocation holds is released on the second check, not on the first", async () => {
   expect([await check({}), listMutations()]).toEqual([[], []]);
   expect(await check({})).toEqual(["run"]);
   expect(listMutations()).toEqual([expect.objectContaining({ id: "run", status: "abandoned" })]);
 });
 
-test("the two checks must be consecutive", async () => {
+test("an ingestion lock is released only after two consecutive checks find no holder", async () => {
   const results = [await check({}), await check({ held: [INGEST] }), await check({}), await check({})];
   expect(results).toEqual([[], [], [], ["run"]]);
 });
@@ -79,25 +79,25 @@ test.each<[string, Reply[], Reply[], string[]]>([
   ["is released when its holder is lost, even if another is silent", [{ held: [INGEST] }], ["lost", "silent"], ["run"]],
   ["is released when its holder has dropped it", [], [{ dropped: [INGEST] }, "silent"], ["run"]],
   ["of an unknown holder is released although a lost allocation is silent", [], [{}, "lost"], ["run"]],
-])("a lock %s", async (_title, earlier, later, released) => {
+])("an ingestion lock %s", async (_title, earlier, later, released) => {
   if (earlier.length > 0) await check(...earlier);
   expect([await check(...later), await check(...later)]).toEqual([[], released]);
   expect(listMutations()).toHaveLength(released.length);
 });
 
-test("while legacy may hold locks, only a lock whose holder is known is released", async () => {
+test("while the legacy host may hold ingestion locks, only a lock known to have belonged to a Nomad allocation is released", async () => {
   mayLegacyHoldLocks.mockResolvedValue(true);
   runs = [RUN, { ...RUN, id: "legacy's", started_at: "t2" }];
   await check({ dropped: [INGEST] });
   expect(await check({})).toEqual(["run"]);
 });
 
-test("legacy's state is not queried while every lock has a holder", async () => {
+test("the reaper does not ask whether the legacy host may hold locks while an allocation holds every lock", async () => {
   await check({ held: [INGEST] });
   expect(mayLegacyHoldLocks).not.toHaveBeenCalled();
 });
 
-test("the holder of a finished ingest is forgotten", async () => {
+test("the reaper forgets which allocation held a lock once its ingestion run has finished", async () => {
   await check({ held: [INGEST] });
   runs = [];
   await check({});
@@ -105,7 +105,7 @@ test("the holder of a finished ingest is forgotten", async () => {
   expect([await check({}, "silent"), await check({}, "silent")]).toEqual([[], []]);
 });
 
-test("of the finished runs, only one that the app's script marked as failed is changed", async () => {
+test("of the finished ingestion runs, only one that the app's lock-clearing script marked as failed is changed to abandoned", async () => {
   runs = [
     { ...RUN, id: "succeeded", status: "succeeded" },
     { ...RUN, id: "failed", status: "failed", error_summary: "timeout" },

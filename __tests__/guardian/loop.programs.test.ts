@@ -188,7 +188,7 @@ for (const [runtime, command] of RUNTIMES) {
   const here = isInstalled(command);
   const on = here ? describe : describe.skip;
   on(`under ${runtime}${here ? "" : " (not run: it is not on PATH)"}`, () => {
-    test("passes while healthy; in acting mode, rolls back the worker and then traffic when the API fails, and reports it everywhere", async () => {
+    test("in act mode, a failing API makes the guardian roll back the worker and then traffic, and report that in alerts, ledger and metrics", async () => {
       harness = createHarness("nomad", "nomad");
       await harness.start(command, "act");
       for (const name of ["apiErrorRatio", "rlErrorRatio", "duplicateIngestionRuns", "unresolvedConvexWriteFailures"])
@@ -239,7 +239,7 @@ for (const [runtime, command] of RUNTIMES) {
       }
     });
 
-    test("lists a page until it is resolved, also after a restart, and never the test alert", async () => {
+    test("GET /pages lists an alert until it is resolved, also after a guardian restart, and never lists the test alert", async () => {
       harness = createHarness("nomad", "nomad");
       harness.pageAfterMs = 200;
       await harness.start(command, "advise");
@@ -262,7 +262,7 @@ for (const [runtime, command] of RUNTIMES) {
       await harness.waitFor("the recovery", async () => !(await listPages()).includes("outage:service:convex"));
     });
 
-    test("reports and records a period in which no guardian ran once, and does not report an ordinary restart", async () => {
+    test("a period in which no guardian ran is alerted and recorded exactly once, and an ordinary restart is not reported", async () => {
       harness = createHarness("nomad", "nomad");
       const incidents = () => harness.nomad.entries.get("gvfx/guardian/incidents");
       const readState = () => JSON.parse(incidents()?.state ?? "{}");
@@ -287,7 +287,7 @@ for (const [runtime, command] of RUNTIMES) {
       expect(harness.nomad.of("monitoring-gap")).toMatchObject([notice]);
     });
 
-    test("in advisory mode, alerts and records the same failure, but rolls nothing back", async () => {
+    test("in advisory mode, the guardian alerts on and records a failing duplicate-workers trigger, but rolls nothing back", async () => {
       harness = createHarness("nomad", "nomad");
       await harness.start(command, "advise");
       await harness.verdict("duplicateIngestionRuns", "pass");
@@ -316,35 +316,38 @@ for (const [runtime, command] of RUNTIMES) {
 }
 
 describe("a failed gateway", () => {
-  test.each(["advise", "act"] as const)("in mode %s is replaced by one evaluation, which is counted", async (mode) => {
-    harness = createHarness("legacy", "legacy");
-    await harness.start(process.execPath, mode);
-    await harness.waitFor(
-      "that all is well",
-      async () =>
-        (await harness.get("/metrics")).includes('gvfx_guardian_failed_allocations{job="gvfx-gateway"} 0') && "seen",
-    );
-    expect(harness.gateway.evaluations).toEqual([]);
-    harness.gateway.fail("server-2");
-    await harness.waitFor("the evaluation", () => harness.gateway.newest("server-2").ClientStatus === "running");
-    await harness.waitFor(
-      "its count",
-      async () =>
-        (await harness.get("/metrics")).includes('gvfx_guardian_evaluations_total{job="gvfx-gateway"} 1') && "seen",
-    );
-    expect(harness.output).toContain("evaluated, attempt 1");
-    expect(
-      harness.nomadRequests
-        .filter(({ path }) => path.endsWith("/evaluate"))
-        .map(({ headers }) => headers["x-nomad-token"]),
-    ).toEqual([TOKENS.NOMAD_TOKEN]);
-    expect(harness.alerts.filter(({ kind }) => kind === "system-job")).toEqual([]);
-    expect(harness.kv.writes).toEqual([]);
-  });
+  test.each(["advise", "act"] as const)(
+    "is replaced after the guardian in %s mode requests one Nomad evaluation, which its metrics count",
+    async (mode) => {
+      harness = createHarness("legacy", "legacy");
+      await harness.start(process.execPath, mode);
+      await harness.waitFor(
+        "that all is well",
+        async () =>
+          (await harness.get("/metrics")).includes('gvfx_guardian_failed_allocations{job="gvfx-gateway"} 0') && "seen",
+      );
+      expect(harness.gateway.evaluations).toEqual([]);
+      harness.gateway.fail("server-2");
+      await harness.waitFor("the evaluation", () => harness.gateway.newest("server-2").ClientStatus === "running");
+      await harness.waitFor(
+        "its count",
+        async () =>
+          (await harness.get("/metrics")).includes('gvfx_guardian_evaluations_total{job="gvfx-gateway"} 1') && "seen",
+      );
+      expect(harness.output).toContain("evaluated, attempt 1");
+      expect(
+        harness.nomadRequests
+          .filter(({ path }) => path.endsWith("/evaluate"))
+          .map(({ headers }) => headers["x-nomad-token"]),
+      ).toEqual([TOKENS.NOMAD_TOKEN]);
+      expect(harness.alerts.filter(({ kind }) => kind === "system-job")).toEqual([]);
+      expect(harness.kv.writes).toEqual([]);
+    },
+  );
 });
 
-describe("when its dependencies fail", () => {
-  test("a full disk and a failed, overdue rehearsal cause no rollback", async () => {
+describe("the guardian when its dependencies fail", () => {
+  test("a full disk and a failed, overdue restore rehearsal cause no rollback", async () => {
     harness = createHarness("nomad", "nomad");
     const [longAgo, measuredAt] = [1_000, Date.now()].map((at) => new Date(at).toISOString());
     const full = (node: string) => JSON.stringify({ node, measuredAt, totalBytes: 9, freeBytes: 1, peaks: [] });
@@ -362,7 +365,7 @@ describe("when its dependencies fail", () => {
     expect(harness.kv.writes).toEqual([]);
   });
 
-  test("an empty 200 response makes the counts inconclusive, and ledger or alert failures do not stop the evaluation", async () => {
+  test("an empty 200 from the API makes the ingestion triggers inconclusive, and triggers are still evaluated while ledger writes and alerts fail", async () => {
     harness = createHarness("nomad", "nomad");
     harness.nomad.outage = true;
     harness.pageAfterMs = 200;
@@ -386,7 +389,7 @@ describe("when its dependencies fail", () => {
     ).toBe(true);
   });
 
-  test("while traffic goes to legacy, an unhealthy API is legacy's and does not cause a worker rollback", async () => {
+  test("while traffic goes to legacy, an unhealthy API is not counted against Nomad, and causes no rollback", async () => {
     harness = createHarness("nomad", "legacy");
     harness.api.unhealthy = true;
     await harness.start(process.execPath, "act");
@@ -403,7 +406,7 @@ describe("when its dependencies fail", () => {
     expect(harness.kv.writes).toEqual([]);
   });
 
-  test("a guardian that also cannot reach Consul blames no service, and rolls nothing back after it reconnects", async () => {
+  test("API errors seen while Consul is also unreachable fail no trigger, and cause no rollback after Consul returns", async () => {
     harness = createHarness("nomad", "nomad");
     await harness.start(process.execPath, "act");
     await harness.verdict("apiErrorRatio", "pass");
@@ -456,7 +459,7 @@ describe("when its dependencies fail", () => {
     expect(earlier.map(({ body }) => JSON.parse(body).causes)).toContain("service:convex");
   });
 
-  test("a test alert sends its heartbeat without waiting for the startup check", async () => {
+  test("a test alert also sends a heartbeat, although regular heartbeats are still withheld after startup", async () => {
     harness = createHarness("nomad", "nomad");
     harness.convexStatus = 503;
     await harness.start(process.execPath, "advise");
@@ -486,7 +489,7 @@ describe("when its dependencies fail", () => {
     expect(heartbeats()).toBeGreaterThan(before);
   });
 
-  test("acts only while Nomad owns the worker", async () => {
+  test("a failing trigger alerts but causes no rollback while legacy owns the worker", async () => {
     harness = createHarness("legacy", "nomad");
     harness.api.unhealthy = true;
     await harness.start(process.execPath, "act");

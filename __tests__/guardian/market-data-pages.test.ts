@@ -16,7 +16,7 @@ describe("market data", () => {
     reportMarketData(pages, { owner, report, now: 1 });
   beforeEach(() => void (pages = recordPageLines(() => 1, (alerts = []))));
 
-  test("a difference from the exchange pages once, even across a worker restart, and only a current comparison resolves it", () => {
+  test("stored data that differs from the exchange's pages once, even across a worker restart, and only an unexpired comparison resolves it", () => {
     const differs = compared(["BTC-USDT 1h", "BTC-USDT funding"]);
     for (const report of [differs, differs, undefined, STARTED, compared([], 0), differs]) see(report);
     expect(alerts).toEqual([
@@ -30,7 +30,7 @@ describe("market data", () => {
     expect([alerts.slice(1), pages.list()]).toEqual([[expect.stringMatching(/^info Resolved/)], []]);
   });
 
-  test("a missing function pages once, by name", () => {
+  test("pages once, with the function's name, if the app lacks a function that the platform's market data code needs", () => {
     const lacking = { ...STARTED, missing: ["listCandles in candles.ts"] };
     for (const report of [lacking, STARTED, lacking, compared([])]) see(report);
     expect(alerts).toEqual([
@@ -39,13 +39,13 @@ describe("market data", () => {
     ]);
   });
 
-  test("a rollback to legacy closes the page, which no worker could resolve", () => {
+  test("a rollback to legacy closes the alert about differing market data as 'No longer checked'", () => {
     for (const owner of ["nomad", "nobody", "legacy", "legacy"]) see(compared(["BTC-USDT 1h"]), owner);
     expect([alerts.slice(1), pages.list()]).toEqual([[expect.stringMatching(/^info No longer checked/)], []]);
   });
 });
 
-test("a paused pair is named in one page, which hides only its own stale feeds and outlasts a worker's restart", () => {
+test("a pair that the exchange has paused pages once, even across a worker restart, and suppresses stale-feed alerts only for that pair", () => {
   let now = 0;
   const alerts: string[] = [];
   const pages = recordPageLines(() => now, alerts);

@@ -27,16 +27,19 @@ function detectionTimes(passes: readonly number[], { orders = [] as number[], in
   });
 }
 
-test.each([11, 60, 150, 240, 289])("a second worker %d s out of phase is reported within three intervals", (phase) => {
-  const start = 900 + phase;
-  const times = detectionTimes([...timerTicks(0, 7_200), ...timerTicks(start, 3_600)]);
-  expect(times[0] - start).toBeLessThanOrEqual(900);
-  expect(times).toEqual(timerTicks(times[0] - 10, times.at(-1)!, 10));
-  expect(times.at(-1)).toBeGreaterThan(3_600);
-  expect(times.at(-1)).toBeLessThanOrEqual(3_600 + 900);
-});
+test.each([11, 60, 150, 240, 289])(
+  "a second worker whose data source monitor runs %d s after the first worker's is detected within three monitor intervals",
+  (phase) => {
+    const start = 900 + phase;
+    const times = detectionTimes([...timerTicks(0, 7_200), ...timerTicks(start, 3_600)]);
+    expect(times[0] - start).toBeLessThanOrEqual(900);
+    expect(times).toEqual(timerTicks(times[0] - 10, times.at(-1)!, 10));
+    expect(times.at(-1)).toBeGreaterThan(3_600);
+    expect(times.at(-1)).toBeLessThanOrEqual(3_600 + 900);
+  },
+);
 
-test("a single worker is never reported, despite restarts, slow passes and orders", () => {
+test("a single worker is never mistaken for two, despite restarts, slow data source monitor runs and orders", () => {
   const life = fc.record({ lasts: fc.nat(2_000), pause: fc.nat(60), delays: fc.array(fc.nat(299)) });
   fc.assert(
     fc.property(fc.array(life), fc.array(fc.nat(7_200)), (lives, orders) => {
@@ -53,12 +56,12 @@ test("a single worker is never reported, despite restarts, slow passes and order
   );
 });
 
-test("two passes that are nearly an interval late, or orders on a timer, are not reported", () => {
+test("two very late data source monitor runs, or orders placed at regular intervals, are not mistaken for a second worker", () => {
   expect(detectionTimes([585, 885, 900, 1_200])).toEqual([]);
   expect(detectionTimes(timerTicks(0, 7_200), { orders: timerTicks(100, 7_200) })).toEqual([]);
 });
 
-test("a single worker with an unexpected interval is not reported", () => {
+test("a single worker whose monitor interval differs from the configured one is not mistaken for two", () => {
   for (const interval of timerTicks(0, 1_200, 60))
     for (const actual of [60, 120, 180, 300, 600])
       expect([interval, actual, detectionTimes(timerTicks(0, 3_600, actual), { interval })]).toEqual([
@@ -68,7 +71,7 @@ test("a single worker with an unexpected interval is not reported", () => {
       ]);
 });
 
-test("through the API, monitor passes count, but overlapping runs and unreadable data do not", async () => {
+test("the duplicate-worker sample counts interleaved monitor runs, ignores overlapping ingestion runs, and is missing if the data is unreadable", async () => {
   const store = new MemoryStore();
   const pairs = ["BTC-USDT"];
   // Overlapping runs, as when a backfill outlives the lock's timeout and the worker starts its own runs.

@@ -68,7 +68,7 @@ beforeEach(async () => {
 });
 
 test.each(["server-1", "server-2"])(
-  "a power loss of 100 s sends one notice from %s, through restarts",
+  "after a 100 s power loss, a guardian that starts on %s sends one monitoring gap warning, even if it restarts again",
   async (node) => {
     wait(100);
     boot();
@@ -94,15 +94,18 @@ test.each(["server-1", "server-2"])(
   },
 );
 
-test.each([0, -3_600_000])("a quick reboot is reported, with a clock that is %i ms off", async (step) => {
-  stop();
-  boot();
-  wait(30);
-  clockStep = step;
-  start();
-  await run(12);
-  expect(alerts).toMatchObject([{ cause: "reboot", summary: expect.stringContaining("ran for 30 s") }]);
-});
+test.each([0, -3_600_000])(
+  "a 30 s monitoring gap caused by a reboot is reported with its true length when the clock is %i ms off",
+  async (step) => {
+    stop();
+    boot();
+    wait(30);
+    clockStep = step;
+    start();
+    await run(12);
+    expect(alerts).toMatchObject([{ cause: "reboot", summary: expect.stringContaining("ran for 30 s") }]);
+  },
+);
 
 test.each([
   ["a crash and restart", false, 25, "server-1", []],
@@ -123,14 +126,17 @@ test.each([
   [45, "node:server-1", 0],
   [45, "api", 1],
   [3_600, "node:server-1", 1],
-])("a failover of %i s, with a page for %s, sends %i notices", async (seconds, id, count) => {
-  wait(seconds);
-  start("server-2");
-  await run(28);
-  paged = [id];
-  await run(120);
-  expect(alerts).toHaveLength(count);
-});
+])(
+  "a guardian failover of %i s, with an outage alert open for %s, sends %i monitoring gap warnings",
+  async (seconds, id, count) => {
+    wait(seconds);
+    start("server-2");
+    await run(28);
+    paged = [id];
+    await run(120);
+    expect(alerts).toHaveLength(count);
+  },
+);
 
 test("no gap is reported on a first start, or when the stored state has no checkpoint", async () => {
   for (stored of [undefined, '{"pages":[]}', "not JSON"]) {
@@ -147,19 +153,22 @@ test.each([
   [650, false, []],
   [700, false, ["stopped"]],
   [300, true, ["reboot"]],
-])("a gap of %i s in a planned downtime of 600 s (reboot: %s) sends %j", async (seconds, reboots, causes) => {
-  downtimeUntil = now() + 600_000;
-  stop();
-  wait(seconds - 20);
-  if (reboots) boot();
-  wait(20);
-  downtimeUntil = undefined;
-  start();
-  await run(60);
-  expect(alerts.map(({ cause }) => cause)).toEqual(causes);
-});
+])(
+  "a monitoring gap of %i s in a planned downtime of 600 s (node rebooted: %s) sends warnings with the causes %j",
+  async (seconds, reboots, causes) => {
+    downtimeUntil = now() + 600_000;
+    stop();
+    wait(seconds - 20);
+    if (reboots) boot();
+    wait(20);
+    downtimeUntil = undefined;
+    start();
+    await run(60);
+    expect(alerts.map(({ cause }) => cause)).toEqual(causes);
+  },
+);
 
-test("a planned downtime excuses no gap after it has ended", async () => {
+test("a monitoring gap that begins after a planned downtime has ended is reported", async () => {
   downtimeUntil = now() + 3_600_000;
   await run(8);
   downtimeUntil = undefined;
@@ -170,7 +179,7 @@ test("a planned downtime excuses no gap after it has ended", async () => {
   expect(alerts).toHaveLength(1);
 });
 
-test.each([3_600_000, -3_600_000])("a clock step of %i ms sends nothing", async (step) => {
+test.each([3_600_000, -3_600_000])("a clock jump of %i ms is not reported as a monitoring gap", async (step) => {
   await run(8);
   clockStep += step;
   await run(4);
@@ -186,18 +195,21 @@ test.each([3_600_000, -3_600_000])("a clock step of %i ms sends nothing", async 
 test.each([
   [false, 1],
   [true, 0],
-])("a guardian that is suspended for ten minutes (replaced: %s) sends %i notices", async (isReplaced, count) => {
-  const suspended = guardian;
-  if (isReplaced) {
-    start("server-2");
-    await run(600);
-  } else wait(600);
-  guardian = suspended;
-  await run(120);
-  expect(alerts).toHaveLength(count);
-});
+])(
+  "a guardian suspended for ten minutes (replaced meanwhile: %s) sends %i monitoring gap warnings",
+  async (isReplaced, count) => {
+    const suspended = guardian;
+    if (isReplaced) {
+      start("server-2");
+      await run(600);
+    } else wait(600);
+    guardian = suspended;
+    await run(120);
+    expect(alerts).toHaveLength(count);
+  },
+);
 
-test("a gap ends when the guardian starts, also if Nomad answers later", async () => {
+test("a reported monitoring gap ends at the guardian's start time, even if Nomad becomes reachable only later", async () => {
   wait(300);
   isNomadUp = false;
   start();
@@ -224,7 +236,7 @@ test("the guardian writes its checkpoint 60 times an hour", async () => {
   expect([writes, alerts]).toEqual([60, []]);
 });
 
-test("status --since reads the notice from the ledger", async () => {
+test("status --since reads a monitoring gap warning from the guardian's ledger in Nomad variables", async () => {
   wait(300);
   start();
   await run(12);

@@ -122,24 +122,27 @@ test("a trading halt and its resume send one alert each, even across a restart, 
 test.each([
   [4, []],
   [40, ["critical", "info"]],
-])("a kill switch that is on just before a halt and for %i s after the resume sends %j", async (seconds, expected) => {
-  const halt = { since: "2026-01-01T00:00:04.000Z", reason: "bad fills" };
-  down.add("kill-switch");
-  await advance(4);
-  kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", ...halt }));
-  await advance(40);
-  kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "resumed", ...halt, resumedAt: new Date(now).toISOString() }));
-  await advance(seconds);
-  down.clear();
-  await advance(20);
-  expect(alerts.filter(({ kind }) => kind === "kill-switch").map(({ severity }) => severity)).toEqual(expected);
-});
+])(
+  "a kill switch that is on just before a trading halt and for %i s after the resume sends alerts with the severities %j",
+  async (seconds, expected) => {
+    const halt = { since: "2026-01-01T00:00:04.000Z", reason: "bad fills" };
+    down.add("kill-switch");
+    await advance(4);
+    kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", ...halt }));
+    await advance(40);
+    kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "resumed", ...halt, resumedAt: new Date(now).toISOString() }));
+    await advance(seconds);
+    down.clear();
+    await advance(20);
+    expect(alerts.filter(({ kind }) => kind === "kill-switch").map(({ severity }) => severity)).toEqual(expected);
+  },
+);
 
 test.each([
   [4, []],
   [40, ["critical"]],
 ])(
-  "a kill switch that is on for %i s before planned downtime and just after it sends %j",
+  "a kill switch that is on for %i s before a planned downtime, and still on just after it, sends alerts with the severities %j",
   async (seconds, expected) => {
     down.add("kill-switch");
     await advance(seconds);
@@ -159,29 +162,35 @@ test.each([
   ["vault worker", "vault", "worker"],
   ["nomad", "nomad", ""],
   ...SETTINGS.endpoints.map(({ id, gateway }) => (gateway ? [id, "", id] : [id, id, ""])),
-])("%s down: one page within 40 s, and one resolution", async (faults, causes, symptoms) => {
-  down = new Set(faults.split(" "));
-  await advance(40);
-  expect(alerts).toMatchObject([{ severity: "critical", causes, symptoms }]);
-  expect(outages.listOpenFindings().join(" ")).toBe(`${causes} ${symptoms}`.trim());
-  await advance(32);
-  down.clear();
-  await advance(20);
-  expect(severities()).toEqual(["critical", "info"]);
-  expect(outages.listOpenFindings()).toEqual([]);
-});
+])(
+  "a fault in %s sends one page within 40 s, and one resolved notification after the recovery",
+  async (faults, causes, symptoms) => {
+    down = new Set(faults.split(" "));
+    await advance(40);
+    expect(alerts).toMatchObject([{ severity: "critical", causes, symptoms }]);
+    expect(outages.listOpenFindings().join(" ")).toBe(`${causes} ${symptoms}`.trim());
+    await advance(32);
+    down.clear();
+    await advance(20);
+    expect(severities()).toEqual(["critical", "info"]);
+    expect(outages.listOpenFindings()).toEqual([]);
+  },
+);
 
-test.each(["worker", "kill-switch"])("%s pages with its sixth check, even if the first one was slower", async (id) => {
-  down.add(id);
-  await advance(4);
-  now -= 900;
-  await advance(16);
-  expect(alerts).toEqual([]);
-  await advance(4);
-  expect(severities()).toEqual(["critical"]);
-});
+test.each(["worker", "kill-switch"])(
+  "a %s fault pages on the sixth consecutive failed check, even if the first check took longer than the others",
+  async (id) => {
+    down.add(id);
+    await advance(4);
+    now -= 900;
+    await advance(16);
+    expect(alerts).toEqual([]);
+    await advance(4);
+    expect(severities()).toEqual(["critical"]);
+  },
+);
 
-test("a short restart does not page, but is recorded as evidence", async () => {
+test("a worker that is down for 16 s does not page, but the failure is recorded in the guardian's ledger", async () => {
   down.add("worker");
   await advance(16);
   down.clear();
@@ -195,7 +204,7 @@ test("a crash loop pages, and does not resolve between crashes", async () => {
 });
 
 test.each(["cutover", "backfill", "deploy", "drill"])(
-  "a %s claim without declared downtime does not suppress an outage page",
+  "a running %s that holds its lock but has declared no downtime does not suppress the page for a stopped worker",
   async (kind) => {
     down.add("worker");
     await advance(24, renew({ kind }));
@@ -204,14 +213,17 @@ test.each(["cutover", "backfill", "deploy", "drill"])(
   },
 );
 
-test.each(["its limit", "its process"])("a planned downtime ends with %s", async (end) => {
-  const beat = renew(downtime(end === "its limit" ? 60 : 3_600));
-  down.add("worker").add("service:postgres");
-  await advance(60, beat);
-  expect(alerts).toEqual([]);
-  await advance(36, end === "its limit" ? beat : undefined);
-  expect(severities()).toEqual(["critical"]);
-});
+test.each(["its limit", "its process"])(
+  "a planned downtime stops suppressing outage pages once %s has ended",
+  async (end) => {
+    const beat = renew(downtime(end === "its limit" ? 60 : 3_600));
+    down.add("worker").add("service:postgres");
+    await advance(60, beat);
+    expect(alerts).toEqual([]);
+    await advance(36, end === "its limit" ? beat : undefined);
+    expect(severities()).toEqual(["critical"]);
+  },
+);
 
 test("a planned downtime neither hides a lost node nor resolves an outage", async () => {
   down.add("worker");
@@ -221,7 +233,7 @@ test("a planned downtime neither hides a lost node nor resolves an outage", asyn
   expect(alerts).toMatchObject([{ symptoms: "worker" }, { severity: "critical", causes: "node:server-2" }]);
 });
 
-test("a node that stays down hides neither the failover nor the next outage", async () => {
+test("while a node stays down, the worker's recovery on the other node and its next outage are each still alerted", async () => {
   down.add("node:server-2").add("worker");
   await advance(24);
   down.delete("worker");
@@ -242,7 +254,7 @@ test("the replacement of a guardian that was lost with its node pages on its fir
 });
 
 test.each(["vault", "worker", "kill-switch"])(
-  "a restart neither repeats nor resolves the page for %s, even without Consul",
+  "a guardian restart neither repeats nor resolves the open page for a %s fault, even while Consul is down",
   async (fault) => {
     down.add(fault);
     await advance(28);
@@ -271,7 +283,7 @@ test.each(["worker", "exchange", "kill-switch", ...SETTINGS.endpoints.map(({ id 
   },
 );
 
-test("the startup check completes on the second healthy check, and stays complete while the worker restarts", async () => {
+test("the guardian's startup check completes after two healthy polls, and stays complete while the worker restarts", async () => {
   expect(outages.caughtUp).toBe(false);
   await advance(4);
   down.add("worker");
@@ -290,7 +302,7 @@ test.each([
   expect(outages.caughtUp).toBe(true);
 });
 
-test("a legacy worker without the lease is judged by its data", async () => {
+test("a legacy worker that holds no lease does not page while market data is fresh, and pages once the data is stale", async () => {
   kv.set(KEYS.workerOwner, "legacy");
   down.add("lease");
   await advance(40);
@@ -300,7 +312,7 @@ test("a legacy worker without the lease is judged by its data", async () => {
   expect(alerts).toMatchObject([{ symptoms: "data" }]);
 });
 
-test("a worker owner of nobody pages, and setting the owner to legacy resolves the page only once data arrives", async () => {
+test("the guardian pages if the worker owner key is 'nobody'; setting it to 'legacy' resolves the page only once market data arrives", async () => {
   kv.set(KEYS.workerOwner, "nobody");
   down.add("worker").add("lease");
   await advance(24);
@@ -312,7 +324,7 @@ test("a worker owner of nobody pages, and setting the owner to legacy resolves t
   expect(severities()).toEqual(["critical", "info"]);
 });
 
-test("an unreadable Consul is no evidence of trading, and withholds the heartbeat", async () => {
+test("while Consul is unreadable, the ledger records trading as inconclusive, and the heartbeat is withheld", async () => {
   expect(observer.findFailure()).toBeUndefined();
   down.add("consul");
   await advance(16);
@@ -327,7 +339,7 @@ test.each([
   [[{ ...CLAIM, kind: "deploy", beat: null }], false],
   [[{ ...CLAIM, kind: "restore", beat: null }], true],
   ["20260101T120000Z on laptop", true],
-])("claims %j forbid a rollback: %s", (value, forbidden) => {
+])("whether the procedure locks %j block an automatic rollback: %s", (value, forbidden) => {
   const claims = new ProcedureClaimTracker(() => now);
   claims.update(typeof value === "string" ? value : JSON.stringify(value));
   expect(claims.findConflict() !== undefined).toBe(forbidden);

@@ -190,7 +190,7 @@ describe("comparing the app's positions with the exchange's", () => {
     expect([alerts, countRequests()]).toEqual([[], [50, 50]]);
   });
 
-  test("orders in flight neither hide nor end a difference, and nor does a failed reading", async () => {
+  test("orders in flight and failed position reads neither prevent nor resolve the page for a real position difference", async () => {
     exchange = [long(2)];
     const [still, trading] = [books([long(1)]), books([long(2)], [order(300)])];
     for (const next of [still, trading, trading]) await runRounds(1, () => (app = next));
@@ -203,7 +203,7 @@ describe("comparing the app's positions with the exchange's", () => {
     expect([sent(), openIds()]).toEqual([["critical books"], ["positions:books"]]);
   });
 
-  test("an unsettled order pages at once; so do a second order and another symbol", async () => {
+  test("an order unsettled for two minutes pages at once, and a second such order or a difference in another symbol pages again", async () => {
     app = books([long(1)], [order(120_000)]);
     await runRounds(1);
     expect(alerts[0].summary).toMatch(/is 0 at the exchange and 1 in the app; the entry of trade t1 .* is unsettled/);
@@ -219,7 +219,7 @@ describe("comparing the app's positions with the exchange's", () => {
     expect([sent().slice(3), openIds()]).toEqual([["info books"], []]);
   });
 
-  test("many faults fit the smallest destination, and the metrics are bounded", async () => {
+  test("with 200 differences and 200 unsettled orders, the alert stays under 1,000 characters and the position metrics are capped", async () => {
     exchange = Array.from({ length: 200 }, (_, index) => long(1, `COIN${index}-USDT`));
     app = books(
       [],
@@ -236,7 +236,7 @@ describe("comparing the app's positions with the exchange's", () => {
     ["excluding the symbol", () => startGuardian({ ...SETTINGS, exclude: ["XAUTUSDT"] })],
     ["removing the key", () => (overrides = onAllNodes(ok({ hasKey: false })))],
     ["undoing the data move", () => kv.set(KEYS.traffic, "legacy")],
-  ])("%s ends the page without calling it resolved", async (_name, change) => {
+  ])("%s closes an open position difference alert as no longer checked, not as resolved", async (_name, change) => {
     exchange = [long(2)];
     await runRounds(3);
     change();
@@ -254,8 +254,8 @@ describe("comparing the app's positions with the exchange's", () => {
   });
 });
 
-describe("the guardian requests positions", () => {
-  test("only once the data has moved, Nomad has the traffic, or legacy is retired", async () => {
+describe("the guardian's position polling", () => {
+  test("runs only once the data move is done, Nomad has the traffic, or the legacy host is retired", async () => {
     kv.set(KEYS.traffic, "legacy");
     await runRounds(12);
     expect([alerts, countRequests(), scrape()]).toEqual([[], [0, 0], ["positions_enabled 0"]]);
@@ -267,7 +267,7 @@ describe("the guardian requests positions", () => {
     expect(countRequests()).toEqual([2, 2]);
   });
 
-  test("not during a restore's downtime, but at once after it", async () => {
+  test("pauses during a restore's planned downtime, and resumes right after it", async () => {
     exchange = [long(2)];
     const downtime = { step: "restore", until: new Date(now + 3_600_000) };
     await runRounds(12, () =>
@@ -279,7 +279,7 @@ describe("the guardian requests positions", () => {
     expect(sent()).toEqual(["critical books"]);
   });
 
-  test("every 30 s, and also while Nomad's servers are down", async () => {
+  test("runs every 30 s, and continues while Nomad's servers are down", async () => {
     await runRounds(1);
     now += ROUND_MS - 1;
     await guardian.monitor.check();
@@ -290,24 +290,27 @@ describe("the guardian requests positions", () => {
 });
 
 describe("a rejection by the exchange", () => {
-  test.each<Rejection>(["key", "address", "clock"])("of the %s pages once for both replicas", async (name) => {
-    failures = onAllNodes(rejection(name));
-    await runRounds(1);
-    expect(sent()).toEqual([]);
-    await runRounds(1);
-    expect(alerts[0].summary).toContain("on server-1 and server-2");
-    expect(alerts[0].summary).toContain(`Fix: ${REJECTION_FIXES[name]}`);
-    startGuardian();
-    await runRounds(12);
-    failures = onAllNodes({ error: "timeout" });
-    await runRounds(2);
-    expect([sent(), openIds()]).toEqual([[`critical ${name}`], [`positions:${name}`]]);
-    failures = {};
-    await runRounds(2);
-    expect([sent().slice(1), openIds()]).toEqual([[`info ${name}`], []]);
-  });
+  test.each<Rejection>(["key", "address", "clock"])(
+    "of a positions request because of the API's %s pages once, not once per API replica",
+    async (name) => {
+      failures = onAllNodes(rejection(name));
+      await runRounds(1);
+      expect(sent()).toEqual([]);
+      await runRounds(1);
+      expect(alerts[0].summary).toContain("on server-1 and server-2");
+      expect(alerts[0].summary).toContain(`Fix: ${REJECTION_FIXES[name]}`);
+      startGuardian();
+      await runRounds(12);
+      failures = onAllNodes({ error: "timeout" });
+      await runRounds(2);
+      expect([sent(), openIds()]).toEqual([[`critical ${name}`], [`positions:${name}`]]);
+      failures = {};
+      await runRounds(2);
+      expect([sent().slice(1), openIds()]).toEqual([[`info ${name}`], []]);
+    },
+  );
 
-  test("that is never consecutive on one replica does not page", async () => {
+  test("does not page unless the same API replica gets it on two consecutive polls", async () => {
     for (const node of [...NODES, ...NODES]) await runRounds(1, () => (failures = { [node]: rejection("clock") }));
     expect(alerts).toEqual([]);
   });
@@ -323,13 +326,13 @@ describe("a rejection by the exchange", () => {
     expect(sent()).toEqual(["warning key", "critical key"]);
   });
 
-  test("is critical if the trading mode was never read", async () => {
+  test("of the API key is a critical alert if the guardian has never learned whether trading is live or paper", async () => {
     [app, failures] = [{ error: "timeout" }, onAllNodes(rejection("key"))];
     await runRounds(2);
     expect(sent()).toEqual(["critical key"]);
   });
 
-  test("on one node is not resolved by the other node, but only after the first has run no replica for five minutes", async () => {
+  test("of one node's address stays open although the other node succeeds, until the first has run no API replica for five minutes", async () => {
     failures = { "server-2": rejection("address") };
     await runRounds(2);
     expect(alerts[0].summary).toContain("address on server-2,");
@@ -343,7 +346,7 @@ describe("a rejection by the exchange", () => {
   });
 });
 
-describe("a missing position comparison", () => {
+describe("a failure to compare the app's and the exchange's positions", () => {
   test.each<[string, () => void, RegExp]>([
     ["an unreachable exchange", () => (failures = onAllNodes({ error: "timeout" })), /the exchange: timeout/],
     ["unreadable books", () => (app = { error: "no table" }), /the app: no table/],
@@ -370,7 +373,7 @@ describe("a missing position comparison", () => {
     expect([sent(), openIds()]).toEqual([["warning unread", "info unread"], []]);
   });
 
-  test("from only one API replica sends no alert", async () => {
+  test("on only one of the two API replicas sends no alert", async () => {
     overrides = { "server-1": undefined };
     await runRounds(12);
     expect([alerts, scrape()]).toEqual([[], expect.arrayContaining(["position_differences 0"])]);
@@ -379,7 +382,7 @@ describe("a missing position comparison", () => {
   test.each([
     ["service:postgres", []],
     ["frontend", ["warning unread"]],
-  ])("during an outage of %s sends %j", async (id, expected) => {
+  ])("during an outage of %s sends the position alerts %j", async (id, expected) => {
     down.add(id);
     app = { error: "connection refused" };
     await runRounds(14);
@@ -405,7 +408,7 @@ describe("an outage page", () => {
     );
   });
 
-  test("has the time of the last reading, which is stored only every ten minutes", async () => {
+  test("gives the time of the last position reading, although that time is persisted only every ten minutes", async () => {
     await runRounds(2);
     const stored = new Set<string>();
     await runRounds(38, () => stored.add(JSON.stringify(recorder.memory)));
@@ -424,14 +427,14 @@ describe("an outage page", () => {
     ["service:postgres", "with the check off", () => startGuardian(null)],
     ["frontend", "alone", () => undefined],
     ["kill-switch", "alone", () => undefined],
-  ])("for %s %s does not mention positions", async (id, _name, prepare) => {
+  ])("for a fault in %s (%s) does not mention open positions", async (id, _name, prepare) => {
     prepare();
     await runRounds(1);
     expect(await pageFor(id)).not.toMatch(/position/i);
   });
 });
 
-test("the metrics give both sizes and a confirmed difference, and omit what was not read", async () => {
+test("the position metrics give the app's and the exchange's sizes and count confirmed differences, and omit values that could not be read", async () => {
   expect(scrape()).toEqual([]);
   [app, exchange] = [books([long(1)]), [long(2)]];
   await runRounds(1);

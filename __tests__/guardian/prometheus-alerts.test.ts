@@ -90,7 +90,7 @@ describe("stale feeds", () => {
     expect(forwarded).toEqual([["critical", `Stale feeds while the worker is running: ${feeds}. gvfx data coverage`]]);
   });
 
-  test("feeds that become stale later are grouped into one more page", () => {
+  test("feeds that become stale after the first page was sent are grouped into one additional page", () => {
     keepStale(60, ["funding A"]);
     keepStale(60, ["funding A", "ticker A"]);
     keepStale(3_600, ["funding A", "ticker A", "ticker B"]);

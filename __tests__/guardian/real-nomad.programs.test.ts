@@ -140,16 +140,19 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
       /^warning .*incomplete: no snapshot$/,
       /incomplete: no snapshot$/,
     ],
-  ])("a run that %s is reported once, and shown by status", async (what, script, byGuardian, status) => {
-    await register(script, what.includes("cannot start") ? "/missing-program" : undefined);
-    expect(await run()).toEqual({
-      job: [],
-      guardian: expect.stringMatching(byGuardian),
-      status: expect.stringMatching(status),
-    });
-  });
+  ])(
+    "a backup run that %s is reported once by the guardian, and gvfx status reflects it",
+    async (what, script, byGuardian, status) => {
+      await register(script, what.includes("cannot start") ? "/missing-program" : undefined);
+      expect(await run()).toEqual({
+        job: [],
+        guardian: expect.stringMatching(byGuardian),
+        status: expect.stringMatching(status),
+      });
+    },
+  );
 
-  test("a failed run is repeated after an outage", async () => {
+  test("the backup stream's job retries a failed backup run, and the retry's success resolves the alert", async () => {
     await register("exit 1");
     await run();
     await register(SUCCESS);
@@ -215,7 +218,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     }
   });
 
-  test("a worker that exits for an unlisted address pages once, and an old exit does not", async () => {
+  test("a worker that exits because its public IP is not in egress.addresses pages once, and the page closes when the exit is old", async () => {
     const Tasks = [
       { Name: "a", Driver: "raw_exec", Config: { command: "/bin/sh", args: ["-c", `exit ${EXIT_UNLISTED_ADDRESS}`] } },
     ];
@@ -238,7 +241,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     ]);
   });
 
-  test("a late off-site copy pages", async () => {
+  test("an off-site backup copy that is older than the limit sends a critical alert", async () => {
     const alerts: string[] = [];
     await put(BACKUP_STATUS_VARIABLE, { recoveryPoint: new Date(now).toISOString(), copied: "2020-01-01T00:00:00Z" });
     const settings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: 60_000, copies: true, namespace: "gvfx" };
@@ -247,7 +250,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     expect(alerts).toEqual([expect.stringMatching(/^critical the newest off-site copy/)]);
   });
 
-  test("a snapshot's revision changes with what a restore needs, and with nothing else", async () => {
+  test("a Nomad snapshot's revision changes with jobs, variables, tokens, the keyring and age, but not with backup runs or ledger entries", async () => {
     const file = join(agent.folder, "nomad.snap");
     const read = async (at = 0) => {
       writeFileSync(file, await agent.snapshot());
@@ -273,7 +276,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     expect([...new Set(revisions)]).toEqual(revisions);
   });
 
-  test("only the guardian's old routine entries are deleted", async () => {
+  test("ledger pruning deletes only the guardian's expired summary entries, and keeps rollback entries and other writers' entries", async () => {
     const entries = {
       "guardian/2001": "summary",
       "guardian/2002": "rollback",
@@ -287,7 +290,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await expect(nomad.deleteVariable("gvfx/cutover/2001")).rejects.toThrow("403");
   });
 
-  test("an overdue rehearsal and unmeasured disks warn, with the guardian's clock two days ahead", async () => {
+  test("two days without a restore rehearsal or a disk measurement send a warning for the rehearsal and for each disk", async () => {
     const subjects: object[] = [];
     await put(BACKUP_STATUS_VARIABLE, { firstSuccess: new Date(now).toISOString() });
     const recorder = new PageRecorder(runtime.now, (alert) => subjects.push(alert));

@@ -8,7 +8,7 @@ test.each([
   ["is pending, then runs on the same node", { ClientStatus: "pending" }],
   ["starts on the other node, then comes back", { NodeID: "server-1" }],
 ])(
-  "limits moves to three an hour when the replacement %s",
+  "the rebalancer moves at most three replicas an hour when the replacement allocation %s",
   async (_title, atFirst) => {
     const nomad = new NomadServiceJob();
     const place = nomad.place.bind(nomad);
@@ -43,7 +43,7 @@ test.each([
   60_000,
 );
 
-test("after each of five node losses in an hour, a replica moves without backoff", async () => {
+test("after each of five node losses in an hour, the rebalancer moves a replica to the returned node without backoff", async () => {
   const nomad = new NomadServiceJob();
   const server = await double(nomad.answer);
   let now = 0;

@@ -26,7 +26,7 @@ async function start(
 }
 afterEach(() => consul.close());
 
-test("moves the owner and then traffic, each by check-and-set with its own token, and changes nothing on a second call", async () => {
+test("a rollback sets the worker owner key and then the traffic key by check-and-set, and a second call changes nothing", async () => {
   const { rollBack } = await start("nomad", "nomad");
   expect(await rollBack()).toBe("done");
   expect(kv.writes).toEqual(["gvfx/worker-owner=nobody", "gvfx/traffic=legacy"]);
@@ -44,19 +44,19 @@ test("moves the owner and then traffic, each by check-and-set with its own token
   ).toBe(true);
 });
 
-test("before the traffic switch only the owner is moved", async () => {
+test("a rollback changes only the worker owner key if traffic still goes to legacy", async () => {
   const { rollBack } = await start("nomad", "legacy");
   expect(await rollBack()).toBe("done");
   expect(kv.writes).toEqual(["gvfx/worker-owner=nobody"]);
 });
 
-test.each(["legacy", "nobody"])("touches nothing while the owner is %s", async (owner) => {
+test.each(["legacy", "nobody"])("a rollback writes nothing while the worker owner is %s", async (owner) => {
   const { rollBack } = await start(owner, "nomad");
   expect(await rollBack()).toBe("nothing to do");
   expect(kv.writes).toEqual([]);
 });
 
-test("a client that changes the owner concurrently wins, and traffic is left to that client", async () => {
+test("if another client changes the worker owner key concurrently, the rollback stops and leaves the traffic key unchanged", async () => {
   const { rollBack } = await start("nomad", "nomad");
   kv.beforeWrite = (key) => key === KEYS.workerOwner && kv.set(key, "nobody");
   expect(await rollBack()).toBe("nothing to do");
@@ -64,7 +64,7 @@ test("a client that changes the owner concurrently wins, and traffic is left to 
   expect(kv.get(KEYS.traffic)).toBe("nomad");
 });
 
-test("retries after a concurrent write of the same value, and gives up for this round if conflicts persist", async () => {
+test("a rollback retries after a concurrent write of the same value, and throws after three check-and-set conflicts", async () => {
   const { rollBack } = await start("nomad", "nomad");
   let others = 1;
   kv.beforeWrite = (key) => others-- > 0 && kv.set(key, "nomad");
@@ -75,7 +75,7 @@ test("retries after a concurrent write of the same value, and gives up for this 
   await expect(rollBack()).rejects.toThrow("gvfx/worker-owner changed 3 times");
 });
 
-test("leaves traffic unchanged when the operator sets the owner between the two steps", async () => {
+test("a rollback leaves traffic unchanged if the operator sets the worker owner between its owner write and its traffic write", async () => {
   const { rollBack } = await start("nomad", "nomad");
   kv.beforeWrite = (key) => key === KEYS.traffic && (kv.set(KEYS.workerOwner, "legacy"), kv.set(KEYS.traffic, "nomad"));
   await rollBack();
@@ -115,7 +115,7 @@ test.each([KEYS.workerOwner, KEYS.traffic])("gives up after three refused writes
   expect(moves.map((move) => move.key)).not.toContain(key);
 });
 
-test("changes nothing if a switch has no value", async () => {
+test("a rollback throws and writes nothing if the traffic key in Consul has no value", async () => {
   const { rollBack } = await start("nomad", "nomad", ({ path }) =>
     path.endsWith(KEYS.traffic) ? { status: 200, body: [{ Value: null }] } : undefined,
   );
@@ -123,7 +123,7 @@ test("changes nothing if a switch has no value", async () => {
   expect(kv.writes).toEqual([]);
 });
 
-test("only a write declares a content type", async () => {
+test("a rollback's Consul PUT requests have a Content-Type header, and its GET requests have none", async () => {
   await (await start("nomad", "nomad")).rollBack();
   const sent = consul.requests.map(({ method, headers }) => `${method} ${headers["content-type"]}`);
   expect(new Set(sent)).toEqual(new Set(["GET undefined", "PUT text/plain"]));

@@ -7,21 +7,22 @@ const probeWithStatus = (status: number) => convertProbeToSample(Promise.resolve
 const probeWithError = (code: string) =>
   convertProbeToSample(Promise.reject(Object.assign(new Error("no"), { code })), now);
 
-describe("a probe", () => {
+describe("a service health probe", () => {
   test.each([200, 204])("with status %d is healthy", async (status) =>
     expect((await probeWithStatus(status)).sample).toEqual({ at: 1_000, error: false }),
   );
   test.each([500, 502, 503, 504])("with status %d is an error", async (status) =>
     expect((await probeWithStatus(status)).sample).toEqual({ at: 1_000, error: true }),
   );
-  test.each([401, 403, 404, 429, 302])("with status %d is no evidence of the service's health", async (status) =>
-    expect((await probeWithStatus(status)).sample).toHaveProperty("missing"),
+  test.each([401, 403, 404, 429, 302])(
+    "with status %d counts as missing data, neither healthy nor an error",
+    async (status) => expect((await probeWithStatus(status)).sample).toHaveProperty("missing"),
   );
   test.each(["ECONNREFUSED", "ConnectionRefused", "ECONNRESET", "TIMEOUT", "ENOTFOUND"])(
     "that ends in %s is an error",
     async (code) => expect((await probeWithError(code)).sample).toEqual({ at: 1_000, error: true }),
   );
-  test("whose host name does not resolve on the node is missing data", async () =>
+  test("that fails with a temporary DNS error (EAI_AGAIN) counts as missing data", async () =>
     expect((await probeWithError("EAI_AGAIN")).sample).toHaveProperty("missing"));
 });
 
@@ -63,7 +64,7 @@ describe("reading ingestion runs and retries", () => {
   });
   afterEach(() => server.close());
 
-  test("an empty 200 is missing data, unless another read proves that data arrives", async () => {
+  test("an empty list with status 200 counts as missing data, unless fresh market data shows that ingestion works", async () => {
     expect(await read()).toEqual({
       duplicates: expect.objectContaining({ missing: expect.stringContaining("empty list") }),
       failures: expect.objectContaining({ missing: expect.stringContaining("empty list") }),
@@ -74,7 +75,7 @@ describe("reading ingestion runs and retries", () => {
     });
   });
 
-  test("a duplicate count of zero needs any run as evidence, but a write failure count of zero needs a recent run", async () => {
+  test("reports zero duplicates if any ingestion run exists, but zero write failures only if a recent run exists", async () => {
     api.runs = [run(60)];
     expect(await read()).toEqual({
       duplicates: expect.objectContaining({ count: 0 }),
@@ -121,7 +122,7 @@ describe("reading ingestion runs and retries", () => {
     );
   });
 
-  test("reads pages until they cover the window, and concludes nothing if they never do", async () => {
+  test("fetches result pages until the runs cover the trigger's window, and reports missing data if they never do", async () => {
     await server.close();
     const page = (from: number) => Array.from({ length: 250 }, (_, i) => run(from + i * 0.1));
     let deepest = 3_000;

@@ -53,7 +53,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     nomad.register("old");
   };
 
-  test("runs its last healthy version within a minute of the outage's end", async () => {
+  test("is reverted to its last healthy version within a minute after the Vault outage that broke it ends", async () => {
     const watch = createReverter();
     failDeploymentAndRevert();
     await runChecksFor(watch, 10 * MINUTE);
@@ -75,7 +75,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     expect(pages.list()).toEqual([]);
   });
 
-  test("a healthy job, a stopped job, and a job whose replicas run although its newest version failed are left alone", async () => {
+  test("is not reverted if it is healthy, is stopped, or still has running replicas", async () => {
     const watch = createReverter();
     await runChecksFor(watch, MINUTE);
     failDeploymentAndRevert();
@@ -87,7 +87,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     expect(nomad.actions).toEqual([]);
   });
 
-  test("is not reverted while a procedure is working on the jobs", async () => {
+  test("is not reverted while an operator's command, such as a deploy, is changing jobs", async () => {
     const watch = createReverter();
     failDeploymentAndRevert();
     busy = true;

@@ -59,7 +59,7 @@ async function checkAt(...hours: number[]): Promise<void> {
   }
 }
 
-test("an overdue rehearsal warns daily, a failed one pages, and only a success resolves them", async () => {
+test("an overdue restore rehearsal warns daily, a failed one pages, and only a successful rehearsal resolves either", async () => {
   nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(0), s3LastSuccess: at(0) });
   await checkAt(30, 31, 32, 54, 55);
   nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(0), localLastFailure: at(55) });
@@ -74,7 +74,7 @@ test("an overdue rehearsal warns daily, a failed one pages, and only a success r
   ]);
 });
 
-test("a failed rehearsal pages again only if its task or step differs", async () => {
+test("a restore rehearsal that fails again pages again only if it fails in a different task or step", async () => {
   for (const localFailure of ["fetch: restore: pack a1", "fetch: restore: pack zz", "database: recovery: bad page"]) {
     nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastFailure: at(0), localFailure });
     await checkAt(hour + 0.25);
@@ -96,7 +96,7 @@ test("the first off-site rehearsal becomes overdue relative to the time of the f
   });
 });
 
-test("is silent while a node is down, and gives the rehearsal two hours after its return", async () => {
+test("an overdue restore rehearsal does not warn while a node is down, or for two hours after the node returns", async () => {
   nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(0) });
   isNodeDown = true;
   await checkAt(40, 80);
@@ -123,7 +123,7 @@ test("a filling disk warns again at 7 days, at 2, and when it is full", async ()
   expect(alerts.map((alert) => Number.parseInt(alert, 10))).toEqual([241, 243, 246, 247]);
 });
 
-test("reports that cannot be read give no gauge, and warn", async () => {
+test("if the disk usage reports cannot be read from Nomad, no gauge is exported and each disk gets a warning", async () => {
   nomad.outage = true;
   await checkAt(1, 3);
   expect(monitor.gauges()).toEqual({});

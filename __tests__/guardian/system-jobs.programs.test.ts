@@ -20,7 +20,7 @@ const SETTINGS = {
   namespace: "gvfx",
 };
 
-test("monitors exactly the jobs of kind system", () => {
+test("the guardian's list of monitored system jobs equals the platform's Nomad jobs of type system", () => {
   const system = JOB_KEYS.map((key) => renderJob(JOB_BUILDERS[key](environment, pinned))).filter(
     ({ Type }) => Type === "system",
   );
@@ -60,7 +60,7 @@ describe("system job monitoring", () => {
   };
   const evaluationSeconds = () => nomad.evaluations.map((at) => at / SECOND);
 
-  test("a failed gateway is evaluated once at the next check, and runs again", async () => {
+  test("a failed gateway allocation causes one Nomad evaluation at the next check, and the gateway runs again", async () => {
     await runChecksFor(MINUTE);
     nomad.fail("server-1");
     await runChecksFor(MINUTE);
@@ -80,7 +80,7 @@ describe("system job monitoring", () => {
     expect(nonEmpty(server.requests).every(({ headers }) => headers["x-nomad-token"] === "nomad-token")).toBe(true);
   });
 
-  test("a client that is not one of the app nodes needs no allocation", async () => {
+  test("a failed allocation on a Nomad client that is not an app node causes no evaluation", async () => {
     const runtime = { now: () => now, log: () => undefined };
     watch = new SystemJobRescheduler(
       { ...SETTINGS, nodes: ["server-2"] },
@@ -96,7 +96,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([60]);
   });
 
-  test("the backup stream is expected only where its registered job admits it", async () => {
+  test("a missing backup stream allocation causes an evaluation only on a node that the job's constraints allow", async () => {
     const { TaskGroups } = renderJob(JOB_BUILDERS.backupStream(environment, pinned));
     Object.assign(nomad.job!, { TaskGroups });
     nomad.garbageCollect(environment.dataPlane.node);
@@ -149,7 +149,7 @@ describe("system job monitoring", () => {
     },
   );
 
-  test("a node that Nomad no longer lists also counts as unhealthy", async () => {
+  test("a failed allocation on a node that Nomad no longer lists causes no evaluation", async () => {
     nomad.fail("server-2");
     nomad.nodes.delete("server-2");
     await runChecksFor(MINUTE);
@@ -159,7 +159,7 @@ describe("system job monitoring", () => {
   test.each([
     ["is stopped", { Stop: true }],
     ["is of another kind", { Type: "service" }],
-  ])("a job that %s is left alone", async (_title, change) => {
+  ])("no evaluation is requested for a job that %s, although its allocation failed", async (_title, change) => {
     Object.assign(nomad.job!, change);
     nomad.fail("server-1");
     await runChecksFor(MINUTE);
@@ -212,7 +212,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([failedAt, failedAt + 30]);
   });
 
-  test("a new cause and a second node each page again, and a garbage-collected allocation does not", async () => {
+  test("a failing job pages again for a new cause or a second node, but not when Nomad garbage-collects the failed allocation", async () => {
     nomad.errorStatusByMethod = { POST: 403 };
     nomad.fail("server-1");
     await runChecksFor(5 * MINUTE);
@@ -244,7 +244,7 @@ describe("system job monitoring", () => {
     expect(log).toHaveLength(2);
   });
 
-  test("a refused evaluation is not counted, is retried with the same backoff, and the alert includes the command", async () => {
+  test("an evaluation request that Nomad refuses is not counted, is retried with backoff, and raises an alert with the command to run by hand", async () => {
     nomad.fail("server-1");
     nomad.errorStatusByMethod = { POST: 403 };
     await runChecksFor(5 * MINUTE);

@@ -79,11 +79,14 @@ test.each<[TriggerVerdict[], Situation, alerts: string[], openPage: string[]]>([
   [["pass", "fail"], { isOutage: true, owner: "legacy" }, [], []],
   [["pass", "fail", "pass"], { isOutage: true }, [ADVISED, "info"], []],
   [["pass", "fail"], { isRequired: false }, [], []],
-])("the verdict sequence %j in the situation %j sends the alerts %j", (verdicts, situation, expected, openPage) => {
-  const { alerts, pages } = evaluate(verdicts, situation);
-  expect(alerts).toEqual(expected);
-  expect(pages.list().map(({ severity }) => severity)).toEqual(openPage);
-});
+])(
+  "a rollback trigger's successive verdicts %j, with the test overrides %j, send the alerts %j",
+  (verdicts, situation, expected, openPage) => {
+    const { alerts, pages } = evaluate(verdicts, situation);
+    expect(alerts).toEqual(expected);
+    expect(pages.list().map(({ severity }) => severity)).toEqual(openPage);
+  },
+);
 
 test("each change of a verdict is logged and recorded once, and a failure is logged as an error", () => {
   const { log, append, alert } = evaluate(["inconclusive", "pass", "pass", "fail"]);
@@ -103,7 +106,7 @@ test.each<[TriggerVerdict, boolean, string[]]>([
   ["fail", false, []],
   ["pass", true, []],
 ])(
-  "with the verdict %s, and samples that require a rollback: %s, the reasons are %j",
+  "with the trigger verdict %s (samples require a rollback: %s), listRollbackReasons returns %j",
   (verdict, isRequired, reasons) => {
     const { evaluator } = evaluate([verdict], { isRequired });
     expect(evaluator.listRollbackReasons()).toEqual(reasons);

@@ -46,15 +46,18 @@ test.each<[string, Partial<typeof DEFAULTS>, object[]]>([
   ["a probe is missing data until the switches are known", { traffic: null }, [{ missing: expect.any(String) }]],
   ["a probe of legacy is dropped", { traffic: "legacy" }, []],
   ["a probe during planned downtime is dropped", { isInDowntime: true }, []],
-])("sampling service probes: %s", async (_title, situation, expected) => {
-  const collector = await createCollector(situation);
-  await collector.probeServices();
-  const samples = expected.map((sample) => ({ at: 0, ...sample }));
-  expect(collector.byTrigger.rlErrorRatio).toEqual(samples);
-  expect(collector.byTrigger.apiErrorRatio).toEqual([...samples, ...samples]);
-});
+])(
+  "when the guardian turns service health probes into rollback trigger samples, %s",
+  async (_title, situation, expected) => {
+    const collector = await createCollector(situation);
+    await collector.probeServices();
+    const samples = expected.map((sample) => ({ at: 0, ...sample }));
+    expect(collector.byTrigger.rlErrorRatio).toEqual(samples);
+    expect(collector.byTrigger.apiErrorRatio).toEqual([...samples, ...samples]);
+  },
+);
 
-test("samples older than the window are discarded", async () => {
+test("probe samples older than the rollback trigger's window are discarded", async () => {
   const collector = await createCollector({});
   for (now of [0, 1, WINDOW_MS]) await collector.probeServices();
   expect(collector.byTrigger.rlErrorRatio.map(({ at }) => at)).toEqual([1, WINDOW_MS]);

@@ -24,7 +24,7 @@ const missing = (n: number): TriggerSample[] =>
   Array.from({ length: n }, (_, i) => ({ at: NOW - (n - 1 - i) * 1_000, missing: "answered 401" }));
 
 describe("a ratio", () => {
-  test("passes at the threshold, and fails with one more error", () => {
+  test("of errors to probes passes the rollback trigger at the threshold, and fails it with one more error", () => {
     expect(evaluateTrigger(TRIGGER, probes(95, 5), NOW)).toMatchObject({ verdict: "pass", value: 0.05 });
     expect(evaluateTrigger(TRIGGER, probes(94, 6), NOW)).toMatchObject({
       verdict: "fail",
@@ -33,7 +33,7 @@ describe("a ratio", () => {
     });
   });
 
-  test("is inconclusive with one sample too few, even if all are errors", () => {
+  test("of errors to probes is inconclusive with one sample fewer than minimumSamples, even if all are errors", () => {
     expect(evaluateTrigger(TRIGGER, probes(0, 19), NOW)).toMatchObject({
       verdict: "inconclusive",
       value: null,
@@ -43,7 +43,7 @@ describe("a ratio", () => {
     expect(evaluateTrigger(TRIGGER, probes(20, 0), NOW).verdict).toBe("pass");
   });
 
-  test("is inconclusive before any request was made", () => {
+  test("of errors to probes is inconclusive before any probe was sent", () => {
     for (const missingData of ["inconclusive", "fail"] as const)
       expect(evaluateTrigger({ ...TRIGGER, missingData }, [], NOW).verdict).toBe("inconclusive");
   });
@@ -65,7 +65,7 @@ describe("a ratio", () => {
     expect(evaluateTrigger(TRIGGER, probes(0, 20), NOW - 1)).toMatchObject({ verdict: "inconclusive", attempted: 19 });
   });
 
-  test("the reason for missing data is that of the newest sample without data", () => {
+  test("that is inconclusive for missing data gives the reason of the newest sample that had no data", () => {
     const samples = [{ at: NOW - 30_000, missing: "timed out" }, ...missing(18), ...probes(1, 0)];
     expect(evaluateTrigger(TRIGGER, samples, NOW).reason).toMatch(/answered 401$/);
   });
@@ -85,7 +85,7 @@ describe("a count", () => {
     minimumSamples: 1,
     missingData: "inconclusive",
   };
-  test("passes at the threshold, fails above it, and treats zero as a value", () => {
+  test("passes its rollback trigger at the threshold, fails above it, and is valid data when it is zero", () => {
     const at = (count: number) => evaluateTrigger(trigger, [{ at: NOW, count }], NOW);
     expect([at(0), at(1), at(2)].map(({ verdict, value }) => [verdict, value])).toEqual([
       ["pass", 0],
@@ -93,7 +93,7 @@ describe("a count", () => {
       ["fail", 2],
     ]);
   });
-  test("comes from the newest read that returned data", () => {
+  test("for a rollback trigger is taken from the newest sample that has data", () => {
     expect(
       evaluateTrigger(
         trigger,
@@ -109,7 +109,7 @@ describe("a count", () => {
 });
 
 test.each(Object.entries(environment.cutover.rollback))(
-  "production's %s is judged on both sides of its threshold",
+  "production's rollback trigger %s passes at its threshold, fails just above it, and is inconclusive without samples",
   (name, { window, threshold, minimumSamples, missingData }) => {
     const trigger = { windowMs: window.milliseconds, threshold, minimumSamples, missingData };
     const ratio = name.endsWith("Ratio");

@@ -13,7 +13,7 @@ beforeEach(async () => {
 const listOpen = async () => (await sim.readPages()).pages.map(({ id }) => id);
 const lastSummary = () => sim.received.at(-1)?.summary;
 
-describe("while a page is open, it pages again for", () => {
+describe("an alert that is already open", () => {
   test.each<[string, string, string, () => unknown, RegExp]>([
     [
       "an unknown short in the same symbol",
@@ -62,19 +62,22 @@ describe("while a page is open, it pages again for", () => {
       /no repository/,
     ],
     ["an outage that spreads", "frontend", "outage", () => sim.faults.add("worker"), /NO WORKER RUNS/],
-  ])("%s, also if it is silenced", async (_, fault, page, worsen, summary) => {
-    await sim.fail(fault, 6 * MINUTE);
-    await sim.silence((await listOpen())[0], 24 * HOUR);
-    await sim.start();
-    await sim.advance(3 * MINUTE);
-    worsen();
-    await sim.advance(2 * MINUTE);
-    expect(sim.listChanges()).toEqual([`new ${page}`, `worse ${page}`]);
-    expect(lastSummary()).toMatch(summary);
-    expect((await sim.readPages()).pages.at(-1)).not.toHaveProperty("silencedUntil");
-  });
+  ])(
+    "is sent again when its fault gets worse (%s), even if it is silenced",
+    async (_, fault, page, worsen, summary) => {
+      await sim.fail(fault, 6 * MINUTE);
+      await sim.silence((await listOpen())[0], 24 * HOUR);
+      await sim.start();
+      await sim.advance(3 * MINUTE);
+      worsen();
+      await sim.advance(2 * MINUTE);
+      expect(sim.listChanges()).toEqual([`new ${page}`, `worse ${page}`]);
+      expect(lastSummary()).toMatch(summary);
+      expect((await sim.readPages()).pages.at(-1)).not.toHaveProperty("silencedUntil");
+    },
+  );
 
-  test("an app problem whose cause has changed, but not one in which only numbers have changed", async () => {
+  test("is sent again when the cause of an app problem changes, but not when only the numbers in its message change", async () => {
     for (const cause of ["timeout after 31 s", "timeout after 47 s", "no table"]) {
       sim.platform.problems = { candles: `Market data was not compared (${cause})` };
       await sim.advance(6 * MINUTE);
@@ -107,7 +110,7 @@ describe("reminders", () => {
     expect(reminders[0].summary.split("\n")).toHaveLength(3);
   });
 
-  test("one setting changes the interval", async () => {
+  test("alerts.repeatIntervalMs sets how often an open critical alert is repeated", async () => {
     sim.settings.alerts.repeatIntervalMs = 10 * MINUTE;
     await sim.start();
     await sim.fail("key", 25 * MINUTE);
@@ -117,7 +120,7 @@ describe("reminders", () => {
 
 describe("inhibition", () => {
   test.each(["frontend", "rl-service", "vault", "node:server-2"])(
-    "an outage of %s does not suppress the page for a silent feed",
+    "an outage of %s does not suppress the page for a stale market data feed",
     async (fault) => {
       await sim.fail(fault, MINUTE);
       await sim.fail("feed:ticker", MINUTE);
@@ -125,7 +128,7 @@ describe("inhibition", () => {
     },
   );
 
-  test("a recovered worker no longer suppresses the page for a silent feed, although the outage page is still open", async () => {
+  test("once the worker has recovered, a stale market data feed pages, although the outage page is still open", async () => {
     await sim.fail("frontend worker", MINUTE);
     sim.faults.delete("worker");
     await sim.fail("feed:ticker", 8 * MINUTE);
@@ -221,7 +224,7 @@ describe("delivery", () => {
   );
 
   test.each(["nomad", "consul"])(
-    "a guardian that starts while %s is down pages, and later continues the stored pages",
+    "a guardian that starts while %s is down sends new alerts, and later also resolves the alerts that its predecessor stored",
     async (fault) => {
       await sim.fail("late-backup", MINUTE);
       sim.faults.add(fault);
@@ -260,7 +263,7 @@ describe("delivery", () => {
     expect(sim.listChanges()).toEqual(["new outage", "new storage:backup:filling"]);
   });
 
-  test("the stored state stays within Nomad's limit, and keeps the newest critical alerts", async () => {
+  test("when undelivered alerts pile up, the stored queue stays within Nomad's variable size limit, and keeps the newest critical alerts", async () => {
     sim.destination = () => undefined;
     for (let n = 0; n < 150; n++) {
       sim.platform.cause = `${[...String(n)].map((digit) => "ghijklmnop"[Number(digit)]).join("")} ${"x".repeat(400)}`;
@@ -275,7 +278,7 @@ describe("delivery", () => {
   });
 
   test.each(["OK (not found)", "OK (rate limited)"])(
-    "a dead man's switch that answers %s fails the test, and warns",
+    "a dead man's switch that answers heartbeats with %s fails the alert test, and raises a warning",
     async (reply) => {
       sim.heartbeatReply = reply;
       expect(JSON.parse((await sim.guardian.call("POST", "/alerts/test")).text).heartbeatError).toContain(reply);
@@ -300,7 +303,7 @@ test.each([
 );
 
 describe("a Prometheus alert", () => {
-  test("stays open while Prometheus is down, and ends once its replacement has had the time to send it", async () => {
+  test("stays open while Prometheus is down, and is resolved once a new Prometheus has run long enough without firing it", async () => {
     await sim.fail("disk", MINUTE);
     sim.isPrometheusUp = false;
     await sim.advance(30 * MINUTE);
@@ -332,7 +335,7 @@ describe("a Prometheus alert", () => {
   });
 });
 
-describe("the pages that 1.2.0 left open", () => {
+describe("alerts that were open before an upgrade from release 1.2.0", () => {
   // The file is what that release's guardian stored in this simulation, with these faults.
   const FAULTS = "frontend kill-switch agent long candles:BTC-USDT disk late-backup rehearsal-run volume";
   const IDS = stateOf120.pages.map(({ id }) => id).sort();
@@ -360,7 +363,7 @@ describe("the pages that 1.2.0 left open", () => {
     expect([await listOpen(), sim.received.filter(({ change }) => change === "resolved").length]).toEqual([[], 9]);
   });
 
-  test("are resolved under their own kinds if their faults ended during the upgrade", async () => {
+  test("are resolved with their original alert kind if their faults ended during the upgrade", async () => {
     await upgrade();
     await sim.start();
     await sim.advance(15 * MINUTE);

@@ -195,7 +195,7 @@ function expectNoEarlyRepeat({ sim, spans }: History, page: string): void {
     ]);
 }
 
-test("each lasting critical fault is delivered unless a rule or a silence covers it, never repeated early, and resolved", async () => {
+test("in random fault histories, each lasting critical fault is alerted unless inhibited or silenced, is never repeated early, and is resolved", async () => {
   const seen = new Set<string>();
   const property = fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 24, size: "max" }), async (steps) => {
     const history = new History();
