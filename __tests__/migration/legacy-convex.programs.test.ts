@@ -62,7 +62,7 @@ afterEach(async () => {
 describe("inspecting legacy's Convex backend", () => {
   const devArguments = () => ["--port", port, "--site-proxy-port", "1", "--instance-secret", SECRET, "/a b/db.sqlite3"];
 
-  test("a backend of `convex dev` is on SQLite, and its secret stays on the host", async () => {
+  test("a backend started by `convex dev` is reported as using SQLite, and its instance secret is not printed", async () => {
     await startProcess("convex-local-backend", devArguments());
     const backend = await inspectLegacyConvexBackend(runner(), url);
     expect(backend).toEqual({
@@ -78,31 +78,34 @@ describe("inspecting legacy's Convex backend", () => {
     [0, 123],
     [3_200, 223],
     [1e9, 5_523],
-  ])("a Mac with %i KiB of disk space for swap has %i pages available", async (diskKib, pages) => {
-    write("bin/df", `#!/bin/sh\necho heading; echo /dev/disk3s1s1 9 9 ${diskKib} 9% /`);
-    const vmStat = [
-      "Mach Virtual Memory Statistics: (page size of 16384 bytes)",
-      ...[
-        "free: 100.",
-        "active: 5000.",
-        "inactive: 20.",
-        "speculative: 3.",
-        "wired down: 900.",
-        "occupied by compressor: 400.",
-      ].map((line) => `Pages ${line}`),
-    ];
-    write("bin/vm_stat", `#!/bin/sh\ncat <<END\n${vmStat.join("\n")}\nEND\n`);
-    await startProcess("convex-local-backend", devArguments(), {
-      EXPORT_WORKER_PAGE_SIZE: "500000",
-      MALLOC_ARENA_MAX: "1",
-    });
-    expect(await inspectLegacyConvexBackend(runner(MACOS_DOUBLES), url)).toEqual({
-      store: "sqlite",
-      exportPageSize: 500_000,
-      availableBytes: pages * 16_384,
-      mac: "process",
-    });
-  });
+  ])(
+    "on a Mac with %i KiB of free disk space for swap, the available memory is reported as %i pages",
+    async (diskKib, pages) => {
+      write("bin/df", `#!/bin/sh\necho heading; echo /dev/disk3s1s1 9 9 ${diskKib} 9% /`);
+      const vmStat = [
+        "Mach Virtual Memory Statistics: (page size of 16384 bytes)",
+        ...[
+          "free: 100.",
+          "active: 5000.",
+          "inactive: 20.",
+          "speculative: 3.",
+          "wired down: 900.",
+          "occupied by compressor: 400.",
+        ].map((line) => `Pages ${line}`),
+      ];
+      write("bin/vm_stat", `#!/bin/sh\ncat <<END\n${vmStat.join("\n")}\nEND\n`);
+      await startProcess("convex-local-backend", devArguments(), {
+        EXPORT_WORKER_PAGE_SIZE: "500000",
+        MALLOC_ARENA_MAX: "1",
+      });
+      expect(await inspectLegacyConvexBackend(runner(MACOS_DOUBLES), url)).toEqual({
+        store: "sqlite",
+        exportPageSize: 500_000,
+        availableBytes: pages * 16_384,
+        mac: "process",
+      });
+    },
+  );
 
   test("a backend on Postgres is not mistaken for SQLite", async () => {
     await startProcess("convex-local-backend", ["--port", port, "--db", "postgres-v5", "postgres://u:hunter2@db"]);
@@ -110,13 +113,13 @@ describe("inspecting legacy's Convex backend", () => {
     expect(printed.join()).not.toContain("hunter2");
   });
 
-  test("a backend on another port, and a process that only mentions it, are ignored", async () => {
+  test("a backend on another port is ignored, as is a process that only has the backend's name in its arguments", async () => {
     await startProcess("convex-local-backend", ["--port", "1", "--site-proxy-port", port]);
     await startProcess("editor", ["convex-local-backend", "--port", port]);
     expect(await inspectLegacyConvexBackend(runner(), url)).toEqual({ store: "unknown" });
   });
 
-  test("a container that publishes the port is inspected through Docker", async () => {
+  test("a backend in a container that publishes the Convex port is inspected through Docker", async () => {
     write(
       "bin/docker",
       `#!/bin/sh
@@ -145,7 +148,7 @@ describe("the admin key of `convex dev`", () => {
   const IN_CHECKOUT = "app/.convex/local/default/config.json";
   const inHome = (name: string) => `.convex/anonymous-convex-backend-state/${name}/config.json`;
 
-  test("is read from the checkout first", async () => {
+  test("is read from the checkout's .convex folder in preference to the one in the home directory", async () => {
     write(IN_CHECKOUT, config("checkout", NAME));
     write(inHome(NAME), config("home"));
     expect(await readConvexDevAdminKey(runner(), url)).toBe("checkout");
@@ -159,7 +162,7 @@ describe("the admin key of `convex dev`", () => {
     expect(await readConvexDevAdminKey(runner(), url)).toBe("home");
   });
 
-  test("is read from a file in UTF-16 with CRLF, after a damaged file", async () => {
+  test("is read from a config file in UTF-16 with CRLF in the home directory if the checkout's config file is invalid JSON", async () => {
     write(IN_CHECKOUT, "{");
     write(inHome(NAME), Buffer.from(`\uFEFF${config("home").replaceAll("\n", "\r\n")}`, "utf16le"));
     expect(await readConvexDevAdminKey(runner(), url)).toBe("home");

@@ -35,7 +35,7 @@ const env = platform();
 const compare = (legacy: AppEnvVariables, to = env): SettingDifference[] => compareSettings({ ...SAME, ...legacy }, to);
 
 describe("the comparison", () => {
-  test("a dropped setting is a difference for each service that reads it", () => {
+  test("reports a legacy setting that the platform does not set, with the tuning field of each service that reads it", () => {
     expect(compare({ OPENAI_API_KEY: "sk-or-v1-abc", OPENAI_BASE_URL: OPENROUTER, OCR_INTERVAL_MIN: "5" })).toEqual([
       { key: "OPENAI_BASE_URL", fields: BACKEND, legacy: OPENROUTER, platform: null },
       { key: "OCR_INTERVAL_MIN", fields: ["tuning.worker"], legacy: "5", platform: "360" },
@@ -49,14 +49,14 @@ describe("the comparison", () => {
     { BINGX_API_KEY: "k", ALERT_TOKEN: "t", WORKER_LEASE_SETTINGS: "lease.json", c2VjcmV0: "=" },
   ])("reports no difference for the legacy settings %j", (legacy) => expect(compare(legacy)).toEqual([]));
 
-  test("the jobs' actual variables produce no difference", () => {
+  test("reports no difference if the legacy settings equal the environment variables of the platform's own jobs", () => {
     const values = APP_SERVICES.flatMap((service) => Object.entries(appEnvironment(env, service))).map(
       ([key, source]) => [key, source.from === "secret" ? "a secret" : source.value],
     );
     expect(compareSettings(Object.fromEntries(values), env)).toEqual([]);
   });
 
-  test("a setting that only the platform has is a difference, unless legacy's file is partial", () => {
+  test("reports a setting that only the platform has, unless the legacy settings are marked as partial", () => {
     const tuned = platform({ tuning: { worker: { OPENAI_MODEL: "gpt-4o", SYNC_CONCURRENCY: "9" } } });
     expect(compareSettings({}, tuned)).toMatchObject([
       { key: "SYNC_CONCURRENCY", fields: ["tuning.worker"], legacy: "3", platform: "9" },
@@ -66,7 +66,7 @@ describe("the comparison", () => {
     expect(compareSettings({}, tuned, { partial: true })).toEqual([]);
   });
 
-  test("only the keys of legacy.acceptedDifferences are accepted", () => {
+  test("omits the differences whose keys are listed in legacy.acceptedDifferences, and reports the others", () => {
     const accepting = platform({ legacy: { ...example.legacy, acceptedDifferences: ["TZ", "OPENAI_MODEL"] } });
     const legacy = { TZ: "Asia/Dubai", OPENAI_MODEL: "gpt-4o", RL_SERVICE_TIMEOUT_MS: "60000" };
     expect(compare(legacy, accepting).map(({ key }) => key)).toEqual(["RL_SERVICE_TIMEOUT_MS"]);
@@ -81,11 +81,14 @@ describe("the comparison", () => {
     ["MARKET_CRYPTO_PAIRS", "BTC/USDT", "invalid"],
     ["OPENAI_MODEL", "${MODEL}", "ambiguous"],
     ["NEXT_PUBLIC_MARKET_GOLD_PAIRS", "PAXGUSDT", "derived"],
-  ])("%s=%s is reported without a suggested setting: %s", (key, value, obstacle) => {
-    const differences = compare({ [key]: value });
-    expect(differences).toMatchObject([{ key, obstacle }]);
-    expect(formatDifferences(differences)).not.toContainEqual(expect.stringMatching(/\{$/));
-  });
+  ])(
+    "reports the legacy setting %s=%s without suggesting a platform setting, for the reason: %s",
+    (key, value, obstacle) => {
+      const differences = compare({ [key]: value });
+      expect(differences).toMatchObject([{ key, obstacle }]);
+      expect(formatDifferences(differences)).not.toContainEqual(expect.stringMatching(/\{$/));
+    },
+  );
 
   test.each([
     ["ALL_PROXY", "socks5://me:hunter2@proxy:1080"],
@@ -99,20 +102,20 @@ describe("the comparison", () => {
     ["SYNC_CONCURRENCY", "hunter2"],
     ["TRADINGVIEW_COOKIES_PATH", "hunter2"],
     ["SOMETHING_NEW", "hunter2"],
-  ])("%s=%s is listed without its value", (key, value) => {
+  ])("reports the legacy setting %s=%s without its value, which may contain a secret", (key, value) => {
     const differences = compare({ [key]: value, API_TOKEN: "expanded-hunter2" });
     expect(differences).toMatchObject([{ key }]);
     expect(JSON.stringify([differences, formatDifferences(differences)])).not.toContain("hunter2");
   });
 
-  test("a secret in the platform's tuning is withheld too", () => {
+  test("does not show the value of a platform tuning setting that contains a password", () => {
     const tuned = platform({ tuning: { worker: { ALL_PROXY: "socks5://me:hunter2@proxy:1080" } } });
     expect(compare({}, tuned)).toEqual([
       { key: "ALL_PROXY", fields: ["tuning.worker"], legacy: null, obstacle: "unset" },
     ]);
   });
 
-  test("the printed lines are valid in an environment file, and remove every difference", () => {
+  test("suggests settings that are valid in an environment file and remove every difference once pasted there", () => {
     const legacy = {
       OPENAI_BASE_URL: OPENROUTER,
       OPENAI_MODEL: "anthropic/claude-3-5-sonnet-20241022",
@@ -172,7 +175,7 @@ describe("the env files of a checkout", () => {
     });
   });
 
-  test("variables are expanded, the first file wins, and the frontend's file does not set the backend's keys", async () => {
+  test("are merged with variables expanded, the first file taking precedence, and backend keys in the frontend's file ignored", async () => {
     expect(
       await read({
         "backend/.env": 'OCR_PROVIDER=a\nOPENAI_MODEL="${OCR_PROVIDER}/b"\n',
@@ -182,12 +185,12 @@ describe("the env files of a checkout", () => {
     ).toEqual({ OCR_PROVIDER: "a", OPENAI_MODEL: "a/b", SYNC_DELAY_MS: "1", BACKEND_PROXY_TIMEOUT_MS: "2" });
   });
 
-  test("missing files are an error, not an absence of differences", async () => {
+  test("cause an error if none of them exists, instead of a report of no differences", async () => {
     await expect(read({})).rejects.toMatchObject({ id: "legacy-settings-missing" });
   });
 
   test.each(Object.entries({ lab, labWithoutTailnet, labWithEgress, labLegacyOnServer1, labExistingMachines }))(
-    "%s has no unaccepted difference from the double of the legacy host",
+    "of the lab's simulated legacy host have no unaccepted difference from the settings of the environment %s",
     async (_, input) => {
       const of = parseEnvironment(input.name, input);
       const { tailnetAddress, port } = of.lab!.exchange;
@@ -210,7 +213,7 @@ describe("the env files of a checkout", () => {
   );
 });
 
-test("the data move lists the differences without secrets, and is not stopped by them", async () => {
+test("the data move lists the settings that differ between legacy and the platform, hides secrets, and still succeeds", async () => {
   const clients = new ClientsDouble();
   clients.state.files["backend/.env"] =
     `${KEPT_LINE}\nOPENAI_BASE_URL=${OPENROUTER}\nALL_PROXY=socks5://me:hunter2@proxy:1080\nTZ=UTC\n`;

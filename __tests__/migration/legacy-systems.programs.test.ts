@@ -77,7 +77,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       return children.at(-1)!.pid!;
     };
 
-    test("a worker starts with the login shell's PATH, shows its variables and its strays, and ends at SIGTERM", async () => {
+    test("the legacy worker starts with the login shell's PATH, is reported with its variables and any unmanaged workers, and stops on SIGTERM", async () => {
       await host().start(["worker"]);
       const stray = startByHand("link", "jobs/worker.ts");
       startByHand("tools", "../link/jobs/worker.ts");
@@ -108,7 +108,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       expect([await count("localhost"), await count("127.0.0.2"), await count()]).toEqual([[1], [0], [undefined]]);
     });
 
-    test("a missing prerequisite of a restart is reported", async () => {
+    test("the readiness check reports each missing script or program that restarting the legacy worker needs", async () => {
       await host().start(["worker"]);
       write(profile, "");
       expect(await host("./gone.sh && no-such-program 'a; b'").checkReadiness({})).toEqual([
@@ -118,7 +118,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       ]);
     });
 
-    test("when working directories are unreadable, a possible stray is reported and readiness fails", async () => {
+    test("if processes' working directories are unreadable, a possible unmanaged worker is reported and the readiness check fails", async () => {
       for (const tool of ["lsof", "readlink"]) write(`planted/${tool}`, "#!/bin/sh\nexit 1");
       const stray = startByHand("link", "jobs/worker.ts");
       const { foreign } = (await host().inspect()).writers.worker;
@@ -126,7 +126,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       expect(await host().checkReadiness({})).toEqual([expect.stringContaining("lsof")]);
     });
 
-    test("startup files that exit the shell do not count as a successful start", async () => {
+    test("starting the worker fails if the login shell's startup files exit before the start command runs", async () => {
       for (const file of [".zprofile", profile]) write(file, "exit 0");
       await expect(host().start(["worker"])).rejects.toThrow(/ran no command/);
     });

@@ -9,9 +9,11 @@ test.each([
   ["set -a; . ./env; tool-of-that-file", ["set"]],
   ["bash -c 'command -v lsof >/dev/null || { echo no; exit 1; }'", ["lsof", "bash"]],
   ['"$HOME/bin/start" now', []],
-])("extracts the program names from %s", (command, programs) => expect(parseProgramNames(command)).toEqual(programs));
+])("parseProgramNames extracts the programs that this shell command needs: %s", (command, programs) =>
+  expect(parseProgramNames(command)).toEqual(programs),
+);
 
-test("a key is unwritable when Consul denies it, and unknown when Consul fails", async () => {
+test("findUnwritableKeys lists a key for which Consul returns 403, and throws when Consul returns 500", async () => {
   const kv = {
     compareAndSet: (key: string): Promise<boolean> =>
       key === "open" ? Promise.resolve(false) : Promise.reject(new UnexpectedResponse(Number(key), "Consul")),

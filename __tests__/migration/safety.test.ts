@@ -24,7 +24,7 @@ describe("cutover", () => {
     expect(clients.most).toBe(1);
   });
 
-  test("is not done when requests fail after legacy was stopped", async () => {
+  test("stops unfinished and exits 1 if requests fail after the legacy processes were stopped", async () => {
     const operator = new CutoverOperator();
     const { clients } = operator;
     const traffic = clients.traffic.bind(clients);
@@ -41,14 +41,14 @@ describe("cutover", () => {
 });
 
 describe("data move", () => {
-  test.each(["--resume", "undo"])("%s without a move changes nothing", async (word) => {
+  test.each(["--resume", "undo"])("`move %s` exits 1 and changes nothing if no data move was started", async (word) => {
     const operator = new Operator();
     const before = copyState(operator);
     expect((await operator.types("move", word)).code).toBe(1);
     expect(copyState(operator)).toEqual(before);
   });
 
-  test("an import that loses a row does not pass the gate, and legacy is not started on it", async () => {
+  test("fails if the import loses a row: no passing verdict is recorded, env files are unchanged and the legacy processes stay stopped", async () => {
     const operator = new Operator();
     const { faults, state } = operator.clients;
     const files = { ...state.files };

@@ -9,7 +9,7 @@ beforeEach(() => (kv = new MemoryKv()));
 
 const other = () => claimsIn(kv, "ben@desk");
 
-test("a half-done procedure blocks others after its process has ended; an operator who resumes it gets the claim again", async () => {
+test("an unfinished procedure's claim (lock) blocks other procedures after its process exits, and passes to the operator who resumes it", async () => {
   const held = await claimsIn(kv).take("data-move", "m1");
   await held.suspend();
   await expect(other().take("give-nomad")).rejects.toThrow(
@@ -21,7 +21,7 @@ test("a half-done procedure blocks others after its process has ended; an operat
   expect(kv.value).toBeUndefined();
 });
 
-test("a claim that ends with its process blocks others while it has heartbeats, and counts as dead once they stop", async () => {
+test("a backfill's claim (lock) blocks other procedures while its heartbeats continue, and can be taken over once they stop", async () => {
   await claimsIn(kv).take("backfill");
   let polls = 0;
   const beating = {
@@ -39,7 +39,7 @@ test("a claim that ends with its process blocks others while it has heartbeats, 
   expect(JSON.parse(kv.value!)).toMatchObject([{ kind: "cutover", by: "ben@desk" }]);
 });
 
-test("a procedure without a lock of its own can retake its claim only once no process is running it", async () => {
+test("a second process can take over a restore's claim (lock) only when no other process is running that restore", async () => {
   const held = await claimsIn(kv).take("restore", "restore");
   let beat = 0;
   const beating = {
@@ -52,19 +52,19 @@ test("a procedure without a lock of its own can retake its claim only once no pr
   expect(kv.value).toBeUndefined();
 });
 
-test("of two concurrent attempts to take a claim, one succeeds", async () => {
+test("when two data moves try to take the claim (lock) at the same time, exactly one succeeds", async () => {
   const both = await Promise.allSettled([claimsIn(kv).take("data-move", "m1"), other().take("data-move", "m2")]);
   expect(both.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
 });
 
-test("commands that fix a gate may run while a cutover is suspended", async () => {
+test("a backfill, a restart and a restore may each run while a cutover is suspended", async () => {
   const held = await claimsIn(kv).take("cutover", "cutover");
   await held.suspend();
   for (const kind of ["backfill", "restart", "restore"] as const) await (await other().take(kind)).release();
   expect(JSON.parse(kv.value!)).toMatchObject([{ kind: "cutover" }]);
 });
 
-test("an earlier release's data move is recognized by the lock that it wrote", async () => {
+test("a data move lock in an earlier release's format blocks an import, but allows giving the worker to legacy and resuming the move", async () => {
   kv.value = "20260101T120000Z on laptop";
   await expect(other().take("import")).rejects.toThrow(/ laptop, .*2026-01-01 12:00 UTC/);
   // Legacy must own the worker before the move can be undone.
@@ -73,14 +73,14 @@ test("an earlier release's data move is recognized by the lock that it wrote", a
   expect(kv.value).toBeUndefined();
 });
 
-test("a cutover that wrote no claim is recognized by its ledger", async () => {
+test("an unfinished cutover that is recorded only in its ledger blocks giving the worker to Nomad, but not its own rollback", async () => {
   const claim = { kind: "cutover", id: "cutover", by: "a@b", since: "2026-01-01T12:00:00.000Z", run: "l", beat: null };
   const readImplied = async () => claim as never;
   await expect(claimsIn(kv, "ben@desk", { readImplied }).take("give-nomad")).rejects.toThrow("a@b");
   await claimsIn(kv, "ben@desk", { readImplied }).take("roll-back", "cutover");
 });
 
-test("the removal of a claim ends the procedure that relies on it", async () => {
+test("a running procedure receives an abort signal when its claim (lock) is deleted from Consul", async () => {
   const clock = install();
   const held = await claimsIn(kv).take("data-move", "m1");
   kv.value = undefined;
@@ -93,23 +93,26 @@ describe("downtime", () => {
   const stored = async () => (await other().all())[0];
   const downtime = { step: "stop", until: "2026-02-01T12:05:00.000Z" };
 
-  test.each(["endDowntime", "suspend"] as const)("survives another client's write, and %s clears it", async (end) => {
-    const held = await claimsIn(kv).take("cutover", "cutover");
-    await held.beginDowntime("stop", Duration.minutes(5));
-    await (await other().take("backfill")).release();
-    expect(await stored()).toMatchObject({ downtime });
-    await held[end]();
-    expect(await stored()).not.toHaveProperty("downtime");
-  });
+  test.each(["endDowntime", "suspend"] as const)(
+    "declared in a procedure's claim (lock) survives another client's write to the claims, and is cleared by %s()",
+    async (end) => {
+      const held = await claimsIn(kv).take("cutover", "cutover");
+      await held.beginDowntime("stop", Duration.minutes(5));
+      await (await other().take("backfill")).release();
+      expect(await stored()).toMatchObject({ downtime });
+      await held[end]();
+      expect(await stored()).not.toHaveProperty("downtime");
+    },
+  );
 
-  test("does not reactivate a suspended claim", async () => {
+  test("declared on a suspended claim (lock) leaves that claim suspended", async () => {
     const held = await claimsIn(kv).take("cutover", "cutover");
     await held.suspend();
     await held.beginDowntime("stop", Duration.minutes(5));
     expect(await stored()).toMatchObject({ beat: null });
   });
 
-  test("is written by the next heartbeat if Consul was unreachable", async () => {
+  test("declared while Consul is unreachable is stored in the claim (lock) by the next heartbeat", async () => {
     const clock = install();
     const held = await claimsIn(kv).take("cutover", "cutover");
     jest.spyOn(kv, "read").mockRejectedValueOnce(new Error("no leader"));
@@ -130,15 +133,18 @@ function besideRunning() {
 test.each([
   ["cutover", "half-done"],
   ["deploy", "stale"],
-] as const)("a %s is running while it sends heartbeats, and %s once its process is killed", async (kind, state) => {
-  await claimsIn(kv).take(kind);
-  expect(await besideRunning().inspect()).toMatchObject([{ kind, state: "running" }]);
-  const before = kv.value;
-  expect(await other().inspect()).toMatchObject([{ kind, state }]);
-  expect(kv.value).toBe(before);
-});
+] as const)(
+  "the claim (lock) of a %s is reported as running while it has heartbeats, and as %s once they stop",
+  async (kind, state) => {
+    await claimsIn(kv).take(kind);
+    expect(await besideRunning().inspect()).toMatchObject([{ kind, state: "running" }]);
+    const before = kv.value;
+    expect(await other().inspect()).toMatchObject([{ kind, state }]);
+    expect(kv.value).toBe(before);
+  },
+);
 
-test("a command that changed nothing leaves the claims as it found them", async () => {
+test("abandoning a claim (lock) restores the stored claims to what they were before it was taken", async () => {
   await (await other().take("restore", "restore")).abandon();
   expect(kv.value).toBeUndefined();
   await (await claimsIn(kv).take("restore", "restore")).suspend({ deployable: ["data-plane"] });
@@ -159,7 +165,7 @@ describe("a deploy", () => {
     },
   );
 
-  test("starts only the jobs that a restore allows, until that restore is resumed", async () => {
+  test("during a suspended restore may apply only the stacks that the restore allows, and none after the restore is resumed", async () => {
     await (await claimsIn(kv).take("restore", "restore")).suspend({ deployable: ["data-plane"] });
     await (await other().takeForDeploy(["data-plane"])).release();
     await expect(other().takeForDeploy(["app"])).rejects.toThrow(UserError);

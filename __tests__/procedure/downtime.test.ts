@@ -26,7 +26,7 @@ const held: HeldClaim = {
   suspend: () => record("rest"),
 };
 
-test("a deploy declares downtime from the first singleton's restart to the end of the last", () => {
+test("a deploy declares downtime from when the first singleton job (worker, Postgres) starts restarting until the last one has finished", () => {
   const track = createDowntimeTracker(held);
   for (const [line, expected] of [
     ["gvfx-api: Modifying... [id=gvfx-api]", []],
@@ -42,7 +42,7 @@ test("a deploy declares downtime from the first singleton's restart to the end o
   }
 });
 
-test("a restart with new secrets declares no downtime for the API or a backup", async () => {
+test("a secret rotation declares downtime for the worker's restart, but not for the API's restart or the backup run", async () => {
   const restarter = new JobsDouble({ [JOBS.api]: 1, [JOBS.worker]: 1 });
   const stop = restarter.stop.bind(restarter);
   restarter.stop = (id) => record(id).then(() => stop(id));

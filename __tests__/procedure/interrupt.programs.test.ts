@@ -267,11 +267,14 @@ test.each<readonly [string, number, () => Scenario]>([
   ["rotate keys", 60, () => rotation("ca", "gossip-key", "certificates", "deployer")],
   ["rotate management-token", 60, () => rotation("management-token")],
   ["secrets rotate", 60, secrets],
-])("%s: after a fault at any call, resume or undo ends it and frees the locks", async (_, numRuns, create) => {
-  const calls = await play(create(), false);
-  const faults = fc.record({ kind: fc.constantFrom(...FAULTS), call: fc.nat(calls - 1) });
-  await fc.assert(
-    fc.asyncProperty(faults, fc.boolean(), async (fault, undo) => void (await play(create(), undo, fault))),
-    { numRuns, unbiased: true, endOnFailure: true },
-  );
-});
+])(
+  "after a fault is injected at any call of the procedure '%s', resuming or undoing it completes and releases its locks",
+  async (_, numRuns, create) => {
+    const calls = await play(create(), false);
+    const faults = fc.record({ kind: fc.constantFrom(...FAULTS), call: fc.nat(calls - 1) });
+    await fc.assert(
+      fc.asyncProperty(faults, fc.boolean(), async (fault, undo) => void (await play(create(), undo, fault))),
+      { numRuns, unbiased: true, endOnFailure: true },
+    );
+  },
+);

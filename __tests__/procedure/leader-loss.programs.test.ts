@@ -59,7 +59,7 @@ describeUnless(missingProgram("consul"), "a command that holds a claim", () => {
     }
   }
 
-  test("finishes although Consul's leader is lost", async () => {
+  test("finishes even if the Consul leader stops responding", async () => {
     expect(await holdWhilePaused(1)).toBe("finished");
   }, 90_000);
 

@@ -17,7 +17,7 @@ createListReporter(steps)
   .catch((error) => console.log("error: " + error.message));
 `;
 
-test("a branch still reports and finishes after another has failed", () => {
+test("in the live task list, a parallel branch of steps still reports progress and finishes after another branch has failed", () => {
   const stdin = { contents: PROGRAM, resolveDir: join(__dirname, "../../scripts/procedure") };
   const [{ text }] = buildSync({ stdin, bundle: true, platform: "node", write: false }).outputFiles;
   const output = execFileSync(process.execPath, { input: text, env: { LISTR_FORCE_TTY: "1" }, encoding: "utf8" });

@@ -31,7 +31,7 @@ test.each([
   ["forward", "nomad"],
   ["roll-back", "legacy"],
 ] as const)(
-  "a cutover that an earlier release left with no worker running finishes in the direction %s",
+  "a cutover that was killed under an earlier release while no worker ran can be completed in the direction '%s'",
   async (direction, side) => {
     const [kv, ledger] = [new MemoryKv({ value: cutover.claims }), new MemoryLedger()];
     ledger.texts.push(...cutover.ledger);
@@ -75,7 +75,7 @@ test.each([
   ["--in-place --snapshot 01234567", "new"],
   ["--undo", "old"],
 ])(
-  "a restore that was killed between its two volumes under an earlier release finishes with %s",
+  "a restore that was killed under an earlier release after only one of its two volumes can be completed with `restore %s`",
   async (flags, data) => {
     const kv = new MemoryKv({ value: restore.claims });
     jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => claimsIn(kv).take(...args));

@@ -38,7 +38,7 @@ test.each([
   ["half-done", "suspend"],
   [undefined, "suspend"],
 ] as const)(
-  "the end state %s calls %s on the claim, after the failure hook and before the mutex is released",
+  "when a procedure fails with end state %s, the runner calls the failure hook, then claim.%s(), then releases the mutex",
   async (state, end) => {
     const endState = state ? () => ({ state }) : fail;
     await expect(run({ steps: [step("a", { run: fail })], onFailure: record("hook"), endState })).rejects.toThrow(
@@ -48,7 +48,7 @@ test.each([
   },
 );
 
-test("the mutex is released after a failed precondition, which takes no claim, and after a failed release", async () => {
+test("the runner releases the mutex when a precondition fails before the claim is taken, and when releasing the claim fails", async () => {
   await expect(run({ preconditions: fail })).rejects.toThrow("planted");
   await expect(run({}, fail)).rejects.toThrow("planted");
   expect(events).toEqual(["unlock", "unlock"]);
@@ -63,7 +63,7 @@ test.each(["mutex", "claim"] as const)(
   },
 );
 
-test("steps that share a downtime do not extend its deadline", async () => {
+test("steps that share one downtime object declare the downtime only once, so its deadline is not extended", async () => {
   const downtime = { reason: "restore", atMost: Duration.minutes(1) };
   await run({ steps: [step("a", { downtime }), step("b", { downtime }), step("c", { downtime: { ...downtime } })] });
   expect(events).toEqual(["downtime", "a", "b", "downtime", "c", "release", "unlock"]);

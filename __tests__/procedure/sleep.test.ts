@@ -44,18 +44,21 @@ describe.each<[ClaimKind, ClaimKind, string?]>([
   ["cutover", "restore"],
   ["cutover", "roll-back", "work"],
 ])("a %s whose computer sleeps while a newer %s runs", (...[kind, newer, id]) => {
-  test.each(["passes", "fails"])("changes nothing after a step that %s", async (result) => {
-    const woken = start(kind, async () => {
-      sleep();
-      await overtake(newer, id);
-      if (result === "fails") throw new Error("timeout");
-    });
-    await expect(woken).rejects.toThrow(ClaimRevokedError);
-    expect(changes).toEqual([]);
-  });
+  test.each(["passes", "fails"])(
+    "runs no further step or cleanup after waking, when the step during which it slept %s",
+    async (result) => {
+      const woken = start(kind, async () => {
+        sleep();
+        await overtake(newer, id);
+        if (result === "fails") throw new Error("timeout");
+      });
+      await expect(woken).rejects.toThrow(ClaimRevokedError);
+      expect(changes).toEqual([]);
+    },
+  );
 });
 
-test("within its step, an overtaken procedure sends no write and starts no program", async () => {
+test("a procedure whose claim (lock) was taken over while its computer slept cannot send a write request or start a program", async () => {
   let results: unknown;
   await start("deploy", async () => {
     sleep();
@@ -65,7 +68,7 @@ test("within its step, an overtaken procedure sends no write and starts no progr
   expect(results).toEqual(Array(2).fill({ status: "rejected", reason: expect.any(ClaimRevokedError) }));
 });
 
-test("a procedure that was not overtaken continues once its network is back", async () => {
+test("after its computer wakes, a procedure whose claim (lock) was not taken over continues once the network is back", async () => {
   await start("deploy", async () => {
     sleep();
     let reads = 0;

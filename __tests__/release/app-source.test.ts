@@ -40,7 +40,7 @@ beforeEach(() => {
 });
 afterEach(() => [app.folder, store].forEach((folder) => rmSync(folder, { recursive: true, force: true })));
 
-test("builds from the commit alone, and leaves the operator's checkout as it is", async () => {
+test("a release builds from a temporary checkout of the commit, without uncommitted files, and leaves the operator's checkout unchanged", async () => {
   app.commit("Later", { "convex/data.ts": "two" });
   app.write({ "convex/data.ts": "uncommitted", "frontend/.env": "TOKEN=secret" });
   const status = app.git("status", "--porcelain", "--branch");
@@ -61,33 +61,36 @@ test.each([
   ["GIT_DIR", { GIT_DIR: ".git" }],
   ["a hook's variables", { GIT_DIR: ".git", GIT_WORK_TREE: ".", GIT_INDEX_FILE: ".git/index" }],
   ["a worktree's variables", { GIT_COMMON_DIR: ".git", GIT_OBJECT_DIRECTORY: ".git/objects" }],
-])("changes no byte of the operator's repository with %s", async (_, paths) => {
-  app.commit("Later");
-  // git status would record this time in the index.
-  utimesSync(join(app.folder, TABLES), 1, 1);
-  const readFiles = () =>
-    readdirSync(app.folder, { recursive: true, encoding: "utf8" })
-      .map((name) => join(app.folder, name))
-      .map((path) => [path, statSync(path).isFile() && readFileSync(path, "base64")]);
-  const before = readFiles();
-  const source = open(
-    app.folder,
-    Object.fromEntries(Object.entries<string>(paths).map(([name, path]) => [name, join(app.folder, path)])),
-  );
-  await source.review(await source.resolveCommit(undefined), first);
-  await source.fetchFunctions(first);
-  expect(await source.withCheckout(first, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
-  expect(readFiles()).toEqual(before);
-});
+])(
+  "reviewing and checking out a commit leaves the operator's Git repository unchanged with %s in the environment",
+  async (_, paths) => {
+    app.commit("Later");
+    // git status would record this time in the index.
+    utimesSync(join(app.folder, TABLES), 1, 1);
+    const readFiles = () =>
+      readdirSync(app.folder, { recursive: true, encoding: "utf8" })
+        .map((name) => join(app.folder, name))
+        .map((path) => [path, statSync(path).isFile() && readFileSync(path, "base64")]);
+    const before = readFiles();
+    const source = open(
+      app.folder,
+      Object.fromEntries(Object.entries<string>(paths).map(([name, path]) => [name, join(app.folder, path)])),
+    );
+    await source.review(await source.resolveCommit(undefined), first);
+    await source.fetchFunctions(first);
+    expect(await source.withCheckout(first, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
+    expect(readFiles()).toEqual(before);
+  },
+);
 
-test("HEAD is refused with uncommitted changes, but not with untracked files", async () => {
+test("releasing HEAD is refused if tracked files have uncommitted changes, but allowed with untracked files", async () => {
   app.write({ "notes.txt": "" });
   expect((await open(app.folder).resolveCommit(undefined)).commit).toBe(first);
   app.write({ "convex/data.ts": "edited" });
   await expect(open(app.folder).resolveCommit(undefined)).rejects.toThrow(problem("uncommitted"));
 });
 
-test("fetched functions outlive the checkout, and missing ones name their commit", async () => {
+test("fetched Convex functions stay available after the checkout is deleted, and the error for unavailable ones names their commit", async () => {
   await expect(open(undefined).fetchFunctions(first)).rejects.toThrow(
     problem("functions-missing", { functions: first }),
   );
@@ -111,12 +114,12 @@ test.each([
   expect(source.listSchemaChanges(second, first)).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
 });
 
-test("a branch that exists only at origin is found", async () => {
+test("a branch name that exists only on the remote resolves to its origin/ branch", async () => {
   app.git("update-ref", "refs/remotes/origin/fix", first);
   expect(await open(app.folder).resolveCommit("fix")).toMatchObject({ commit: first, name: "origin/fix" });
 });
 
-test("export-ignore drops no function, and a failing LFS filter blocks nothing", async () => {
+test("Convex functions marked export-ignore are still fetched, and a failing Git LFS filter does not block the checkout", async () => {
   const commit = app.commit("Attributes", {
     ".gitattributes": "*.bin filter=lfs\nschema.ts export-ignore\n",
     "convex/.gitattributes": "data.ts export-ignore\n",
@@ -129,7 +132,7 @@ test("export-ignore drops no function, and a failing LFS filter blocks nothing",
   expect(await source.withCheckout(commit, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
 });
 
-test("functions stored by 1.0.0 get their own packages instead of a link to the checkout, once the checkout has the locked versions", async () => {
+test("Convex functions stored by 1.0.0 get a copy of their packages instead of a node_modules symlink, if the versions match bun.lock", async () => {
   const commit = app.commit("Import", { "convex/data.ts": 'import "fees";', "bun.lock": '["fees@1.0.0"]' });
   const install = (version: string) =>
     app.write({ "node_modules/fees/package.json": JSON.stringify({ name: "fees", version }) });
@@ -156,11 +159,14 @@ test.each<[string, Record<string, string>, string[]]>([
   ["a workspace", { "package.json": '{"workspaces":["./backend","packages/*","libs/a"]}' }, ["libs/a"]],
   ["a local dependency", { "package.json": '{"dependencies":{"a":"file:../a"}}' }, ["local path"]],
   ["an unbuilt package", { "packages/a/package.json": '{"main":"dist/index.js"}' }, ["dist/index.js"]],
-])("finds the build inputs, if any, that an image does not support: %s", async (_, files, expected) => {
-  const found = await open(app.folder).withCheckout(app.commit("Change", files), async (folder) =>
-    findUnsupportedInputs(folder, ["package.json", "backend/src", "packages"], (...args) =>
-      app.git("-C", folder, ...args),
-    ),
-  );
-  expect(found).toEqual(expected.map((text) => expect.stringContaining(text)));
-});
+])(
+  "findUnsupportedInputs lists what an image build cannot handle, if anything, in a commit with %s",
+  async (_, files, expected) => {
+    const found = await open(app.folder).withCheckout(app.commit("Change", files), async (folder) =>
+      findUnsupportedInputs(folder, ["package.json", "backend/src", "packages"], (...args) =>
+        app.git("-C", folder, ...args),
+      ),
+    );
+    expect(found).toEqual(expected.map((text) => expect.stringContaining(text)));
+  },
+);

@@ -27,8 +27,8 @@ let now: number;
 const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };
 beforeEach(() => void (now = 0));
 
-describe("the check of the allocations", () => {
-  test("waits for a deployment that an interrupted apply left running", async () => {
+describe("waiting until the allocations run a release's images", () => {
+  test("waits for a Nomad deployment that an interrupted Terraform apply left running", async () => {
     const read = async () => [now < 600_000 ? api({ deploying: true, allocations: [allocation(OLD)] }) : api()];
     await waitUntilAllocationsRunImages(read, imagesOf(NEW), { clock });
     expect(now).toBe(600_000);
@@ -58,7 +58,7 @@ test.each([
   ["waits for a feed after the worker's restart", "fresh", [], 20_000],
   ["does not wait for a check that failed before", "fresh", ["fresh"], 0],
   ["never repeats the check that found two workers", "one-worker", [], 0],
-])("the smoke test %s", async (_, id, failing, waited) => {
+])("the smoke test after a release %s", async (_, id, failing, waited) => {
   await waitForSmokeChecks(async () => [{ id, title: id, outcome: now < 20_000 ? fail("", "") : pass("") }], failing, {
     clock,
   });
@@ -74,9 +74,11 @@ test.each([
   [`${NEW}-dirty-20260101120000`, null],
   ["latest", null],
   [null, null],
-])("the commit of the source %s is %s", (source, commit) => expect(parseTagCommit(source)).toBe(commit));
+])("parseTagCommit reads the image source %s as the commit %s", (source, commit) =>
+  expect(parseTagCommit(source)).toBe(commit),
+);
 
-test("the history is not overwritten after another process has changed it", async () => {
+test("writing the release history is refused if another process has changed it since it was read", async () => {
   let value = JSON.stringify({ version: 1, releases: [] });
   const kv = {
     read: async () => ({ value, index: 1 }),
@@ -103,7 +105,7 @@ describe("status", () => {
     by: "",
   } as const;
 
-  test("shows the commit from the lock file alone, as with the reader token", () => {
+  test("shows the running commit from the image lock file when the release history is unavailable", () => {
     expect(formatReleaseSection(assessRelease([api()], lockOf(NEW), undefined, "gvfx"))).toEqual([
       "",
       "App",
@@ -111,7 +113,7 @@ describe("status", () => {
     ]);
   });
 
-  test("shows what runs, not what a stale lock file pins", () => {
+  test("reports the commit of the running images, not the commit that an outdated image lock file pins", () => {
     const history: ReleaseHistory = { version: 1, releases: [{ ...entry, outcome: "deployed" }] };
     const running = [{ commit: NEW, subject: "Add a route", jobs: ["gvfx-api"] }];
     expect(assessRelease([api()], lockOf(OLD), history, "gvfx")).toEqual({ running, pinned: false });
@@ -120,7 +122,7 @@ describe("status", () => {
     ]);
   });
 
-  test("gives an unchanged image the serving commit, not that of a failed release or a stale lock file", () => {
+  test("attributes an image that two releases share to the deployed release's commit, not to the failed release's or the lock file's", () => {
     const images = imagesOf(NEW, OLD);
     const failed = { ...entry, id: 3, commit: OLD, images, outcome: "failed" } as const;
     const history: ReleaseHistory = { version: 1, releases: [{ ...entry, outcome: "deployed" }, failed] };
@@ -129,7 +131,7 @@ describe("status", () => {
     ]);
   });
 
-  test("shows both commits of an unfinished release, which is a problem once its process has exited", () => {
+  test("shows the old and new commits during an unfinished release, and reports a problem once the release's process has exited", () => {
     const jobs = [api({ allocations: [allocation(OLD), allocation(NEW)] })];
     const status = assessRelease(jobs, lockOf(OLD), { version: 1, releases: [], pending: entry }, "gvfx");
     expect(status.running.map(({ commit }) => commit)).toEqual([OLD, NEW]);
@@ -147,7 +149,7 @@ test.each([
   ["fail", "fail", 0],
   ["fail", "inconclusive", 0],
 ] as const)(
-  "a check with the verdict %s before a release and %s after it makes %d regressions",
+  "a smoke check with the verdict %s before a release and %s after it counts as %d regressions",
   (before, after, count) => {
     const checks = (verdict: typeof before) => [
       { id: "one-worker", title: "", outcome: { fail, inconclusive }[verdict]("", "") },

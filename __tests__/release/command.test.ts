@@ -80,21 +80,21 @@ function killAt(checkpoint: string): void {
 const revive = () => void (platform.checkpoint = () => undefined);
 
 describe("release", () => {
-  test("deploys HEAD's functions, then its images, and pins them", async () => {
+  test("deploys HEAD's Convex functions, then its images, and pins the images in the lock file", async () => {
     await scene("release", "", ["--source", app.folder, "--yes"]);
     serves(third);
     expect(platform.changes).toEqual([`functions ${third}`, `images gvfx-${third}-0123456789ab`]);
     expect(outcomes()).toEqual(["1 deploy deployed", "2 release deployed"]);
   });
 
-  test("pins the images only after the last check", async () => {
+  test("pins the new images in the lock file only after the last check has passed", async () => {
     const pinnedAt: string[] = [];
     platform.checkpoint = (name) => void (platform.lock.backend.source !== first && pinnedAt.push(name));
     await release(second);
     expect(pinnedAt).toEqual(["after pin", "before read", "after read", "before write", "after write"]);
   });
 
-  test("takes the checkout from GVFX_APP_SOURCE, and adds no entry for the release that already serves", async () => {
+  test("reads the checkout path from GVFX_APP_SOURCE, and adds no history entry when the deployed commit is released again", async () => {
     await release(third);
     const before = platform.state();
     platform.functions = "as restored from a backup";
@@ -103,7 +103,7 @@ describe("release", () => {
   });
 
   test.each<Defect>(["never healthy", "fails requests", "fails a smoke check", "functions refused"])(
-    "a release that %s leaves the previous one serving and pinned",
+    "leaves the previous release running and pinned when the new release has the defect '%s'",
     async (defect) => {
       await release(second);
       platform.defects.set(third, defect);
@@ -113,7 +113,7 @@ describe("release", () => {
     },
   );
 
-  test("the first release returns to the images and functions that were deployed without a release", async () => {
+  test("rolls a failed first release back to the images and Convex functions that were deployed before any release", async () => {
     platform.defects.set(third, "fails requests");
     platform.schemaChanges = ["the Convex schema differs"];
     await scene("release", "rolled back", [third, "--source", app.folder, "--yes"]);
@@ -121,7 +121,7 @@ describe("release", () => {
     expect(platform.lock.backend.source).toBe(first);
   });
 
-  test("images without a commit in their tag take the data move's functions, and are refused without those", async () => {
+  test("is refused if the running images' tags name no commit, unless the Convex functions deployed by the data move are known", async () => {
     platform.lock = platform.jobs = imagesOf(first, "latest");
     platform.defects.set(third, "fails requests");
     await scene("release", "unknown functions", [third, "--source", app.folder, "--yes"]);
@@ -157,19 +157,19 @@ describe("release", () => {
     },
   );
 
-  test("names the missing function and the differing series", async () => {
+  test("reports the missing app function and the differing candle series when the market data checks fail", async () => {
     platform.reports.set(second, { ...SHIFTED, missing: ["runBingxMarketDataIngest in src/services/ingest"] });
     await scene("release", "wrong market data", [second, "--source", app.folder, "--yes"]);
   });
 
-  test("a rollback to a release whose rows differ is not blocked", async () => {
+  test("can be rolled back to an earlier release whose market data differs from the exchange's", async () => {
     platform.reports.set(first, SHIFTED);
     await release(second);
     expect((await rollBack()).status).toBe(0);
     serves(first);
   });
 
-  test("a check that failed before does not roll back, and the release is not called a success", async () => {
+  test("is not rolled back for a check that already failed before the release, but is not reported as a success either", async () => {
     platform.brokenChecks.push("fresh");
     platform.unreadableGateway = true;
     await scene("release", "unhealthy before", [second, "--source", app.folder, "--yes"]);
@@ -179,32 +179,35 @@ describe("release", () => {
   test.each([
     ["release", () => release(second)],
     ["rollback of that release", () => release(second).then(() => (killAt("before apply"), rollBack()))],
-  ])("a bad release that replaces an unfinished bad %s is compared with the last good one", async (_, interrupted) => {
-    platform.defects.set(second, "fails requests").set(third, "fails requests");
-    killAt("before watch");
-    await interrupted();
-    revive();
-    expect((await release(third)).status).toBe(1);
-    serves(first);
-  });
+  ])(
+    "rolls a failing release back to the last good one when it replaces an unfinished, failing %s",
+    async (_, interrupted) => {
+      platform.defects.set(second, "fails requests").set(third, "fails requests");
+      killAt("before watch");
+      await interrupted();
+      revive();
+      expect((await release(third)).status).toBe(1);
+      serves(first);
+    },
+  );
 
   test.each([
     ["review", 0],
     ["pull", 1],
-  ])("a failed %s changes nothing", async (operation, builds) => {
+  ])("changes nothing on the platform if its %s step fails", async (operation, builds) => {
     const before = platform.state();
     killAt(`before ${operation}`);
     expect((await release(second)).status).toBe(2);
     expect([platform.state(), platform.changes, platform.builds]).toEqual([before, [], builds]);
   });
 
-  test("a declined plan changes nothing", async () => {
+  test("changes nothing if the operator declines the Terraform plan", async () => {
     const before = platform.state();
     await scene("release", "declined", [second, "--source", app.folder], { ask: async () => "n" });
     expect([platform.state(), platform.changes]).toEqual([before, []]);
   });
 
-  test("a plan that fails starts no rollback, which would apply changes that nobody has approved", async () => {
+  test("starts no rollback if the Terraform plan fails, because a rollback would apply unapproved changes", async () => {
     const before = platform.state();
     platform.checkpoint = (name) => {
       if (name === "before plan") throw new Error("the plan failed");
@@ -213,7 +216,7 @@ describe("release", () => {
     expect([platform.state(), platform.changes]).toEqual([before, []]);
   });
 
-  test("a rollback proceeds while the history cannot be written", async () => {
+  test("rolls a failing release back even if Consul is down and the release history cannot be written", async () => {
     platform.defects.set(second, "fails requests");
     let down = false;
     platform.checkpoint = (name) => {
@@ -228,7 +231,7 @@ describe("release", () => {
     ]);
   });
 
-  test("a rollback of functions that Convex rejects leaves the release unfinished until the next one", async () => {
+  test("stays unfinished until the next release if Convex rejects the previous functions during the rollback", async () => {
     platform.defects.set(second, "fails requests").set(first, "functions refused");
     await scene("release", "schema cannot be restored", [second, "--source", app.folder, "--yes"]);
     expect([platform.jobs, platform.lock, platform.functions]).toEqual([
@@ -241,7 +244,7 @@ describe("release", () => {
     expect(outcomes()).toEqual(["1 deploy deployed", "2 release failed", "3 release deployed"]);
   });
 
-  test("bad input is refused before the build", async () => {
+  test("is refused before the build if there is no checkout, an unknown commit, no terminal to confirm in, or uncommitted changes", async () => {
     await scene("release", "no checkout", ["--yes"]);
     await scene("release", "unknown commit", ["v9", "--source", app.folder, "--yes"]);
     await scene("release", "no terminal", ["--source", app.folder]);
@@ -252,7 +255,7 @@ describe("release", () => {
     expect(platform.builds).toBe(0);
   });
 
-  test("a history that this version cannot read is refused, and kept", async () => {
+  test("is refused if the release history has an unknown format version, and leaves that history unchanged", async () => {
     platform.history = '{"version":2}';
     await scene("release", "unreadable history", [second, "--source", app.folder, "--yes"]);
     expect(platform.history).toBe('{"version":2}');
@@ -268,7 +271,7 @@ describe("release", () => {
     expect(platform.builds).toBe(1);
   });
 
-  test("the history keeps 50 releases, and the serving one and its predecessor however many fail", async () => {
+  test("trims the history to 50 entries, but keeps the deployed release and its predecessor however many releases fail", async () => {
     await release(second);
     platform.defects.set(third, "fails requests");
     await release(third);
@@ -282,7 +285,7 @@ describe("release", () => {
   });
 });
 
-describe("a process that is killed before or after any operation resumes to the same result", () => {
+describe("a release command that is killed before or after any operation reaches the same result when it is run again", () => {
   test.each<[string, Defect | undefined, () => Promise<Said>]>([
     ["a good release", undefined, () => release(third)],
     ["a release that fails requests", "fails requests", () => release(third)],
@@ -328,7 +331,7 @@ describe("release roll-back", () => {
     platform.changes.length = 0;
   });
 
-  test("restores the images, then the functions, without a build, and says what it cannot undo", async () => {
+  test("restores the previous images, then the Convex functions, without a build, and lists the schema changes that it cannot undo", async () => {
     platform.schemaChanges = ["the Convex schema differs"];
     await scene("release roll-back", "", ["--yes"]);
     serves(second);
@@ -336,7 +339,7 @@ describe("release roll-back", () => {
     expect(platform.builds).toBe(2);
   });
 
-  test("selects an earlier release each time, or a later one by id", async () => {
+  test("goes back one more release each time it is run, and can return to a later release by its id", async () => {
     await rollBack();
     await rollBack();
     serves(first);
@@ -354,13 +357,13 @@ describe("release roll-back", () => {
     expect(outcomes().at(-1)).toBe("4 release abandoned");
   });
 
-  test("undoes images that `gvfx deploy` started after the last release", async () => {
+  test("returns to the last release if `gvfx deploy` has started other images since then", async () => {
     platform.lock = platform.jobs = imagesOf(first, first);
     await rollBack();
     serves(third);
   });
 
-  test("refuses a release that failed, and an unknown one", async () => {
+  test("refuses to roll back to a failed release or to an unknown release id", async () => {
     platform.defects.set(first, "fails requests");
     await release(first);
     await scene("release roll-back", "a failed release", ["4", "--yes"]);
@@ -368,7 +371,7 @@ describe("release roll-back", () => {
     serves(third);
   });
 
-  test("proceeds if the review or the pull fails, since the nodes may have the images", async () => {
+  test("continues with a warning if the pre-release review or the image pull fails, since the nodes may already have the images", async () => {
     platform.schemaChanges = ["the Convex schema differs"];
     platform.checkpoint = (name) => {
       if (/before (review|pull)/.test(name)) throw new Error("unreachable");
@@ -377,20 +380,20 @@ describe("release roll-back", () => {
     serves(second);
   });
 
-  test("changes nothing if it is declined", async () => {
+  test("changes nothing if the operator declines the confirmation prompt", async () => {
     const before = platform.state();
     expect((await gvfx(["roll-back"], { ask: async () => "n" })).status).toBe(1);
     expect(platform.state()).toEqual(before);
   });
 
-  test("reports a smoke check that does not pass afterwards", async () => {
+  test("exits 3 and stays rolled back if a smoke check fails after the rollback", async () => {
     platform.brokenChecks.push("fresh");
     expect((await rollBack()).status).toBe(3);
     serves(second);
   });
 });
 
-test("release list shows every kind and state", async () => {
+test("`release list` shows deploys, releases and rollbacks with their outcomes, including failed and unfinished ones", async () => {
   await scene("release list", "no release yet", []);
   await release(second);
   platform.defects.set(third, "fails requests");
@@ -404,7 +407,7 @@ test("release list shows every kind and state", async () => {
   expect(JSON.parse((await gvfx(["list", "--json"])).written)).toEqual(JSON.parse(platform.history!));
 });
 
-describe("a computer that sleeps during the watch", () => {
+describe("a release whose computer sleeps while it monitors the error rate", () => {
   const releaseWith = (during: () => Promise<unknown>) =>
     gvfx([second, "--source", app.folder, "--yes"], {
       createOperations: () => {
@@ -413,15 +416,18 @@ describe("a computer that sleeps during the watch", () => {
       },
     });
 
-  test.each(["passes", "fails"])("leaves a newer release in place, even without a claim, if it %s", async (result) => {
-    if (result === "fails") platform.defects.set(second, "fails requests");
-    const { status, errorOutput } = await releaseWith(() => release(third));
-    expect([status, errorOutput]).toEqual([2, expect.stringContaining("another process has changed")]);
-    expect(errorOutput).not.toContain("unfinished");
-    serves(third);
-  });
+  test.each(["passes", "fails"])(
+    "does not overwrite a newer release that was deployed meanwhile, when its own error rate check %s",
+    async (result) => {
+      if (result === "fails") platform.defects.set(second, "fails requests");
+      const { status, errorOutput } = await releaseWith(() => release(third));
+      expect([status, errorOutput]).toEqual([2, expect.stringContaining("another process has changed")]);
+      expect(errorOutput).not.toContain("unfinished");
+      serves(third);
+    },
+  );
 
-  test("rolls nothing back without evidence, and can resume", async () => {
+  test("is not rolled back when the measurement is inconclusive, and can be resumed", async () => {
     const { status, errorOutput } = await releaseWith(() => Promise.reject(new InconclusiveResultError("offline")));
     expect([status, errorOutput, platform.jobs]).toEqual([2, expect.stringContaining("unfinished"), imagesOf(second)]);
     await release(second);

@@ -28,7 +28,7 @@ async function review(revision?: string, running = first) {
 }
 const only = (text: string) => [expect.stringContaining(text)];
 
-test("an ordinary commit has no warning", async () => {
+test("the review gives no warning for a commit that follows the running one and uses only known environment variables", async () => {
   app.commit("Next", { "backend/src/new.ts": "process.env.API_TOKEN" });
   app.write({ "notes.txt": "" });
   expect(await review()).toEqual([]);
@@ -43,29 +43,32 @@ test("warns about a commit that is older than the running one, or diverges from 
   expect(await review(undefined, "f".repeat(40))).toContainEqual(only("lacks the running commit")[0]);
 });
 
-test.each([undefined, "work", "heads/work"])("warns that %s is behind its upstream", async (name) => {
-  app.git("remote", "add", "origin", app.folder);
-  app.git("update-ref", "refs/remotes/origin/work", app.commit("Pushed from elsewhere"));
-  app.git("branch", "--quiet", "--set-upstream-to", "origin/work");
-  app.git("reset", "--quiet", "--hard", first);
-  expect(await review(name)).toEqual(only("lacks 1 commit of origin/work"));
-});
+test.each([undefined, "work", "heads/work"])(
+  "warns that the branch to release, given as %s, is behind its upstream",
+  async (name) => {
+    app.git("remote", "add", "origin", app.folder);
+    app.git("update-ref", "refs/remotes/origin/work", app.commit("Pushed from elsewhere"));
+    app.git("branch", "--quiet", "--set-upstream-to", "origin/work");
+    app.git("reset", "--quiet", "--hard", first);
+    expect(await review(name)).toEqual(only("lacks 1 commit of origin/work"));
+  },
+);
 
-test("warns about a tag that hides a branch", async () => {
+test("warns if the revision to release is the name of both a tag and a branch", async () => {
   app.git("tag", "work");
   app.commit("Next");
   expect([await review("work"), await review("heads/work")]).toEqual([only("both a tag and a branch"), []]);
 });
 
 test.each(["backend/src/é new.ts", "convex/new.ts", "backend/rl-service/src/data/ignored.py", "backend/src/old.ts"])(
-  "names the uncommitted file %s",
+  "warns that the source file %s has changes that are not in the released commit",
   async (file) => {
     app.write({ [file]: "edited" });
     expect(await review("HEAD")).toEqual([expect.stringMatching(`: ${file}$`)]);
   },
 );
 
-test("names a submodule", async () => {
+test("warns that the commit to release contains a Git submodule, and names it", async () => {
   app.git("update-index", "--add", "--cacheinfo", `160000,${first},vendor/lib`);
   app.git("commit", "--quiet", "--message", "Add a submodule");
   expect(await review("HEAD")).toEqual(only("submodules: vendor/lib"));
@@ -85,7 +88,10 @@ test.each([
   ["backend/rl-service/src/a.py", '@router.post("/inference")\n@router.post("/tune")', "POST /tune"],
   ["frontend/src/app/api/order/route.ts", "export const POST = order;", "POST /api/order"],
   ["frontend/src/order.ts", '"use server";', "the server actions in frontend/src/order.ts"],
-])("warns about additions in %s that are missing from the contracts: %j", async (file, text, names) => {
-  app.commit("Next", { [file]: text });
-  expect(await review()).toEqual([expect.stringMatching(`^(contracts/|no job sets).*: ${names}$`)]);
-});
+])(
+  "warns if a commit adds a variable or write route to %s that the platform's app contracts do not list: %j",
+  async (file, text, names) => {
+    app.commit("Next", { [file]: text });
+    expect(await review()).toEqual([expect.stringMatching(`^(contracts/|no job sets).*: ${names}$`)]);
+  },
+);

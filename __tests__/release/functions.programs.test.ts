@@ -59,7 +59,7 @@ describeUnless(HAS_BUN ? undefined : "Bun is not installed", "the review of Conv
     expect(await review(deployed)).toEqual([]);
   }, 120_000);
 
-  test("bundles the released packages, whatever the checkout holds later", async () => {
+  test("bundles the package versions stored with the commit, even if the checkout's packages change later", async () => {
     const folder = await commit({
       ".gitignore": "node_modules",
       "bun.lock": '["fees@1.0.0"] ["rates@1.0.0"]',

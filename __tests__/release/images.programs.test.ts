@@ -66,7 +66,7 @@ describeWithEngine("the images of a release", ["registry:3"], () => {
     for (const folder of [mockRoot, app.folder]) rmSync(folder, { recursive: true });
   });
 
-  test("only a changed image is built, and only once, and the sources of all three images name the commit", async () => {
+  test("only the image whose inputs changed is built, a second build reuses it, and all three images record the new commit", async () => {
     const commit = app.commit("Change the backend", { "backend/a": "" });
     const { built, images } = await build(first);
     expect([built, changed(images)]).toEqual([["backend"], ["backend"]]);

@@ -9,7 +9,7 @@ import { environment } from "../jobs/support/example-environment";
 import { missingProgram } from "../keys/secrets/support/dev-servers";
 import { describeUnless } from "../systems/terraform/support/terraform";
 
-describeUnless(missingProgram("nomad"), "the pull before a release", () => {
+describeUnless(missingProgram("nomad"), "the job that pulls images onto the nodes before a release", () => {
   const agent = new NomadAgent("gvfx");
   const clients: Record<string, NomadApi> = {};
   let node: string;
@@ -51,11 +51,11 @@ describeUnless(missingProgram("nomad"), "the pull before a release", () => {
     await expect(pull({ Config: { command: "/no/such/image" } })).rejects.toThrow(problem("pull-failed", { cause }));
   });
 
-  test("fails if a node has no room for the job", async () => {
+  test("fails if a node has too little memory to place the job", async () => {
     await expect(pull({ ...sleep(0), Resources: { MemoryMB: 100_000_000 } })).rejects.toThrow(problem("pull-failed"));
   });
 
-  test("removes the job when it is interrupted", async () => {
+  test("is removed from Nomad if the pull is interrupted", async () => {
     await expect(pull(sleep(60), { signal: AbortSignal.timeout(1_000) })).rejects.toThrow("aborted");
   });
 });

@@ -34,25 +34,28 @@ test.each([
   ["an earlier release's lock file", { ...EARLIER_ROLES, ...OLD }, IN_BACKEND],
   ["a lock file whose runtime is not pinned", { ...UNPINNED_IMAGES, ...OLD }, IN_BACKEND],
   ["a lock file with its own runtime", { ...UNPINNED_IMAGES, ...OLD, runtime: BUN }, `oven/bun@${BUN.digest}`],
-])("with %s, a release changes only jobs of the app stack, and no job file", (_name, content, runtime) => {
-  writeFileSync(lockFile, JSON.stringify(content));
-  const before = readImageLock(lockFile);
-  updateImageLock(lockFile, new Map(APP_IMAGE_ROLES.map((role) => [role, NEW[role]])));
-  const after = readImageLock(lockFile);
-  expect([before, after].map((lock) => imageOfRole(environment.images, lock, "runtime"))).toEqual([runtime, runtime]);
-  const old = jobsOf(before);
-  const changed = jobsOf(after).filter((job, at) => JSON.stringify(job) !== JSON.stringify(old[at]));
-  expect(changed.map(({ ID }) => ID.replace("gvfx-", "")).sort()).toEqual([
-    "api",
-    "binance",
-    "binance-backfill",
-    "frontend",
-    "images",
-    "rl-service",
-    "worker",
-  ]);
-  expect(jobFilesOf(after)).toEqual(jobFilesOf(before));
-});
+])(
+  "with %s, a release changes only the app stack's jobs, and leaves the runtime image and the generated job files unchanged",
+  (_name, content, runtime) => {
+    writeFileSync(lockFile, JSON.stringify(content));
+    const before = readImageLock(lockFile);
+    updateImageLock(lockFile, new Map(APP_IMAGE_ROLES.map((role) => [role, NEW[role]])));
+    const after = readImageLock(lockFile);
+    expect([before, after].map((lock) => imageOfRole(environment.images, lock, "runtime"))).toEqual([runtime, runtime]);
+    const old = jobsOf(before);
+    const changed = jobsOf(after).filter((job, at) => JSON.stringify(job) !== JSON.stringify(old[at]));
+    expect(changed.map(({ ID }) => ID.replace("gvfx-", "")).sort()).toEqual([
+      "api",
+      "binance",
+      "binance-backfill",
+      "frontend",
+      "images",
+      "rl-service",
+      "worker",
+    ]);
+    expect(jobFilesOf(after)).toEqual(jobFilesOf(before));
+  },
+);
 
 test("pinning the runtime image switches it from the backend's repository to its own", () => {
   writeFileSync(lockFile, JSON.stringify({ ...EARLIER_ROLES, ...OLD }));
@@ -64,7 +67,7 @@ test("pinning the runtime image switches it from the backend's repository to its
 test.each([
   ["a new lock file pins the runtime's own image", { ...UNPINNED_IMAGES, ...OLD }, true],
   ["an earlier release's lock file asks no registry for it", { ...EARLIER_ROLES, ...OLD }, false],
-])("the first deploy with %s", async (_name, content, requested) => {
+])("when missing images are pinned at the first deploy, %s", async (_name, content, requested) => {
   writeFileSync(lockFile, JSON.stringify(content));
   const resolved: string[] = [];
   await pinMissingImages({ ...environment, images: { ...environment.images, lockFile } }, () => ({

@@ -49,7 +49,7 @@ test.each([
   ["the old worker left its lock", "open_interest", 99, true, "inconclusive"],
   ["the stream is silent, whatever the lock", "ticker", 99, true, "fail"],
 ])(
-  "the check of the worker's writes gives the expected verdict when %s",
+  "the check that the new worker writes market data gives the expected verdict when %s",
   async (_, silent, lockedAt, polls, verdict) => {
     const data = {
       now: async () => 200,

@@ -10,13 +10,13 @@ test.each(Object.keys(jobs))("%s never runs on the witness", (id) => {
   for (const group of jobs[id].TaskGroups) expect(constraintsOf(group)).toContain("node.class != witness");
 });
 
-test("there is one worker: it cannot be scaled, and an update starts no canary beside it", () => {
+test("the worker job has exactly one allocation, cannot be scaled, and starts no canary during an update", () => {
   expect(jobs["gvfx-worker"].TaskGroups).toMatchObject([
     { Count: 1, Scaling: { Min: 1, Max: 1 }, Update: { Canary: 0 } },
   ]);
 });
 
-test("the worker starts through the lease program", () => {
+test("the worker job's command is the lease wrapper, worker-lease.mjs", () => {
   expect(jobs["gvfx-worker"].TaskGroups[0].Tasks[0].Config).toHaveProperty("args.0", "/local/worker-lease.mjs");
 });
 

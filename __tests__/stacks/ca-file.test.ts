@@ -24,7 +24,7 @@ const withFile = (name: string, text?: string): Environment => {
 };
 const OTHERS = ["data-plane", "app", "cutover"] as const;
 
-test("without the file the CA comes from foundation's state; with it no stack reads another's state, and foundation is unchanged", () => {
+test("without a CA file, stacks read Nomad's CA from the foundation stack's state; with one, they embed it and read no remote state", () => {
   const before = synthesizeStacks(withFile("none.pem"));
   const after = synthesizeStacks(withFile("one.pem", PEM));
   for (const stack of OTHERS) {
@@ -52,15 +52,15 @@ test.each([
   ],
   ["something else", "certificate signed by unknown authority", "no-certificates"],
   ["nothing", "", "no-certificates"],
-])("%s is refused", (_what, text, id) => {
+])("a CA file with invalid content is refused: %s", (_what, text, id) => {
   expect(() => readCaFile(withFile("bad.pem", text))).toThrow(problem(id, { file: join(folder, "bad.pem") }));
 });
 
-test("both CAs are trusted during a rotation", () => {
+test("a CA file with two certificates, as during a CA rotation, is read with both", () => {
   expect(readCaFile(withFile("two.pem", PEM + PEM))).toBe(PEM + PEM);
 });
 
-test("the CA file is written from foundation's output and kept up to date, but is not created where it is not used", async () => {
+test("`gvfx ca` writes the CA file from the foundation stack's output; syncing updates an existing file but never creates one", async () => {
   const deployer = { outputs: async () => ({ "nomad-ca": PEM }) };
   const env = withFile("new.pem");
   expect(await syncCaFile(env, deployer)).toBe(false);

@@ -9,11 +9,11 @@ test.each(Object.keys(jobs))("%s never runs on the witness", (id) => {
   for (const group of jobs[id].TaskGroups) expect(constraintsOf(group)).toContain("node.class != witness");
 });
 
-test("there is one guardian", () => {
+test("the guardian job has exactly one allocation", () => {
   expect(jobs["gvfx-guardian"].TaskGroups).toMatchObject([{ Count: 1 }]);
 });
 
-test("a deploy neither changes nor destroys the switches, so it cannot undo a rollback", () => {
+test("Terraform neither updates nor destroys the cutover's Consul keys (worker owner, traffic, sections), so a deploy cannot undo a rollback", () => {
   expect(Object.values(stack.resource!.consul_keys)).toMatchObject([
     {
       key: [{ path: "gvfx/worker-owner" }, { path: "gvfx/traffic" }, { path: "gvfx/sections" }],

@@ -39,15 +39,15 @@ const EDITS: readonly (readonly [string, Record<string, unknown>, readonly Stack
   ["the Nomad namespace", { "nomad.namespace": "gvfx-two" }, ["foundation", "data-plane", "app", "cutover"]],
 ];
 
-test.each(EDITS)("editing %s changes only the expected stacks", (_name, edits, stacks) => {
+test.each(EDITS)("editing %s in the environment file changes only the expected stacks", (_name, edits, stacks) => {
   expect(changedBy(edits)).toEqual(stacks);
 });
 
-test("the table has 22 uniquely named edits", () => {
+test("this test's table of environment edits has 22 cases with unique names", () => {
   expect(new Set(EDITS.map(([name]) => name)).size).toBe(22);
 });
 
-test("reordered keys change nothing", () => {
+test("reordering the keys of the environment file does not change the synthesized stacks", () => {
   const reversed = (value: unknown): unknown =>
     value && typeof value === "object" && !Array.isArray(value)
       ? Object.fromEntries(

@@ -47,7 +47,7 @@ const MEMBERS = [
   "registry",
 ];
 
-test("every machine of the design exists, and joins the tailnet itself or through a sidecar", () => {
+test("the lab stack declares a container for every expected machine, and each joins the tailnet itself or through a sidecar", () => {
   const beside = MEMBERS.map((name) => `${name}-tailnet`);
   expect(names(containers)).toEqual([...NODES, ...MEMBERS, ...beside, "control", "entrance"].sort());
   const inNetwork = containers.filter((c) => c.networks_advanced);
@@ -55,7 +55,7 @@ test("every machine of the design exists, and joins the tailnet itself or throug
   for (const container of inNetwork) expect(container.networks_advanced[0].ipv4_address).toMatch(/^198\.18\.127\.\d+$/);
 });
 
-test("IPAM settings that a restarted engine adds do not make Terraform replace the network", () => {
+test("Terraform ignores the lab network's IPAM settings, so those that a restarted Docker daemon adds do not replace the network", () => {
   expect(lab.resource?.docker_network.network).toMatchObject({ lifecycle: { ignore_changes: ["ipam_config"] } });
 });
 
@@ -66,7 +66,7 @@ test("no container is privileged; only the nodes and the tailnet sidecars have c
   expect(able.filter((c) => c.capabilities!.add.includes("CAP_SYS_ADMIN")).map((c) => c.name)).toHaveLength(3);
 });
 
-test("without a tailnet, every machine is in a network that simulates one", () => {
+test("in a lab without a tailnet, every container has an address in a Docker network that simulates the tailnet", () => {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-lab-"));
   const plain = new App({ outdir, stackTraces: false });
   declareStacks(plain, variantOfLab("lab-without-tailnet"), UNPINNED_IMAGES);
@@ -82,7 +82,7 @@ test("without a tailnet, every machine is in a network that simulates one", () =
   rmSync(outdir, { recursive: true });
 });
 
-test("no machine resolves names through the host", () => {
+test("every lab container uses a DNS server inside the lab, not the host's resolver", () => {
   for (const container of containers.filter((c) => c.networks_advanced))
     expect(container).toMatchObject({
       dns: expect.arrayContaining([expect.stringMatching(/^(100\.127\.0|198\.18\.127)\./)]),
@@ -96,7 +96,7 @@ test("ports are published on loopback only, each once", () => {
   expect(new Set(published.map((p) => p.external)).size).toBe(published.length);
 });
 
-test("keys that are uploaded are readable by their owner only", () => {
+test("key files that are uploaded to the lab's containers have mode 0600", () => {
   const keys = containers
     .flatMap((c) => c.upload ?? [])
     .filter(({ file }) => /key|gossip|server\.(json|hcl)$/.test(file));
@@ -104,7 +104,7 @@ test("keys that are uploaded are readable by their owner only", () => {
   expect(new Set(keys.map((k) => k.permissions))).toEqual(new Set(["0600"]));
 });
 
-test("foundation comes after the machines, logs in with the lab's key, and pins each node's host key", () => {
+test("the foundation stack depends on the lab stack, connects with the lab's SSH key, and pins each node's host key", () => {
   expect((app.node.findChild("foundation") as TerraformStack).dependencies).toContain(app.node.findChild("lab"));
   const text = JSON.stringify(foundation);
   for (const machine of ["server-1", "server-2", "witness"])
@@ -113,7 +113,7 @@ test("foundation comes after the machines, logs in with the lab's key, and pins 
   expect(text).not.toContain('"agent":"true"');
 });
 
-test("foundation omits only Vultr, and split DNS, which headscale has in its own configuration", () => {
+test("the lab's foundation stack omits only the Vultr resources and split DNS, which headscale configures itself", () => {
   const types = Object.keys(foundation.resource ?? {});
   expect(types.filter((type) => /^(vultr|tailscale)_/.test(type)).sort()).toEqual([
     "tailscale_acl",
@@ -158,13 +158,13 @@ test("no machine mounts a host folder, which Docker Desktop would have to share"
   expect(JSON.stringify(mounts)).not.toMatch(/host_path|"bind"/);
 });
 
-test("the deploy waits for the servers' health checks, and Docker does not repeat them", () => {
+test("the lab's server containers are health-checked by a provisioner at deploy time, and have no recurring Docker healthcheck", () => {
   const checked = ["consul-1", "consul-2", "consul-3", "openbao", ...NODES];
   expect(names(containers.filter((one) => "provisioner" in one && "labels" in one))).toEqual(checked);
   expect(names(containers.filter((one) => "healthcheck" in one))).toEqual([]);
 });
 
-test("the engine's default log options and ulimits replace no container, including a tailnet's sidecars", () => {
+test("Terraform ignores log options and ulimits on every lab container, so the Docker daemon's defaults cause no replacement", () => {
   expect(containers.some(({ name }) => name.endsWith("-tailnet"))).toBe(true);
   for (const { lifecycle } of containers as { lifecycle?: { ignore_changes: unknown } }[])
     if (lifecycle?.ignore_changes !== "all")

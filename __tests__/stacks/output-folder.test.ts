@@ -46,7 +46,7 @@ test("staging's stacks go to their own folder, where cdktf's manifest points, an
   expect(app.workingDirectory).toBe(join("..", "cdktf.out.staging", "stacks", "app"));
 });
 
-test("gvfx leaves cdktf's manifest alone, and writes the stacks directly into an explicitly named folder", () => {
+test("synth through gvfx writes no cdktf manifest to cdktf.out, and writes the stacks directly to an output folder if one is given", () => {
   writeInPlace("staging", synth("staging"));
   expect(existsSync("cdktf.out")).toBe(false);
   expect(writeInPlace("staging", synth("staging"), "before")).toBe("before");
@@ -63,7 +63,7 @@ test("an unchanged file is not rewritten, because Terraform may be reading it", 
   expect(read(file)).toBe("two");
 });
 
-test("a failed synth leaves no stack, and keeps Terraform's own files", () => {
+test("a failed synth removes the previous cdk.tf.json, and keeps the stack's .terraform folder", () => {
   const fails = () => {
     throw new Error("[a-rule] is broken");
   };
@@ -78,7 +78,7 @@ test("a failed synth leaves no stack, and keeps Terraform's own files", () => {
   ]).toEqual([false, true]);
 });
 
-describe("a folder that an earlier release initialized", () => {
+describe("a stack folder in which an earlier release ran terraform init", () => {
   const file = join("cdktf.out", "stacks", "app", ".terraform", "terraform.tfstate");
   const remembers = (backend: object) => {
     mkdirSync(join("cdktf.out", "stacks", "app", ".terraform"), { recursive: true });
@@ -116,9 +116,12 @@ describe("a folder that an earlier release initialized", () => {
     ["its own", { type: "local", config: { path: "../../../.gvfx/state/production/app.tfstate" } }, true],
     ["one that it had before", { type: "local", config: { path: "../../../elsewhere/app.tfstate" } }, true],
     ["a backend that nobody here uses", { type: "s3", config: { bucket: "b" } }, true],
-  ])("loses its backend record only if that is another environment's: %s", (_what, backend, kept) => {
-    remembers(backend);
-    forgetOtherStates("cdktf.out", ["app", "cutover"], staging);
-    expect(existsSync(file)).toBe(kept);
-  });
+  ])(
+    "has its cached backend configuration deleted only if that backend belongs to another environment: %s",
+    (_what, backend, kept) => {
+      remembers(backend);
+      forgetOtherStates("cdktf.out", ["app", "cutover"], staging);
+      expect(existsSync(file)).toBe(kept);
+    },
+  );
 });

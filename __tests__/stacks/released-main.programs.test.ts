@@ -21,11 +21,14 @@ function synthesize(variables: object) {
   return spawnSync(process.execPath, ["scripts/synth.cjs"], { cwd: checkout, env, encoding: "utf8" });
 }
 
-test.each(readdirSync(RELEASED))("%s synthesizes the stacks, and reports an error without a stack trace", (file) => {
-  cpSync(join(RELEASED, file), join(checkout, "main.ts"));
-  rmSync(join(checkout, "cdktf.out"), { recursive: true, force: true });
-  expect(synthesize({})).toMatchObject({ status: 0, stderr: "" });
-  expect(STACK_IDS.filter((id) => !existsSync(join(checkout, "cdktf.out/stacks", id, "cdk.tf.json")))).toEqual([]);
-  const { status, stderr } = synthesize({ GVFX_ENV: "absent" });
-  expect([status, stderr.includes("absent"), /^ +at /m.test(stderr)]).toEqual([1, true, false]);
-});
+test.each(readdirSync(RELEASED))(
+  "an earlier release's main.ts (%s) still synthesizes the stacks, and reports an unknown environment without a stack trace",
+  (file) => {
+    cpSync(join(RELEASED, file), join(checkout, "main.ts"));
+    rmSync(join(checkout, "cdktf.out"), { recursive: true, force: true });
+    expect(synthesize({})).toMatchObject({ status: 0, stderr: "" });
+    expect(STACK_IDS.filter((id) => !existsSync(join(checkout, "cdktf.out/stacks", id, "cdk.tf.json")))).toEqual([]);
+    const { status, stderr } = synthesize({ GVFX_ENV: "absent" });
+    expect([status, stderr.includes("absent"), /^ +at /m.test(stderr)]).toEqual([1, true, false]);
+  },
+);

@@ -12,13 +12,16 @@ import { synthesizeStacks } from "./support/synthesized";
 test.each([
   ["10bdb83", first[0], released["10bdb83"]],
   ["6530c7e", second[0], [...released["10bdb83"], ...released["added in 6530c7e"]]],
-])("the environment file of %s keeps every resource", (_release, file, addresses) => {
-  const stacks = synthesizeStacks(parseEnvironment("production", file));
-  const present = STACK_IDS.flatMap((id) =>
-    Object.entries(stacks[id].resource ?? {}).flatMap(([type, resources]) =>
-      Object.keys(resources).map((name) => `${id} ${type}.${name}`),
-    ),
-  );
-  expect(addresses.length).toBeGreaterThan(100);
-  expect(addresses.filter((address) => !present.includes(address))).toEqual([]);
-});
+])(
+  "the environment file of release %s still synthesizes every Terraform resource address that it did in that release",
+  (_release, file, addresses) => {
+    const stacks = synthesizeStacks(parseEnvironment("production", file));
+    const present = STACK_IDS.flatMap((id) =>
+      Object.entries(stacks[id].resource ?? {}).flatMap(([type, resources]) =>
+        Object.keys(resources).map((name) => `${id} ${type}.${name}`),
+      ),
+    );
+    expect(addresses.length).toBeGreaterThan(100);
+    expect(addresses.filter((address) => !present.includes(address))).toEqual([]);
+  },
+);

@@ -48,12 +48,15 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a local s
     rmSync(folder, { recursive: true });
   });
 
-  test.each(["cdktf.out", "build/cdktf", "a/b/c"])("is found from %s", (outdir) => {
-    writeState(".");
-    mkdirSync(outdir, { recursive: true });
-    expect(readOrigins(outdir)).toEqual([".", "."]);
-    expect(JSON.parse(readFileSync("state/app.tfstate", "utf8")).outputs.origin.value).toBe(".");
-  });
+  test.each(["cdktf.out", "build/cdktf", "a/b/c"])(
+    "is found by Terraform when the cdktf output folder is %s",
+    (outdir) => {
+      writeState(".");
+      mkdirSync(outdir, { recursive: true });
+      expect(readOrigins(outdir)).toEqual([".", "."]);
+      expect(JSON.parse(readFileSync("state/app.tfstate", "utf8")).outputs.origin.value).toBe(".");
+    },
+  );
 
   test("that was only ever deployed from a relocated output folder is still used", () => {
     writeState("build");

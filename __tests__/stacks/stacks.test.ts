@@ -31,7 +31,7 @@ test("no jobspec contains an expression that Terraform would evaluate", () => {
     expect(jobspec).not.toMatch(/(?<!\$)\$\{|(?<!%)%\{/);
 });
 
-test("each stack depends on the one before", () => {
+test("the stacks depend on each other in the order foundation, data-plane, app, cutover", () => {
   const app = new App({ stackTraces: false });
   declareStacks(app, environment);
   const [foundation, dataPlane, application, cutover] = STACK_IDS.map((id) => app.node.findChild(id) as TerraformStack);
@@ -40,7 +40,7 @@ test("each stack depends on the one before", () => {
   expect(cutover.dependencies).toContain(application);
 });
 
-test("only scalars cross between stacks, and no secret does", () => {
+test("the only value passed between stacks is the foundation stack's CA certificate, so no secret is passed", () => {
   expect(Object.keys(stacks.foundation.output ?? {}).filter((name) => name.startsWith("cross-stack"))).toEqual([
     expect.stringMatching(/^cross-stack-output-tls_self_signed_cert.*cert_pem$/),
   ]);
@@ -50,7 +50,7 @@ test("only scalars cross between stacks, and no secret does", () => {
   }
 });
 
-test("a reference to another stack outside a provider fails synth, instead of pointing nowhere", () => {
+test("synth fails if a resource refers to a resource of another stack, instead of emitting a dangling reference", () => {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-dangling-"));
   class Planted extends PlatformStack {}
   const app = new App({ outdir, stackTraces: false });
@@ -77,7 +77,7 @@ test("two syntheses produce the same text", () => {
   expect(synthesizeStacks(environment).text).toBe(stacks.text);
 });
 
-test("a job waits for its deployment, longer than the deployment may take", () => {
+test("Terraform waits for each Nomad job's deployment, with a timeout longer than the deployment's own deadlines", () => {
   for (const job of STACK_IDS.flatMap((id) => Object.values(stacks[id].resource?.nomad_job ?? {}))) {
     expect(job).toMatchObject({ detach: false, json: true });
     const spec = JSON.parse(unescapeTemplates(job.jobspec as string)) as ApiJob;
@@ -116,7 +116,7 @@ test("unpinned images get a placeholder digest, and are refused at deploy", () =
   expect(IMAGE_ROLES.every((role) => all.text.includes(pinned[role].digest!))).toBe(true);
 });
 
-test("provider addresses are literals", () => {
+test("every Terraform provider's address is a literal string, without interpolation", () => {
   for (const id of STACK_IDS) {
     for (const provider of Object.values(stacks[id].provider ?? {}).flat())
       expect(String(provider.address ?? "")).not.toContain("${");

@@ -32,7 +32,7 @@ afterEach(() => {
 });
 
 test.each([undefined, "", '{"resources":[]}'])(
-  "state %p counts as lost when a CA file exists, and as a first deploy otherwise",
+  "a Terraform state file with the content %p counts as lost if a CA file exists, and as a first deploy otherwise",
   (text) => {
     if (text !== undefined) writeFileSync("states/foundation.tfstate", text);
     for (const stack of ["foundation", "app"]) expect(findMissingState(env, stack)).toEqual(problem("state-missing"));
@@ -41,10 +41,13 @@ test.each([undefined, "", '{"resources":[]}'])(
   },
 );
 
-test.each(["foundation", "app"])("app can be deployed with only the state of %s", (stack) => {
-  writeFileSync(`states/${stack}.tfstate`, DEPLOYED);
-  expect(findMissingState(env, "app")).toBeUndefined();
-});
+test.each(["foundation", "app"])(
+  "the app stack's state is not reported as lost when only the state file of %s exists",
+  (stack) => {
+    writeFileSync(`states/${stack}.tfstate`, DEPLOYED);
+    expect(findMissingState(env, "app")).toBeUndefined();
+  },
+);
 
 test.each<Environment["backend"]>([
   env.backend,
@@ -55,7 +58,7 @@ test.each<Environment["backend"]>([
   await expect(deploy).rejects.toThrow(problem("state-missing", { caFile: "ca.pem" }));
 });
 
-test("synth blocks plans until the state is restored, and makes states private", () => {
+test("synth blocks Terraform plans until a lost state file is restored, and makes state files accessible only to their owner", () => {
   rmSync("states", { recursive: true });
   const stack = join(synthesizeInPlace(env), "stacks", "foundation");
   expect([existsSync(join(stack, "missing-state.tf.json")), modeOf("states")]).toEqual([true, 0o700]);
@@ -68,7 +71,7 @@ test("synth blocks plans until the state is restored, and makes states private",
   expect(["states", ...files].map(modeOf)).toEqual([0o700, 0o600, 0o600, 0o600]);
 });
 
-test("a folder with other content keeps its mode", () => {
+test("a state folder that also holds other files keeps its permissions, while its state files get mode 0600", () => {
   for (const file of ["states/notes.md", "states/app.tfstate"]) writeFileSync(file, "", { mode: 0o644 });
   makeStatesPrivate(env);
   expect(["states", "states/app.tfstate"].map(modeOf)).toEqual([0o755, 0o600]);

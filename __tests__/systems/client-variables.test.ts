@@ -46,7 +46,7 @@ test("with CONSUL_HTTP_SSL, a server without TLS receives no request", async () 
   expect(buildConsulServerQueryScript(["100.64.0.21"], { CONSUL_HTTP_SSL: "true" })).not.toContain("http://");
 });
 
-test("a unix:// address is a socket, and CONSUL_HTTP_AUTH is basic authentication", async () => {
+test("a unix:// CONSUL_HTTP_ADDR connects to a Unix socket, and CONSUL_HTTP_AUTH is sent as basic authentication", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-"));
   const server = await double(() => ({ status: 200 }), join(folder, "consul.sock"));
   try {
@@ -69,7 +69,7 @@ test.each([
   expect([connection.consul().token, connection.credentials().consulToken]).toEqual([token, token]);
 });
 
-test("the TLS variables of Consul, Nomad and Vault reach the transport", () => {
+test("the TLS environment variables of Consul, Nomad and Vault are applied to each client's TLS options", () => {
   const tls = (product: string) => ({
     [`${product}_CLIENT_CERT`]: "cert",
     [`${product}_CLIENT_KEY`]: "key",
@@ -85,7 +85,7 @@ test("the TLS variables of Consul, Nomad and Vault reach the transport", () => {
   expect(open({ CONSUL_HTTP_SSL_VERIFY: "true" }).consul().transport.skipVerify).toBeUndefined();
 });
 
-test("NOMAD_ADDR is tried first, and the environment's nodes remain", () => {
+test("the address in NOMAD_ADDR is tried first, followed by the addresses of the environment's nodes", () => {
   const { addresses } = open({ NOMAD_ADDR: "https://127.0.0.1:14646/" }).nomad("reader");
   expect(addresses).toEqual(["https://127.0.0.1:14646", ...open({}).nomad("reader").addresses]);
 });
@@ -102,12 +102,12 @@ test.each([
   ["VAULT_ADDR", "https://127.0.0.1:1"],
   ["VAULT_AGENT_ADDR", "http://127.0.0.1:8100"],
   ["VAULT_WRAP_TTL", "5m"],
-])("%s=%s is refused by name", (name, value) => {
+])("the unsupported setting %s=%s is refused with an error that names the variable", (name, value) => {
   const connection = open({ [name]: value });
   expect(() => [connection.consul(), connection.nomad("reader"), connection.vault("read")]).toThrow(refusalOf(name));
 });
 
-test("the environment's own VAULT_ADDR is accepted", () => {
+test("VAULT_ADDR is accepted if it matches the Vault address in the environment file", () => {
   expect(open({ VAULT_ADDR: `${env.vault!.address}/` }).vault("read")).toBeDefined();
 });
 

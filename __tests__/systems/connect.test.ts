@@ -8,14 +8,14 @@ import { connect } from "../../scripts/systems/connect";
 import { MissingCredential } from "../../scripts/systems/credentials";
 import { environment as production } from "../jobs/support/example-environment";
 
-test("an address is reached directly, and a lab's address through its published port", () => {
+test("a tailnet address is used unchanged in production, and is translated to its published loopback port in the lab", () => {
   expect(connect(production, {}).translateAddress("100.64.0.31:8200")).toBe("100.64.0.31:8200");
   const { translateAddress: reach } = connect(loadEnvironment("lab"), {});
   expect(reach("100.127.0.31:8200")).toBe("127.0.0.1:18200");
   expect(reach("vault.example.com:8200")).toBe("vault.example.com:8200");
 });
 
-test("a port that a lab does not publish is unreachable, because outside the lab the address is another machine's", () => {
+test("connecting to a lab machine's unpublished port is an error, because outside the lab its address belongs to another machine", () => {
   expect(() => connect(loadEnvironment("lab"), {}).translateAddress("100.127.0.11:5432")).toThrow(
     /port 5432 of server-1; add it/,
   );
@@ -34,7 +34,7 @@ describe("an operator's tokens", () => {
   };
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test("come from a local state, each role's own, once its stack is deployed", () => {
+  test("are read per role from the local Terraform state, and are missing until the stack that creates them is deployed", () => {
     const connection = connect(env, {});
     expect(() => connection.nomad("reader")).toThrow(MissingCredential);
     deploy("foundation", ["reader-token", "operator-token", "management-token", "nomad-ca"]);
@@ -50,7 +50,7 @@ describe("an operator's tokens", () => {
     expect(connection.consul().token).toBe("value of operator-consul-token");
   });
 
-  test("are missing while the state is still empty, and a damaged state is named", () => {
+  test("are reported as missing if the Terraform state file is empty; for a corrupt state file the error names its backup", () => {
     const file = join(folder, "foundation.tfstate");
     writeFileSync(file, "");
     expect(() => connect(env, {}).nomad("reader")).toThrow(MissingCredential);

@@ -18,7 +18,7 @@ afterEach(() => consul.close());
 
 const writes = () => consul.requests.filter(({ method }) => method === "PUT");
 
-test("reads, sets by check-and-set, and skips a write that would change nothing", async () => {
+test("the Consul client reads a key, sets it by check-and-set, and skips a write that would not change the value", async () => {
   expect(await kv.read(KEY)).toEqual({ value: "legacy", index: 11 });
   await kv.set(KEY, "nomad");
   expect([store.get(KEY), writes().map(({ path }) => path)]).toEqual(["nomad", [`/v1/kv/${KEY}?cas=11`]]);
@@ -36,7 +36,7 @@ test("a value that another client sets at the same moment is not overwritten, an
   expect(store.get(KEY)).toBe("nobody");
 });
 
-test("a response lost after the write is not a failure", async () => {
+test("setting a key succeeds if Consul applied the write but answered with an error", async () => {
   answers = ({ method, body }) => {
     if (method !== "PUT") return undefined;
     store.set(KEY, body);
@@ -46,7 +46,7 @@ test("a response lost after the write is not a failure", async () => {
   expect(store.get(KEY)).toBe("nomad");
 });
 
-test("a hidden key is not mistaken for an absent one; a refused write names the permission it needs", async () => {
+test("reading a key that ACLs hide is an error, not an absent key; that error and a denied write name the token to use", async () => {
   answers = () => ({ status: 404, headers: { "x-consul-results-filtered-by-acls": "true" } });
   await expect(kv.read(KEY)).rejects.toThrow(/gvfx\/traffic.*operator-consul-token/);
   answers = ({ method }) => (method === "PUT" ? { status: 403 } : undefined);

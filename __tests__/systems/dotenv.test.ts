@@ -41,20 +41,23 @@ test.each<[string, string | Buffer]>([
   ["CR", TEXT.replaceAll("\n", "\r")],
   ["UTF-16LE", Buffer.from(`\uFEFF${TEXT}`, "utf16le")],
   ["UTF-16BE", Buffer.from(`\uFEFF${TEXT}`, "utf16le").swap16()],
-])("with %s, values are read whole, changed, and restored byte for byte", async (_, content) => {
-  writeFileSync(file, content);
-  expect(dotenvVariables(parseDotenv(readText(file)))).toEqual(VALUES);
-  expect(await host.envValues(".env", Object.keys(VALUES))).toEqual(VALUES);
+])(
+  "an env file encoded with %s is parsed correctly, and its values can be changed and then restored byte for byte",
+  async (_, content) => {
+    writeFileSync(file, content);
+    expect(dotenvVariables(parseDotenv(readText(file)))).toEqual(VALUES);
+    expect(await host.envValues(".env", Object.keys(VALUES))).toEqual(VALUES);
 
-  const { text } = (await host.readFile(".env"))!;
-  const changes = { FIRST: "a'b $c", CONVEX_URL: "http://new" };
-  const changed = replaceEnvValues(text, changes);
-  writeFileSync(file, changed, "latin1");
-  expect(await host.envValues(".env", Object.keys(VALUES))).toEqual({ ...VALUES, ...changes });
-  expect(restoreAssignments(changed, text, Object.keys(changes))).toBe(text);
-});
+    const { text } = (await host.readFile(".env"))!;
+    const changes = { FIRST: "a'b $c", CONVEX_URL: "http://new" };
+    const changed = replaceEnvValues(text, changes);
+    writeFileSync(file, changed, "latin1");
+    expect(await host.envValues(".env", Object.keys(VALUES))).toEqual({ ...VALUES, ...changes });
+    expect(restoreAssignments(changed, text, Object.keys(changes))).toBe(text);
+  },
+);
 
-test("a value of several lines is replaced whole, and an unclosed quote loses nothing", () => {
+test("a multi-line env value is replaced completely, and an unclosed quote does not swallow the following lines", () => {
   expect(replaceEnvValues('A="x\ny"\nB=1', { A: "z" })).toBe("A=z\nB=1");
   expect(dotenvVariables(parseDotenv('A="x","y\nB = "1"'))).toEqual({ A: '"x","y', B: "1" });
 });

@@ -25,7 +25,7 @@ async function check(jobs: readonly string[], status: number = 200): Promise<voi
   }
 }
 
-test("refuses the app's jobs outside the platform's namespace", async () => {
+test("the check for an existing app installation fails if the app's jobs run in a Nomad namespace other than the platform's", async () => {
   await expect(
     check(["default/gvfx-worker running", "x/gvfx-binance-backfill/dispatch-1 pending"]),
   ).rejects.toMatchObject({
@@ -33,12 +33,12 @@ test("refuses the app's jobs outside the platform's namespace", async () => {
   });
 });
 
-test("accepts our own worker, a stopped one and other jobs", async () => {
+test("the check for an existing app installation accepts the platform's own worker, a stopped worker elsewhere and unrelated jobs", async () => {
   await expect(
     check(["gvfx/gvfx-worker running", "default/gvfx-worker dead", "default/gvfx-workers-report running"]),
   ).resolves.toBeUndefined();
 });
 
-test("does not pass when the jobs cannot be listed", async () => {
+test("the check for an existing app installation fails if Nomad refuses to list the jobs", async () => {
   await expect(check([], 403)).rejects.toThrow(/403/);
 });

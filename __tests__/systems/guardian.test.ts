@@ -26,11 +26,11 @@ async function serve(job: string, ...allocations: [Record<string, object>, strin
   return { ...connect(environment, {}), nomad: () => ({ addresses: [nomad.url], namespace: "gvfx", token: "" }) };
 }
 
-test("returns the active worker's report, although another allocation does not answer", async () => {
+test("the market data report is read from the active worker, even if another worker allocation does not answer", async () => {
   expect(await readMarketDataReport(await serve(JOBS.worker, [{}], [ACTIVE]))).toEqual(REPORT);
 });
 
-test("returns no report of a worker that is being replaced, or that waits for the lease", async () => {
+test("no market data report is returned from a worker that is being replaced or is waiting for the lease", async () => {
   const connection = await serve(JOBS.worker, [ACTIVE, "stop"], [{ "/state": { childPid: null } }]);
   expect(await readMarketDataReport(connection)).toBeUndefined();
 });
@@ -38,11 +38,11 @@ test("returns no report of a worker that is being replaced, or that waits for th
 test.each([
   ["does not answer", {}, "404"],
   ["has no report", { ...ACTIVE, "/.gvfx/work": {} }, "no market data report"],
-])("a worker that %s is an error", async (_, pages, message) => {
+])("reading the market data report throws if the worker %s", async (_, pages, message) => {
   await expect(readMarketDataReport(await serve(JOBS.worker, [pages]))).rejects.toThrow(message);
 });
 
-test("returns the pages of a guardian of 1.2.0, which has no silences", async () => {
+test("open alerts are read from a guardian of version 1.2.0, which reports no silences", async () => {
   const pages = [{ id: "outage:api", severity: "critical", summary: "The API fails" }];
   expect(
     await readOpenPagesAndSilences(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }])),
@@ -57,6 +57,9 @@ test.each<[string, [Record<string, object>][]]>([
   ["is not running", []],
   ["earlier version", [[{}]]],
   ["predecessor", [[{ "/pages": { pages: [], isComplete: false } }]]],
-])("a guardian that cannot list its pages is an error: %s", async (message, allocations) => {
-  await expect(readOpenPagesAndSilences(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
-});
+])(
+  "reading the open alerts throws if the guardian cannot list them all, with a message that contains '%s'",
+  async (message, allocations) => {
+    await expect(readOpenPagesAndSilences(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
+  },
+);

@@ -31,7 +31,7 @@ beforeAll(async () => {
 });
 afterAll(() => void server.close());
 
-test("a response is bounded unless it is streamed, in which case it may be large and outlast the per-chunk timeout", async () => {
+test("a buffered response over the size limit is an error; a streamed one has no size limit, and its timeout applies per chunk", async () => {
   await expect(request(address())).rejects.toThrow(/more than \d+ bytes/);
   let size = 0;
   const onData = (piece: Buffer) => void (size += piece.length);
@@ -39,7 +39,7 @@ test("a response is bounded unless it is streamed, in which case it may be large
   expect([size, text]).toEqual([PIECES * PIECE.length, ""]);
 });
 
-test("bytes are sent as they are", async () => {
+test("a binary request body is sent without being re-encoded as text", async () => {
   const body = new Uint8Array([0, 255, 128]);
   expect((await request(address(), { method: "POST", body })).text).toBe("3");
 });
@@ -58,7 +58,7 @@ test("a hedged read does not wait for a silent server, and fails with the first 
   ).rejects.toMatchObject({ name: "Unreachable", reason: "timeout" });
 });
 
-test("a connection is reused on request, and only for a GET that trusts the same CA", async () => {
+test("a connection is reused only with reuseConnections set, and only for a GET that trusts the same CA", async () => {
   const { ca, cert, key } = makeCertificates();
   const secure = createTlsServer({ cert, key }, ({ socket }, response) => response.end(`${socket.remotePort}`));
   await new Promise<void>((done) => secure.listen(0, "127.0.0.1", done));

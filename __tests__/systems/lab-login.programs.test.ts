@@ -24,7 +24,7 @@ const WRITER = `
   for (let round = 0; round < 300; round++) write();
 `;
 
-test("a reader never finds the lab's key, known hosts or CA missing or empty", async () => {
+test("while one process rewrites the lab's SSH key, known_hosts and CA files, another never finds them missing or empty", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-login-"));
   const files = ["ssh/id", "ssh/known_hosts", "ca/consul.pem"].map((file) => join(folder, ".gvfx/lab", file));
   const read = () => files.map((file) => readFileSync(file, "utf8"));

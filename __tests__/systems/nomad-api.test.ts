@@ -39,13 +39,13 @@ test("uses the first server that responds, in the environment's namespace", asyn
   expect(server.requested).toEqual(["GET /v1/jobs?prefix=a&namespace=gvfx"]);
 });
 
-test("when no server responds, the error names the address that operators know", async () => {
+test("when no Nomad server responds, the error names the first configured address", async () => {
   await expect(api([NOBODY, "http://127.0.0.1:2"], Duration.ms(0)).read("/v1/jobs", "jobs")).rejects.toThrow(
     /^127\.0\.0\.1:1:/,
   );
 });
 
-test("a 404 is undefined; a refusal is an error that names what was requested", async () => {
+test("a read returns undefined on a 404, and on a 403 throws an error that names what was requested", async () => {
   expect(await api([(await nomad([404, ""])).address]).read("/v1/job/x", "job x")).toBeUndefined();
   await expect(api([(await nomad([403, ""])).address]).read("/v1/jobs", "Nomad's jobs")).rejects.toThrow(
     /Nomad's jobs.* 403/,
@@ -67,8 +67,11 @@ test.each<[NomadRequest["method"], string, number]>([
   ["PUT", "rpc error: EOF", 2],
   ["POST", "rpc error: EOF", 1],
   ["POST", "No cluster leader", 2],
-])("%s: a server that says '%s' gets a retry only if the request had no effect", async (method, text, times) => {
-  const server = await nomad([500, text], HEALTHY);
-  await api([server.address]).send("/v1/x", { method, body: {} });
-  expect(server.requested).toHaveLength(times);
-});
+])(
+  "a %s request that Nomad answers with '%s' is retried only if it is idempotent or cannot have taken effect",
+  async (method, text, times) => {
+    const server = await nomad([500, text], HEALTHY);
+    await api([server.address]).send("/v1/x", { method, body: {} });
+    expect(server.requested).toHaveLength(times);
+  },
+);

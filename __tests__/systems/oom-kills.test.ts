@@ -52,11 +52,11 @@ test.each<[string, Event[], object[]]>([
   ["a restart that outlasts the kill timeout", ["Started", "Restart Signaled", SIGKILL, "Started"], []],
   ["a SIGKILL after an earlier restart", ["Restart Signaled", "Started", SIGKILL], [{ confirmed: false }]],
   ["another failure", ["Started", terminated(1, false)], []],
-])("finds kills in the events of %s", (_title, events, kills) => {
+])("findOomKills lists the out-of-memory kills, if any, in the task events for %s", (_title, events, kills) => {
   expect(findOomKills(allocation("gvfx-api", "api", events))).toMatchObject(kills);
 });
 
-test("every task maps to exactly the field that sets its memory limit", () => {
+test("findMemoryLimitField maps every task to the environment file's field that sets its memory limit", () => {
   const resources = Object.entries(everything.resources);
   const fields = JOB_KEYS.flatMap((key) => {
     const { id, group } = JOB_BUILDERS[key](everything, pinned);
@@ -119,7 +119,7 @@ describe("the CLI", () => {
   test.each([
     ["out of memory in a deployment", ["gvfx-api"], 1],
     ["out of memory earlier", ["gvfx-rl-service", "gvfx-backup"], 0],
-  ])("the why command: %s", async (scene, jobs, expected) => {
+  ])("`gvfx why` explains an out-of-memory kill in the scenario: %s", async (scene, jobs, expected) => {
     const written: string[] = [];
     const command = explainFailedDeploymentCommand(
       () => ({ ...environment, nomad: { ...environment.nomad, address: server.url } }),
@@ -137,13 +137,13 @@ describe("the CLI", () => {
     expectTranscript("why", jobs, { written: written.join("\n"), status }, [times], scene);
   });
 
-  test("the report of a dead system job names the memory limit's field", async () => {
+  test("names the memory limit setting when it reports a system job's allocation that died of an OOM kill", async () => {
     expect(await findDeadAllocations(new NomadApi(endpoint()), "gvfx-gateway")).toMatchObject([
       { reason: expect.stringContaining("resources.gateway.memoryMax") },
     ]);
   });
 
-  test("status shows the kill as a failed task's last event, and the kills of a task that has restarted", async () => {
+  test("shows an OOM kill in the status as a failed task's last event, and also lists the OOM kills of a restarted task", async () => {
     const [failed, , restarted] = await new NomadClient(endpoint()).allocations();
     expect(failed.tasks[0].lastEvent).toContain("resources.api.memoryMax");
     expect(restarted).toMatchObject({
@@ -152,7 +152,7 @@ describe("the CLI", () => {
     });
   });
 
-  test("the history lists the kills of its period", async () => {
+  test("lists in the event history only the OOM kills within the requested period", async () => {
     const events = listEvents(await readNomadHistory(new NomadApi(endpoint())), Date.now() - 6 * HOUR, Date.now());
     expect(events.filter(({ what }) => what === "killed")).toMatchObject([
       { who: "gvfx-backup/periodic-1" },

@@ -36,7 +36,7 @@ test("a SOCKS proxy is refused without showing its password", () => {
   );
 });
 
-test("Terraform reaches the tailnet directly, and keeps the operator's exceptions", () => {
+test("with a proxy set, Terraform's NO_PROXY contains the tailnet range as well as the operator's own entries", () => {
   expect(noProxyVariables({})).toEqual({});
   expect(noProxyVariables({ HTTPS_PROXY: "proxy.test", no_proxy: "a.test" }).NO_PROXY).toMatch(
     /^a\.test,100\.64\.0\.0\/10,/,
@@ -70,7 +70,7 @@ describe("a request", () => {
     await origin.close();
   });
 
-  test("goes through a tunnel, and the proxy's password stays with the proxy", async () => {
+  test("is tunneled through HTTPS_PROXY with CONNECT, and the proxy's credentials are not sent to the target server", async () => {
     expect((await request("https://consul.test/v1", { ca })).text).toBe("hello");
     expect(tunnels).toEqual(["consul.test:443 Basic dTpw"]);
     expect(origin.requests[0].headers).not.toHaveProperty("proxy-authorization");
@@ -80,7 +80,7 @@ describe("a request", () => {
     ["other.test", "untrusted", Duration.seconds(5)],
     ["denied.test", "refused", Duration.seconds(5)],
     ["silent.test", "timeout", Duration.ms(100)],
-  ])("to %s fails as %s", async (host, reason, connectTimeout) => {
+  ])("through the proxy to %s fails with the reason '%s'", async (host, reason, connectTimeout) => {
     await expect(request(`https://${host}`, { ca, connectTimeout })).rejects.toMatchObject({
       reason,
       maybeReceived: false,

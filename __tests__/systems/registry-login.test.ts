@@ -57,7 +57,7 @@ test.each([
   await expect(readDockerLogin("r.test", variables)).rejects.toMatchObject({ id });
 });
 
-test("the stored login follows a redirect within the registry, and never to another origin", async () => {
+test("`docker login` credentials are sent after a redirect within the registry, but never to another origin", async () => {
   const mirror: Double = await serve(({ path, headers }) => {
     if (path.startsWith("/token")) return { body: { token: "anonymous" } };
     const challenge = { "www-authenticate": `Bearer realm="${mirror.url}/token",scope="repository:m/app:pull"` };
@@ -81,7 +81,7 @@ test("the stored login follows a redirect within the registry, and never to anot
   expect(await client.digest("app", "1")).toMatch(/^sha256:44136fa3/);
 });
 
-test("an identity token is exchanged by POST", async () => {
+test("a Docker identity token is exchanged for a registry access token with a POST request", async () => {
   const registry: Double = await serve(({ method, body, headers }) => {
     if (method === "POST") return { body: { access_token: new URLSearchParams(body).get("refresh_token") } };
     const challenge = { "www-authenticate": `Bearer realm="${registry.url}/token"` };
@@ -91,7 +91,7 @@ test("an identity token is exchanged by POST", async () => {
   expect(await client.checkPullAccess("app")).toBe("granted");
 });
 
-test("a redirect loop ends, and a redirect away from TLS is refused", async () => {
+test("the registry client fails on a redirect loop, and does not follow a redirect from HTTPS to HTTP", async () => {
   const { ca, cert, key } = makeCertificates();
   const plain = await serve(() => ({ status: 302, headers: { location: "/v2/" } }));
   await expect(new RegistryClient(`127.0.0.1:${plain.port}`).state()).rejects.toMatchObject({ status: 302 });

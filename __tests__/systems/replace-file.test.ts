@@ -17,7 +17,7 @@ let folder: string;
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-replace-"))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
-test("a reader that has opened the file reads its old content whole", () => {
+test("a reader that opened the file before it was replaced still reads the complete old content", () => {
   const file = join(folder, "new", "ca.pem");
   replaceFile(file, "old");
   const reader = openSync(file, "r");
@@ -26,7 +26,7 @@ test("a reader that has opened the file reads its old content whole", () => {
   closeSync(reader);
 });
 
-test("a secret is private, even over a readable file and a killed writer's leftover", () => {
+test("a secret file gets mode 0600, even if the old file and a leftover temporary file were world-readable", () => {
   const file = join(folder, "id");
   for (const path of [file, `${file}.${process.pid}.tmp`]) writeFileSync(path, "old", { mode: 0o644 });
   replaceFile(file, "key", { secret: true });

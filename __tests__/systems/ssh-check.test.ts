@@ -30,13 +30,13 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const approve = () => writeFileSync(join(folder, "ssh.approved"), "");
 
-test("at a terminal the URL is shown, and the script runs once it is approved", async () => {
+test("in a terminal, the Tailscale SSH approval URL is shown, and the remote script runs once the login is approved", async () => {
   const checkPrompt = { interactive: true, show: jest.fn(approve) };
   expect(await runScript(target, "echo ran\n", { variables, checkPrompt })).toEqual(["ran"]);
   expect(checkPrompt.show.mock.calls).toEqual([[expect.stringContaining(CHECK_URL)]]);
 });
 
-test("a live task list receives the URL, since it holds back standard error", async () => {
+test("the Tailscale SSH approval URL is passed to the live task list, which would otherwise hide standard error", async () => {
   const listener = jest.fn(approve);
   const stopListening = listenForNotices(listener);
   await runScript(target, "", { variables, checkPrompt: { interactive: true, show: showNotice } }).finally(
@@ -45,24 +45,24 @@ test("a live task list receives the URL, since it holds back standard error", as
   expect(listener.mock.calls).toEqual([[expect.stringContaining(CHECK_URL)]]);
 });
 
-test("the banner is not reported as the cause of a script's failure", async () => {
+test("Tailscale SSH's approval banner is not reported as the cause when the remote script fails", async () => {
   const failed = runScript(target, "exit 3\n", { variables, checkPrompt: { interactive: true, show: approve } });
   await expect(failed).rejects.toMatchObject({ reason: "other", message: "ssh to server-1 exited with status 3" });
 });
 
-test("without a terminal, a script and a deploy fail at once with the URL", async () => {
+test("without a terminal, a remote script or a deploy that needs Tailscale SSH approval fails at once with the approval URL", async () => {
   const options = { variables, checkPrompt: { interactive: false, show: approve } };
   await expect(runScript(target, "", options)).rejects.toMatchObject(unapproved);
   await expect(approveSshChecks([target], options)).rejects.toMatchObject(unapproved);
 });
 
-test("a stream fails with the URL too", async () => {
+test("without a terminal, a stream between nodes that needs Tailscale SSH approval fails with the approval URL", async () => {
   const ends = { from: target, script: "", to: target, command: "cat" };
   const checkPrompt = { interactive: false, show: approve };
   await expect(streamBetweenNodes(ends, { variables, checkPrompt })).rejects.toMatchObject(unapproved);
 });
 
-test("a timeout while waiting for the approval names the URL", async () => {
+test("a timeout while waiting for Tailscale SSH approval gives an error with the approval URL", async () => {
   const timeout = new AbortController();
   const checkPrompt = { interactive: true, show: () => timeout.abort() };
   await expect(runScript(target, "", { variables, checkPrompt, signal: timeout.signal })).rejects.toMatchObject(
@@ -70,7 +70,7 @@ test("a timeout while waiting for the approval names the URL", async () => {
   );
 });
 
-test("any other failure of the login is left to Terraform", async () => {
+test("the SSH approval check before a deploy ignores other login failures, which Terraform reports later", async () => {
   writeFileSync(join(folder, "ssh"), "#!/bin/sh\nexit 255\n");
   await expect(approveSshChecks([target], { variables })).resolves.toBeUndefined();
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { Port } from "../../contracts/units";
 import { sshArguments } from "../../scripts/systems/ssh";
 
-test("settings for interactive logins neither replace the command nor weaken the pinned host key", () => {
+test("an operator's ssh config for interactive logins neither replaces gvfx's remote command nor bypasses the pinned host key", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-ssh-config-"));
   const config = join(folder, "config");
   writeFileSync(

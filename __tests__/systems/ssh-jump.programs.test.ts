@@ -13,7 +13,7 @@ exit 255`;
 const checkout = new Checkout();
 afterAll(checkout.remove);
 
-test("gvfx logs names the jump host", async () => {
+test("when the jump host's SSH host key has changed, the error of `gvfx logs` names the jump host", async () => {
   const input = { ...withRealMachines(production), name: "live", backend: { kind: "local", folder: "state" } };
   checkout.write("gvfx.live.ts", `export default ${JSON.stringify(input)};`);
   checkout.variables.GVFX_ENV = "live";

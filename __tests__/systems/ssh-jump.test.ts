@@ -19,6 +19,6 @@ test.each([
     /refused/,
   ],
   ["the node's key changed", changed("node"), "host-key", /^node shows/],
-])("an SSH failure through a jump host is classified when %s", (_, stderr, reason, message) =>
+])("an SSH failure through a jump host gets the expected reason and message when %s", (_, stderr, reason, message) =>
   expect(classifySshFailure(target, 255, stderr)).toMatchObject({ reason, message: expect.stringMatching(message) }),
 );

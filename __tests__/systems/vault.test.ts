@@ -16,7 +16,7 @@ const client = () => new VaultClient(vault.url, {}, "token");
 const written = () => JSON.parse(vault.requests.at(-1)!.body) as unknown;
 const metadata = { created_time: "2026-12-23T05:32:45Z", custom_metadata: null, destroyed: false };
 
-test("a secret that was deleted is written again, as its next version", async () => {
+test("writing a deleted Vault secret creates its next version, using the deleted version for check-and-set", async () => {
   answer = { status: 404, body: { data: { data: null, metadata: { ...metadata, version: 3 } } } };
   const gone = await client().readSecret("gvfx", "app/worker");
   expect(gone).toEqual({ fields: {}, version: 3, deleted: true, destroyed: false });
@@ -25,12 +25,12 @@ test("a secret that was deleted is written again, as its next version", async ()
   expect(written()).toEqual({ options: { cas: 3 }, data: { API_TOKEN: "new" } });
 });
 
-test("an empty path has no secret", async () => {
+test("reading a Vault path at which no secret was ever written returns undefined", async () => {
   answer = { status: 404, body: { errors: [] } };
   expect(await client().readSecret("gvfx", "app/worker")).toBeUndefined();
 });
 
-test("numbers are read, and other non-string values are preserved", async () => {
+test("a secret's numeric fields are read as strings, and its non-string fields are preserved when another field is written", async () => {
   const data = { TELEGRAM_API_ID: 12345678, nested: { of: ["others"] }, on: true, API_TOKEN: "a" };
   answer = { status: 200, body: { data: { data, metadata: { ...metadata, version: 1 } } } };
   const before = await client().readSecret("gvfx", "app/trading");
@@ -39,7 +39,7 @@ test("numbers are read, and other non-string values are preserved", async () => 
   expect(written()).toEqual({ options: { cas: 1 }, data: { ...data, API_TOKEN: "b" } });
 });
 
-describe("over a double of a standby that redirects to the active server", () => {
+describe("with a simulated Vault standby that redirects to the active server", () => {
   let standby: Server;
   let address: string;
   beforeEach(async () => {
@@ -49,7 +49,7 @@ describe("over a double of a standby that redirects to the active server", () =>
   });
   afterEach(() => once(standby.close(), "close"));
 
-  test("a write arrives with its token, namespace and body", async () => {
+  test("a write reaches the active server with its token, namespace and body", async () => {
     answer = { status: 200 };
     await new VaultClient(address, {}, "token", "team").writeSecret("gvfx", "app/api", { A: "b" }, undefined);
     expect(written()).toEqual({ options: { cas: 0 }, data: { A: "b" } });

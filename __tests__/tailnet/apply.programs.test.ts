@@ -50,182 +50,188 @@ function tailnetDouble(policy: string): TailnetApiDouble {
   return api;
 }
 
-describeUnless(skipped, "applied by the real provider to a double of Tailscale's API", () => {
-  let api: TailnetApiDouble;
-  let baseUrl: string;
-  const start = async (policy: string): Promise<void> => {
-    api = tailnetDouble(policy);
-    baseUrl = await api.start();
-    folder.write("cdk.tf.json", synthesize(PRODUCTION, { baseUrl }));
-  };
-  const plan = (): Promise<{ status: number | null; output: string }> =>
-    folder.run("plan", "-detailed-exitcode", "-input=false");
-  const apply = async (): Promise<string> => {
-    const { status, output } = await folder.run("apply", "-auto-approve", "-input=false");
-    expect(status === 0 ? "" : output).toBe("");
-    return output;
-  };
-
-  beforeEach(() => folder.discardState());
-  afterEach(() => api.stop());
-  afterAll(() => folder.remove());
-
-  test("one apply creates everything, and the next plan is empty", async () => {
-    await start(LIVE);
-    const output = await apply();
-    expect(output).not.toContain("tskey-auth-double");
-    const policy = JSON.parse(api.policy) as Record<string, unknown[]>;
-    const ours = renderedPolicy(tailnetPolicy(PRODUCTION));
-    expect(policy.grants).toEqual([{ src: ["autogroup:member"], dst: ["tag:nas"], ip: ["tcp:443"] }, ...ours.grants]);
-    expect(policy.tests).toEqual(ours.tests);
-    expect(
-      api.devices.map(({ hostname, tags, keyExpiryDisabled }) => ({
-        hostname,
-        tags: tags?.toSorted(),
-        keyExpiryDisabled,
-      })),
-    ).toEqual([
-      {
-        hostname: "server-1",
-        tags: ["tag:gvfx-app", "tag:gvfx-db", "tag:gvfx-server", "tag:printer"],
-        keyExpiryDisabled: true,
-      },
-      { hostname: "server-2", tags: ["tag:gvfx-app", "tag:gvfx-server"], keyExpiryDisabled: true },
-      { hostname: "witness", tags: ["tag:gvfx-server", "tag:gvfx-witness"], keyExpiryDisabled: false },
-    ]);
-    expect(api.splitDns).toEqual({ consul: ["100.64.0.11", "100.64.0.12"] });
-    expect(await folder.resource("terraform_data.certificate")).toMatchObject({
-      triggers_replace: { address: "100.64.0.13" },
-    });
-    expect(await plan()).toMatchObject({ status: 0 });
-
-    // Tailscale deletes a used key. That must not cause any replacement.
-    api.keys.clear();
-    expect(await plan()).toMatchObject({ status: 0 });
-  });
-
-  test("the policy as it was found is kept, and a later hand edit of others' rules is neither undone nor reformatted", async () => {
-    await start(LIVE);
-    await apply();
-    const edited = api.policy
-      .replace('"tcp:443"', '"tcp:443", "tcp:445"')
-      .replace('{"', '{ // the NAS speaks SMB now\n"');
-    api.policy = edited;
-    const { status, output } = await plan();
-    expect(`${status} ${/Plan: .*|No changes\./.exec(output)?.[0] ?? output}`).toBe("0 No changes.");
-    expect(api.policy).toBe(edited);
-    expect(JSON.stringify(await folder.resource("terraform_data.tailnet_policy-as-found"))).toContain(
-      "// What the family uses.",
-    );
-  });
-
-  test("an in-place change to the witness's machine leaves its address, and the references to it, unchanged", async () => {
-    await start(LIVE);
-    await apply();
-    folder.write("cdk.tf.json", synthesize(PRODUCTION, { baseUrl, label: "second" }));
-    const { output } = await plan();
-    expect(/Plan: .*/.exec(output)?.[0]).toBe("Plan: 0 to add, 1 to change, 0 to destroy.");
-  });
-
-  test("destroy leaves the policy in place: a reset would allow everything", async () => {
-    await start(LIVE);
-    await apply();
-    const before = api.policy;
-    expect(await folder.run("destroy", "-auto-approve", "-input=false")).toMatchObject({ status: 0 });
-    expect(api.policy).toBe(before);
-  });
-
-  test.each([
-    [
-      "a rule that opens the nodes is refused at plan",
-      ALLOW_ALL,
-      (): void => undefined,
-      ['{"dst":["*"],"ip":["*"],"src":["*"]}'],
-    ],
-    [
-      "a policy without rules, which allows everything, is refused at plan",
-      '{"groups": {}}',
-      (): void => undefined,
-      ['"grants"', '"acls"'],
-    ],
-    [
-      "a node with another address than the environment says is refused at plan",
-      LIVE,
-      (): void => void (api.devices[1] = device("server-2", ["100.64.0.99"])),
-      ["100.64.0.12", "100.64.0.99", "nodes[].tailnetAddress"],
-    ],
-  ] as const)("%s", async (_name, policy, alter, said) => {
-    await start(policy);
-    alter();
-    const { status, output } = await plan();
-    const words = output.replaceAll(/[│╷╵\s]+/g, " ");
-    expect(status).toBe(1);
-    for (const part of said) expect(words).toContain(part);
-    expect(api.changes).toEqual([]);
-  });
-
-  describe("with three existing machines", () => {
-    const OWN_DEVICES = JSON.stringify({
-      TagOwners: { "tag:printer": ["autogroup:admin"] },
-      Grants: [{ Src: ["autogroup:member"], Dst: ["autogroup:self"], IP: ["*"] }],
-    });
-    const startColocated = async (policy: string, oauthClientTag?: string): Promise<void> => {
-      await start(policy);
-      api.devices.push(device("witness", ["100.64.0.13"], ["tag:printer"]));
-      const environment = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, oauthClientTag } };
-      folder.write("cdk.tf.json", synthesize(environment, { baseUrl }));
+describeUnless(
+  skipped,
+  "the tailnet resources, applied by the real Terraform provider to a simulated Tailscale API",
+  () => {
+    let api: TailnetApiDouble;
+    let baseUrl: string;
+    const start = async (policy: string): Promise<void> => {
+      api = tailnetDouble(policy);
+      baseUrl = await api.start();
+      folder.write("cdk.tf.json", synthesize(PRODUCTION, { baseUrl }));
     };
-    const words = (output: string): string => output.replaceAll(/[│╷╵\s]+/g, " ");
+    const plan = (): Promise<{ status: number | null; output: string }> =>
+      folder.run("plan", "-detailed-exitcode", "-input=false");
+    const apply = async (): Promise<string> => {
+      const { status, output } = await folder.run("apply", "-auto-approve", "-input=false");
+      expect(status === 0 ? "" : output).toBe("");
+      return output;
+    };
 
-    test("the witness keeps its own tags and needs no auth key, and a warning names once the rules that tagging disables", async () => {
-      await startColocated(OWN_DEVICES);
-      expect(words(await apply())).toMatch(/user identity of server-2\..*\{"Dst":\["autogroup:self"\]/);
-      expect(api.devices[2]).toMatchObject({ keyExpiryDisabled: true });
-      expect(api.devices[2].tags?.toSorted()).toEqual(["tag:gvfx-witness", "tag:nomad-server", "tag:printer"]);
-      expect(api.keys.size).toBe(0);
-      const next = await plan();
-      expect([next.status, next.output.includes("Warning")]).toEqual([0, false]);
+    beforeEach(() => folder.discardState());
+    afterEach(() => api.stop());
+    afterAll(() => folder.remove());
+
+    test("one apply creates everything, and the next plan is empty", async () => {
+      await start(LIVE);
+      const output = await apply();
+      expect(output).not.toContain("tskey-auth-double");
+      const policy = JSON.parse(api.policy) as Record<string, unknown[]>;
+      const ours = renderedPolicy(tailnetPolicy(PRODUCTION));
+      expect(policy.grants).toEqual([{ src: ["autogroup:member"], dst: ["tag:nas"], ip: ["tcp:443"] }, ...ours.grants]);
+      expect(policy.tests).toEqual(ours.tests);
+      expect(
+        api.devices.map(({ hostname, tags, keyExpiryDisabled }) => ({
+          hostname,
+          tags: tags?.toSorted(),
+          keyExpiryDisabled,
+        })),
+      ).toEqual([
+        {
+          hostname: "server-1",
+          tags: ["tag:gvfx-app", "tag:gvfx-db", "tag:gvfx-server", "tag:printer"],
+          keyExpiryDisabled: true,
+        },
+        { hostname: "server-2", tags: ["tag:gvfx-app", "tag:gvfx-server"], keyExpiryDisabled: true },
+        { hostname: "witness", tags: ["tag:gvfx-server", "tag:gvfx-witness"], keyExpiryDisabled: false },
+      ]);
+      expect(api.splitDns).toEqual({ consul: ["100.64.0.11", "100.64.0.12"] });
+      expect(await folder.resource("terraform_data.certificate")).toMatchObject({
+        triggers_replace: { address: "100.64.0.13" },
+      });
+      expect(await plan()).toMatchObject({ status: 0 });
+
+      // Tailscale deletes a used key. That must not cause any replacement.
+      api.keys.clear();
+      expect(await plan()).toMatchObject({ status: 0 });
     });
 
-    test("an OAuth client that does not own a node's other tag is refused at plan", async () => {
-      await startColocated(OWN_DEVICES, "tag:automation");
+    test("the original policy is saved in the state, and a later manual edit of unrelated rules is neither reverted nor reformatted", async () => {
+      await start(LIVE);
+      await apply();
+      const edited = api.policy
+        .replace('"tcp:443"', '"tcp:443", "tcp:445"')
+        .replace('{"', '{ // the NAS speaks SMB now\n"');
+      api.policy = edited;
       const { status, output } = await plan();
-      expect(status).toBe(1);
-      expect(words(output)).toContain("witness already has tag:printer, which the OAuth client's tag:automation");
+      expect(`${status} ${/Plan: .*|No changes\./.exec(output)?.[0] ?? output}`).toBe("0 No changes.");
+      expect(api.policy).toBe(edited);
+      expect(JSON.stringify(await folder.resource("terraform_data.tailnet_policy-as-found"))).toContain(
+        "// What the family uses.",
+      );
     });
 
-    test("a rule that opens a node through a tag that it already has is refused at plan", async () => {
-      await startColocated('{"acls": [{"action": "accept", "src": ["autogroup:member"], "dst": ["tag:printer:22"]}]}');
+    test("an in-place change to the witness's machine leaves its address, and the references to it, unchanged", async () => {
+      await start(LIVE);
+      await apply();
+      folder.write("cdk.tf.json", synthesize(PRODUCTION, { baseUrl, label: "second" }));
+      const { output } = await plan();
+      expect(/Plan: .*/.exec(output)?.[0]).toBe("Plan: 0 to add, 1 to change, 0 to destroy.");
+    });
+
+    test("destroy leaves the policy in place: a reset would allow everything", async () => {
+      await start(LIVE);
+      await apply();
+      const before = api.policy;
+      expect(await folder.run("destroy", "-auto-approve", "-input=false")).toMatchObject({ status: 0 });
+      expect(api.policy).toBe(before);
+    });
+
+    test.each([
+      [
+        "a rule that opens the nodes is refused at plan",
+        ALLOW_ALL,
+        (): void => undefined,
+        ['{"dst":["*"],"ip":["*"],"src":["*"]}'],
+      ],
+      [
+        "a policy without rules, which allows everything, is refused at plan",
+        '{"groups": {}}',
+        (): void => undefined,
+        ['"grants"', '"acls"'],
+      ],
+      [
+        "a node with another address than the environment says is refused at plan",
+        LIVE,
+        (): void => void (api.devices[1] = device("server-2", ["100.64.0.99"])),
+        ["100.64.0.12", "100.64.0.99", "nodes[].tailnetAddress"],
+      ],
+    ] as const)("%s", async (_name, policy, alter, said) => {
+      await start(policy);
+      alter();
       const { status, output } = await plan();
+      const words = output.replaceAll(/[│╷╵\s]+/g, " ");
       expect(status).toBe(1);
-      expect(words(output)).toContain("opens tcp:22 on server-1, witness");
+      for (const part of said) expect(words).toContain(part);
+      expect(api.changes).toEqual([]);
     });
-  });
 
-  test("a former witness of the same name is not mistaken for the new one", async () => {
-    await start(LIVE);
-    api.onKey = () => undefined;
-    api.devices.push(device("witness", ["100.64.0.77"]));
-    const { status, output } = await folder.run("apply", "-auto-approve", "-input=false");
-    expect(status).toBe(1);
-    expect(output).toContain("(100.64.0.77)");
-  });
+    describe("with three existing machines", () => {
+      const OWN_DEVICES = JSON.stringify({
+        TagOwners: { "tag:printer": ["autogroup:admin"] },
+        Grants: [{ Src: ["autogroup:member"], Dst: ["autogroup:self"], IP: ["*"] }],
+      });
+      const startColocated = async (policy: string, oauthClientTag?: string): Promise<void> => {
+        await start(policy);
+        api.devices.push(device("witness", ["100.64.0.13"], ["tag:printer"]));
+        const environment = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, oauthClientTag } };
+        folder.write("cdk.tf.json", synthesize(environment, { baseUrl }));
+      };
+      const words = (output: string): string => output.replaceAll(/[│╷╵\s]+/g, " ");
 
-  test("a policy whose own tests fail is refused by Tailscale and nothing changes", async () => {
-    await start(LIVE);
-    const broken = synthesize(productionWith({}));
-    const ours = broken.locals.tailnet_ours as { grants: unknown[] };
-    folder.write(
-      "cdk.tf.json",
-      JSON.parse(
-        JSON.stringify(broken)
-          .replaceAll("http://127.0.0.1:1", baseUrl)
-          .replace(JSON.stringify(ours.grants), JSON.stringify(ours.grants.slice(1))),
-      ),
-    );
-    const { status, output } = await folder.run("apply", "-auto-approve", "-input=false");
-    expect(status).toBe(1);
-    expect(output).toContain("test(s) failed");
-    expect(api.policy).toBe(LIVE);
-  });
-});
+      test("the witness keeps its existing tags and needs no auth key, and only the first apply warns about rules that tagging disables", async () => {
+        await startColocated(OWN_DEVICES);
+        expect(words(await apply())).toMatch(/user identity of server-2\..*\{"Dst":\["autogroup:self"\]/);
+        expect(api.devices[2]).toMatchObject({ keyExpiryDisabled: true });
+        expect(api.devices[2].tags?.toSorted()).toEqual(["tag:gvfx-witness", "tag:nomad-server", "tag:printer"]);
+        expect(api.keys.size).toBe(0);
+        const next = await plan();
+        expect([next.status, next.output.includes("Warning")]).toEqual([0, false]);
+      });
+
+      test("the plan fails if a node already has a tag that the OAuth client does not own", async () => {
+        await startColocated(OWN_DEVICES, "tag:automation");
+        const { status, output } = await plan();
+        expect(status).toBe(1);
+        expect(words(output)).toContain("witness already has tag:printer, which the OAuth client's tag:automation");
+      });
+
+      test("the plan fails if an existing rule grants access to a node through a tag that the node already has", async () => {
+        await startColocated(
+          '{"acls": [{"action": "accept", "src": ["autogroup:member"], "dst": ["tag:printer:22"]}]}',
+        );
+        const { status, output } = await plan();
+        expect(status).toBe(1);
+        expect(words(output)).toContain("opens tcp:22 on server-1, witness");
+      });
+    });
+
+    test("the apply fails if the only device with the witness's name is an older one, instead of using that device's address", async () => {
+      await start(LIVE);
+      api.onKey = () => undefined;
+      api.devices.push(device("witness", ["100.64.0.77"]));
+      const { status, output } = await folder.run("apply", "-auto-approve", "-input=false");
+      expect(status).toBe(1);
+      expect(output).toContain("(100.64.0.77)");
+    });
+
+    test("a policy whose own tests fail is refused by Tailscale and nothing changes", async () => {
+      await start(LIVE);
+      const broken = synthesize(productionWith({}));
+      const ours = broken.locals.tailnet_ours as { grants: unknown[] };
+      folder.write(
+        "cdk.tf.json",
+        JSON.parse(
+          JSON.stringify(broken)
+            .replaceAll("http://127.0.0.1:1", baseUrl)
+            .replace(JSON.stringify(ours.grants), JSON.stringify(ours.grants.slice(1))),
+        ),
+      );
+      const { status, output } = await folder.run("apply", "-auto-approve", "-input=false");
+      expect(status).toBe(1);
+      expect(output).toContain("test(s) failed");
+      expect(api.policy).toBe(LIVE);
+    });
+  },
+);

@@ -37,7 +37,7 @@ test.each([
 });
 
 test.each([0, 1, 2, 3, 4, 5, 6, 7])(
-  "nothing is cut off while nodes are tagged one by one (tagged: mask %i)",
+  "cluster and operator connections stay allowed while only some nodes are tagged (bitmask of tagged nodes: %i)",
   (mask) => {
     const nodes = NODES.map(({ address, known }, i) => [address, ...(mask & (1 << i) ? known : [])]);
     const gossip = ["tcp:8301", "udp:8301"];
@@ -57,7 +57,7 @@ test.each([
   [USERS, ["tcp:22", "tcp:8500", "tcp:8300", "tcp:4646", "tcp:5432"]],
   [CLIENT, ["tcp:22", "tcp:4646", "tcp:4648", "tcp:5432", "tcp:3210", "tcp:20000"]],
   [LAPTOP, ["tcp:22", "tcp:4646", "tcp:8300", "tcp:9000"]],
-])("%s is denied %j on the data node", (src, paths) => {
+])("the tailnet policy denies the source %s access to the ports %j on the data node", (src, paths) => {
   expect(paths.filter((path) => reaches([src], [NODES[0].address, ...NODES[0].known], path))).toEqual([]);
 });
 
@@ -68,7 +68,7 @@ test("Consul's API is granted on the port of consul.address", () => {
     expect(mayReach(policy, src, "100.64.0.13", "tcp", 18_500)).toBe(true);
 });
 
-test("the policy's tests expect no denial of access that the operator's laptop has as the legacy host", () => {
+test("when the operator's laptop is the legacy host, the policy's tests do not expect operators to be denied the legacy host's ports", () => {
   const { tests, tagOwners } = renderedPolicy(POLICY);
   const denied = tests.filter(({ src }) => src === OPERATORS).flatMap(({ deny = [] }) => deny);
   expect(denied).toContain("tag:gvfx-db:9000");
@@ -76,7 +76,7 @@ test("the policy's tests expect no denial of access that the operator's laptop h
   expect(JSON.stringify([tests, tagOwners])).not.toContain("tag:gvfx-legacy");
 });
 
-test("foundation tags all three machines with the plan's names, and nothing else needs a tag or a key", () => {
+test("the foundation stack gives all three existing machines the configured tags, and creates no auth key", () => {
   expect(requiredTags(COLOCATED).map(({ name, tags, taggedBy }) => [name, taggedBy, ...tags].join(" "))).toEqual([
     "server-1 foundation tag:nomad-server tag:nomad-client tag:gvfx-app tag:gvfx-db",
     "server-2 foundation tag:nomad-server tag:nomad-client tag:gvfx-app",
@@ -89,19 +89,19 @@ test("foundation tags all three machines with the plan's names, and nothing else
   expect(requiredScopes(PRODUCTION)).toContain("auth_keys");
 });
 
-test("two roles cannot share a tag", () => {
+test("an environment that gives two roles the same tag in tailnet.tags is refused", () => {
   const tags = { server: "tag:nomad", client: "tag:nomad", app: "tag:app", db: "tag:db" };
   expect(() => colocatedWith("tailnet", { tags })).toThrow(/tailnet\.tags/);
 });
 
-test("users are email addresses, GitHub and passkey logins, or headscale's names", () => {
+test("an operator's login must be an email address, a GitHub or passkey login, or a headscale user name", () => {
   const operators = ["a@example.com", "Some-One@github", "b@passkey", "c@"];
   expect(tailnetPolicy(productionWith({ operators })).groups[OPERATORS]).toEqual(operators);
   for (const login of ["nobody", "a@gitub", "@github", "a b@github"])
     expect(() => productionWith({ operators: [login] })).toThrow(/name@github/);
 });
 
-describe("the access drill", () => {
+describe("the drill that tests tailnet access between machines", () => {
   const operator = { name: "this machine", address: "", known: [OPERATORS] };
   const attempts = (from: (typeof MACHINES)[number]): Record<string, boolean> =>
     Object.fromEntries(
@@ -115,7 +115,7 @@ describe("the access drill", () => {
     expect(MACHINES.map(({ name }) => name)).toEqual(["server-1", "server-2", "witness", "legacy", "client-1"]);
   });
 
-  test("expects grants by address, and no denial where the operator's own rules apply", () => {
+  test("expects access that is granted by IP address to succeed, and skips ports that the operator's own rules may allow", () => {
     const fromOperator = attempts(operator);
     expect(fromOperator).toMatchObject({ "witness:8500": true, "legacy:22": true, "server-1:5432": false });
     expect(fromOperator).not.toHaveProperty(["legacy:9"]);

@@ -4,7 +4,7 @@ import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraf
 import { plannedOutputs } from "./support/stack";
 
 describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "mergeLocals, evaluated by Terraform", () => {
-  test("replaces the grants of its tags, keeps the others, and lists those that open a node", async () => {
+  test("replaces the grants to the platform's tags, keeps other grants, and lists those that give access to a platform node", async () => {
     const current = { src: ["group:users"], dst: ["tag:own"], ip: ["tcp:443"] };
     const outdated = { ...current, ip: ["tcp:80"] };
     const unrelated = { src: ["*"], dst: ["tag:nas"], ip: ["*"] };

@@ -126,157 +126,164 @@ interface Policy extends Json {
   readonly tagOwners: Json;
 }
 
-describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, evaluated by Terraform", () => {
-  let folder: TerraformFolder;
-  let outputs: Record<string, unknown>;
-  const policy = (name: string): Policy => JSON.parse(outputs[name] as string) as Policy;
+describeUnless(
+  hasTerraform ? undefined : "terraform is not on PATH",
+  "merging the platform's rules into an existing tailnet policy, evaluated by Terraform",
+  () => {
+    let folder: TerraformFolder;
+    let outputs: Record<string, unknown>;
+    const policy = (name: string): Policy => JSON.parse(outputs[name] as string) as Policy;
 
-  beforeAll(async () => {
-    folder = new TerraformFolder();
-    const older = productionWith(
-      { userGroup: "group:gvfx-users", userGroupMembers: ["trader@example.com"], exitNodeTag: "tag:exit-frankfurt" },
-      { ports: { ...PRODUCTION.ports, postgres: 5433 } },
-    );
-    folder.write("production/main.tf.json", mergeModule(PRODUCTION));
-    folder.write("older/main.tf.json", mergeModule(older));
-    const egress = {
-      exitNodes: ["witness" as const],
-      addresses: ["198.51.100.7"],
-      addressServices: ["https://api.ipify.org"],
-    };
-    folder.write("leaving/main.tf.json", mergeModule(productionWith({}, { egress })));
-    folder.write("staging/main.tf.json", mergeModule(STAGING));
-    const call = (source: string, json: string, hujson = json): Json => ({ source: `./${source}`, json, hujson });
-    const cases = (prefix: string, lives: Readonly<Record<string, unknown>>): Record<string, Json> =>
-      Object.fromEntries(
-        Object.values(lives).map((live, i) => [`${prefix}${i}`, call("production", JSON.stringify(live))]),
+    beforeAll(async () => {
+      folder = new TerraformFolder();
+      const older = productionWith(
+        { userGroup: "group:gvfx-users", userGroupMembers: ["trader@example.com"], exitNodeTag: "tag:exit-frankfurt" },
+        { ports: { ...PRODUCTION.ports, postgres: 5433 } },
       );
-    const modules: Record<string, Json> = {
-      once: call("production", JSON.stringify(OPERATORS_OWN)),
-      twice: call("production", "${module.once.policy}"),
-      commented: call("production", "${module.once.policy}", "${module.once.policy} // reviewed\n"),
-      production_staging: call("staging", "${module.once.policy}"),
-      production_staging_production: call("production", "${module.production_staging.policy}"),
-      staging: call("staging", JSON.stringify(OPERATORS_OWN)),
-      staging_production: call("production", "${module.staging.policy}"),
-      staging_production_staging: call("staging", "${module.staging_production.policy}"),
-      older: call("older", JSON.stringify(OPERATORS_OWN)),
-      leaving: call("leaving", JSON.stringify(OPERATORS_OWN)),
-      leaving_twice: call("leaving", "${module.leaving.policy}"),
-      left_no_more: call("production", "${module.leaving.policy}"),
-      leaving_first: call("leaving", JSON.stringify({ grants: [] })),
-      upgraded: call("production", "${module.older.policy}"),
-      ...cases("wide", WIDE),
-      ...cases("harmless", HARMLESS),
-    };
-    folder.write("main.tf.json", {
-      module: modules,
-      output: Object.fromEntries(
-        Object.keys(modules).flatMap((name) => [
-          [name, { value: `\${module.${name}.policy}` }],
-          [`${name}_wide`, { value: `\${module.${name}.wide}` }],
-        ]),
-      ),
-    });
-    outputs = await plannedOutputs(folder);
-  });
-  afterAll(() => folder.remove());
-
-  test("sections that are not merged stay as they are", () => {
-    const merged = policy("once");
-    const others = Object.keys(OPERATORS_OWN).filter(
-      (section) => !["grants", "tests", "groups", "tagOwners"].includes(section),
-    ) as (keyof typeof OPERATORS_OWN)[];
-    expect(others).toEqual(["acls", "hosts", "ssh", "nodeAttrs", "autoApprovers", "postures", "somethingNew"]);
-    for (const section of others) expect(merged[section]).toEqual(OPERATORS_OWN[section]);
-  });
-
-  test("others' grants, tests, groups and tag owners stay, even those with the same prefix as ours", () => {
-    const { grants, tests, groups, tagOwners } = policy("once");
-    expect(grants.slice(0, 4)).toEqual([0, 1, 3, 4].map((i) => OPERATORS_OWN.grants[i]));
-    expect(tests.slice(0, 2)).toEqual([0, 2].map((i) => OPERATORS_OWN.tests[i]));
-    expect(groups["group:family"]).toEqual(["mum@example.com"]);
-    expect(tagOwners).toMatchObject({ "tag:nas": ["autogroup:admin"], "tag:gvfx-other": ["autogroup:admin"] });
-  });
-
-  test("our entries appear once, and replace the previous ones for our tags", () => {
-    const ours = renderedPolicy(tailnetPolicy(PRODUCTION));
-    const { grants, tests, groups, tagOwners } = policy("once");
-    expect(grants.slice(4)).toEqual(ours.grants);
-    expect(tests.slice(2)).toEqual(ours.tests);
-    expect(groups).toMatchObject(ours.groups);
-    expect(tagOwners).toMatchObject(ours.tagOwners);
-  });
-
-  test("the witness is approved beside others' exit nodes when it is an exit node", () => {
-    const nodes = (name: string) => (policy(name).autoApprovers as { exitNode: string[] } | undefined)?.exitNode;
-    expect([nodes("leaving"), nodes("leaving_first")]).toEqual([["tag:nas", "tag:gvfx-witness"], ["tag:gvfx-witness"]]);
-    expect(outputs.leaving_twice).toBe(outputs.leaving);
-    expect([nodes("left_no_more"), nodes("harmless0")]).toEqual([["tag:nas"], undefined]);
-  });
-
-  test("the candidate that doctor validates is what Terraform posts", () => {
-    expect(candidatePolicy(PRODUCTION, OPERATORS_OWN)).toEqual(policy("once"));
-    expect(candidatePolicy(PRODUCTION, policy("older"))).toEqual(policy("upgraded"));
-  });
-
-  test("merging twice changes nothing", () => {
-    expect(outputs.twice).toBe(outputs.once);
-  });
-
-  test("an earlier version's grants to our tags are removed by the next version", () => {
-    expect(policy("older").grants).toContainEqual({
-      src: ["tag:gvfx-app"],
-      dst: ["tag:gvfx-db"],
-      ip: ["tcp:5433", "tcp:9000"],
-    });
-    expect(JSON.stringify(policy("upgraded"))).not.toContain("5433");
-  });
-
-  test.each(["production_staging", "staging_production"])(
-    "merging in the order %s keeps the entries of both environments and of the operator",
-    (name) => {
-      for (const section of ["grants", "tests"] as const) {
-        const both = [PRODUCTION, STAGING].flatMap(
-          (environment): readonly unknown[] => renderedPolicy(tailnetPolicy(environment))[section],
+      folder.write("production/main.tf.json", mergeModule(PRODUCTION));
+      folder.write("older/main.tf.json", mergeModule(older));
+      const egress = {
+        exitNodes: ["witness" as const],
+        addresses: ["198.51.100.7"],
+        addressServices: ["https://api.ipify.org"],
+      };
+      folder.write("leaving/main.tf.json", mergeModule(productionWith({}, { egress })));
+      folder.write("staging/main.tf.json", mergeModule(STAGING));
+      const call = (source: string, json: string, hujson = json): Json => ({ source: `./${source}`, json, hujson });
+      const cases = (prefix: string, lives: Readonly<Record<string, unknown>>): Record<string, Json> =>
+        Object.fromEntries(
+          Object.values(lives).map((live, i) => [`${prefix}${i}`, call("production", JSON.stringify(live))]),
         );
-        const kept = OPERATORS_OWN[section].filter((entry) =>
-          policy("once")[section].some((other) => isDeepStrictEqual(other, entry)),
-        );
-        expect(policy(name)[section]).toHaveLength(both.length + kept.length);
-        expect(policy(name)[section]).toEqual(expect.arrayContaining([...both, ...kept]));
-      }
-      expect(policy(name).tagOwners).toMatchObject({
-        ...tailnetPolicy(PRODUCTION).tagOwners,
-        ...tailnetPolicy(STAGING).tagOwners,
+      const modules: Record<string, Json> = {
+        once: call("production", JSON.stringify(OPERATORS_OWN)),
+        twice: call("production", "${module.once.policy}"),
+        commented: call("production", "${module.once.policy}", "${module.once.policy} // reviewed\n"),
+        production_staging: call("staging", "${module.once.policy}"),
+        production_staging_production: call("production", "${module.production_staging.policy}"),
+        staging: call("staging", JSON.stringify(OPERATORS_OWN)),
+        staging_production: call("production", "${module.staging.policy}"),
+        staging_production_staging: call("staging", "${module.staging_production.policy}"),
+        older: call("older", JSON.stringify(OPERATORS_OWN)),
+        leaving: call("leaving", JSON.stringify(OPERATORS_OWN)),
+        leaving_twice: call("leaving", "${module.leaving.policy}"),
+        left_no_more: call("production", "${module.leaving.policy}"),
+        leaving_first: call("leaving", JSON.stringify({ grants: [] })),
+        upgraded: call("production", "${module.older.policy}"),
+        ...cases("wide", WIDE),
+        ...cases("harmless", HARMLESS),
+      };
+      folder.write("main.tf.json", {
+        module: modules,
+        output: Object.fromEntries(
+          Object.keys(modules).flatMap((name) => [
+            [name, { value: `\${module.${name}.policy}` }],
+            [`${name}_wide`, { value: `\${module.${name}.wide}` }],
+          ]),
+        ),
       });
-      expect(policy(name).groups).toMatchObject({
-        ...tailnetPolicy(PRODUCTION).groups,
-        ...tailnetPolicy(STAGING).groups,
+      outputs = await plannedOutputs(folder);
+    });
+    afterAll(() => folder.remove());
+
+    test("leaves sections such as acls, hosts and ssh unchanged", () => {
+      const merged = policy("once");
+      const others = Object.keys(OPERATORS_OWN).filter(
+        (section) => !["grants", "tests", "groups", "tagOwners"].includes(section),
+      ) as (keyof typeof OPERATORS_OWN)[];
+      expect(others).toEqual(["acls", "hosts", "ssh", "nodeAttrs", "autoApprovers", "postures", "somethingNew"]);
+      for (const section of others) expect(merged[section]).toEqual(OPERATORS_OWN[section]);
+    });
+
+    test("keeps the grants, tests, groups and tag owners that the platform does not own, even if their tags share its prefix", () => {
+      const { grants, tests, groups, tagOwners } = policy("once");
+      expect(grants.slice(0, 4)).toEqual([0, 1, 3, 4].map((i) => OPERATORS_OWN.grants[i]));
+      expect(tests.slice(0, 2)).toEqual([0, 2].map((i) => OPERATORS_OWN.tests[i]));
+      expect(groups["group:family"]).toEqual(["mum@example.com"]);
+      expect(tagOwners).toMatchObject({ "tag:nas": ["autogroup:admin"], "tag:gvfx-other": ["autogroup:admin"] });
+    });
+
+    test("adds the platform's grants, tests, groups and tag owners once, replacing earlier ones for the platform's tags", () => {
+      const ours = renderedPolicy(tailnetPolicy(PRODUCTION));
+      const { grants, tests, groups, tagOwners } = policy("once");
+      expect(grants.slice(4)).toEqual(ours.grants);
+      expect(tests.slice(2)).toEqual(ours.tests);
+      expect(groups).toMatchObject(ours.groups);
+      expect(tagOwners).toMatchObject(ours.tagOwners);
+    });
+
+    test("adds the witness to the auto-approved exit nodes only while it is an exit node, and keeps the existing ones", () => {
+      const nodes = (name: string) => (policy(name).autoApprovers as { exitNode: string[] } | undefined)?.exitNode;
+      expect([nodes("leaving"), nodes("leaving_first")]).toEqual([
+        ["tag:nas", "tag:gvfx-witness"],
+        ["tag:gvfx-witness"],
+      ]);
+      expect(outputs.leaving_twice).toBe(outputs.leaving);
+      expect([nodes("left_no_more"), nodes("harmless0")]).toEqual([["tag:nas"], undefined]);
+    });
+
+    test("gives the same policy as the one that `gvfx doctor` computes for validation", () => {
+      expect(candidatePolicy(PRODUCTION, OPERATORS_OWN)).toEqual(policy("once"));
+      expect(candidatePolicy(PRODUCTION, policy("older"))).toEqual(policy("upgraded"));
+    });
+
+    test("merging twice changes nothing", () => {
+      expect(outputs.twice).toBe(outputs.once);
+    });
+
+    test("an earlier version's grants to our tags are removed by the next version", () => {
+      expect(policy("older").grants).toContainEqual({
+        src: ["tag:gvfx-app"],
+        dst: ["tag:gvfx-db"],
+        ip: ["tcp:5433", "tcp:9000"],
       });
-    },
-  );
+      expect(JSON.stringify(policy("upgraded"))).not.toContain("5433");
+    });
 
-  test("the other environment's deploy leaves no change for the next plan", () => {
-    expect(outputs.production_staging_production).toBe(outputs.production_staging);
-    expect(outputs.staging_production_staging).toBe(outputs.staging_production);
-  });
+    test.each(["production_staging", "staging_production"])(
+      "merging in the order %s keeps the entries of both environments and of the operator",
+      (name) => {
+        for (const section of ["grants", "tests"] as const) {
+          const both = [PRODUCTION, STAGING].flatMap(
+            (environment): readonly unknown[] => renderedPolicy(tailnetPolicy(environment))[section],
+          );
+          const kept = OPERATORS_OWN[section].filter((entry) =>
+            policy("once")[section].some((other) => isDeepStrictEqual(other, entry)),
+          );
+          expect(policy(name)[section]).toHaveLength(both.length + kept.length);
+          expect(policy(name)[section]).toEqual(expect.arrayContaining([...both, ...kept]));
+        }
+        expect(policy(name).tagOwners).toMatchObject({
+          ...tailnetPolicy(PRODUCTION).tagOwners,
+          ...tailnetPolicy(STAGING).tagOwners,
+        });
+        expect(policy(name).groups).toMatchObject({
+          ...tailnetPolicy(PRODUCTION).groups,
+          ...tailnetPolicy(STAGING).groups,
+        });
+      },
+    );
 
-  test("a policy that needs no change keeps its author's text, comments included", () => {
-    expect(outputs.commented).toBe(`${outputs.once as string} // reviewed\n`);
-  });
+    test("changes nothing when repeated for one environment after another environment has merged its rules", () => {
+      expect(outputs.production_staging_production).toBe(outputs.production_staging);
+      expect(outputs.staging_production_staging).toBe(outputs.staging_production);
+    });
 
-  test.each(Object.keys(WIDE).map((name, i) => [name, i] as const))(
-    "a rule that opens our nodes is named: %s",
-    (_name, i) => {
-      expect(outputs[`wide${i}_wide`]).toHaveLength(1);
-    },
-  );
+    test("a policy that needs no change keeps its author's text, comments included", () => {
+      expect(outputs.commented).toBe(`${outputs.once as string} // reviewed\n`);
+    });
 
-  test.each(Object.keys(HARMLESS).map((name, i) => [name, i] as const))(
-    "a rule that does not open our nodes is left alone: %s",
-    (_name, i) => {
-      expect(outputs[`harmless${i}_wide`]).toEqual([]);
-    },
-  );
-});
+    test.each(Object.keys(WIDE).map((name, i) => [name, i] as const))(
+      "reports an existing rule that gives access to the platform's nodes: %s",
+      (_name, i) => {
+        expect(outputs[`wide${i}_wide`]).toHaveLength(1);
+      },
+    );
+
+    test.each(Object.keys(HARMLESS).map((name, i) => [name, i] as const))(
+      "does not report an existing rule that gives no access to the platform's nodes: %s",
+      (_name, i) => {
+        expect(outputs[`harmless${i}_wide`]).toEqual([]);
+      },
+    );
+  },
+);

@@ -80,104 +80,109 @@ interface Result {
   readonly lapsing: string[];
 }
 
-describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the operator's rules", () => {
-  const withClient = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, oauthClientTag: "tag:automation" } };
-  const retired = { ...withClient, legacy: { ...COLOCATED.legacy, retired: true } };
-  const unlisted = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, userGroupMembers: [] } };
-  const WITH_USERS = { grants: [], groups: { "group:gvfx-users": ["mum@github"] } };
-  let folder: TerraformFolder;
-  let results: Record<string, Result>;
-  const policy = (name: string): Record<string, unknown[]> => JSON.parse(results[name].policy) as never;
+describeUnless(
+  hasTerraform ? undefined : "terraform is not on PATH",
+  "the operator's own rules in the tailnet policy",
+  () => {
+    const withClient = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, oauthClientTag: "tag:automation" } };
+    const retired = { ...withClient, legacy: { ...COLOCATED.legacy, retired: true } };
+    const unlisted = { ...COLOCATED, tailnet: { ...COLOCATED.tailnet, userGroupMembers: [] } };
+    const WITH_USERS = { grants: [], groups: { "group:gvfx-users": ["mum@github"] } };
+    let folder: TerraformFolder;
+    let results: Record<string, Result>;
+    const policy = (name: string): Record<string, unknown[]> => JSON.parse(results[name].policy) as never;
 
-  beforeAll(async () => {
-    folder = new TerraformFolder();
-    for (const [name, environment] of Object.entries({
-      colocated: withClient,
-      retired,
-      unlisted,
-      production: PRODUCTION,
-    }))
-      folder.write(`${name}/main.tf.json`, mergeModule(environment));
-    const call = (live: object | string, source = "colocated", devices: readonly object[] = DEVICES): object => {
-      const json = typeof live === "string" ? live : JSON.stringify(live);
-      return { source: `./${source}`, json, hujson: json, devices };
-    };
-    const tagged = DEVICES.map((device) => ({ ...device, tags: ["tag:nomad-server"] }));
-    const modules = {
-      once: call(EXISTING),
-      twice: call("${module.once.policy}", "colocated", tagged),
-      retired: call("${module.once.policy}", "retired"),
-      nobody: call({ grants: [] }, "unlisted"),
-      somebody: call(WITH_USERS, "unlisted"),
-      derived: call(grant("group:gvfx-operators", "tag:gvfx-server", "tcp:9100"), "production"),
-      ...Object.fromEntries(Object.values(REFUSED).map(([live], i) => [`refused${i}`, call(live)])),
-      ...Object.fromEntries(Object.values(KEPT).map((live, i) => [`kept${i}`, call(live)])),
-    };
-    folder.write("main.tf.json", {
-      module: modules,
-      output: Object.fromEntries(Object.keys(modules).map((name) => [name, { value: `\${module.${name}}` }])),
+    beforeAll(async () => {
+      folder = new TerraformFolder();
+      for (const [name, environment] of Object.entries({
+        colocated: withClient,
+        retired,
+        unlisted,
+        production: PRODUCTION,
+      }))
+        folder.write(`${name}/main.tf.json`, mergeModule(environment));
+      const call = (live: object | string, source = "colocated", devices: readonly object[] = DEVICES): object => {
+        const json = typeof live === "string" ? live : JSON.stringify(live);
+        return { source: `./${source}`, json, hujson: json, devices };
+      };
+      const tagged = DEVICES.map((device) => ({ ...device, tags: ["tag:nomad-server"] }));
+      const modules = {
+        once: call(EXISTING),
+        twice: call("${module.once.policy}", "colocated", tagged),
+        retired: call("${module.once.policy}", "retired"),
+        nobody: call({ grants: [] }, "unlisted"),
+        somebody: call(WITH_USERS, "unlisted"),
+        derived: call(grant("group:gvfx-operators", "tag:gvfx-server", "tcp:9100"), "production"),
+        ...Object.fromEntries(Object.values(REFUSED).map(([live], i) => [`refused${i}`, call(live)])),
+        ...Object.fromEntries(Object.values(KEPT).map((live, i) => [`kept${i}`, call(live)])),
+      };
+      folder.write("main.tf.json", {
+        module: modules,
+        output: Object.fromEntries(Object.keys(modules).map((name) => [name, { value: `\${module.${name}}` }])),
+      });
+      results = (await plannedOutputs(folder)) as Record<string, Result>;
     });
-    results = (await plannedOutputs(folder)) as Record<string, Result>;
-  });
-  afterAll(() => folder.remove());
+    afterAll(() => folder.remove());
 
-  test.each(Object.entries(REFUSED).map(([name, [, said]], i) => [name, said, i] as const))(
-    "are refused if they open the platform's nodes: %s",
-    (_name, said, i) => expect(results[`refused${i}`].wide).toEqual([expect.stringContaining(said)]),
-  );
+    test.each(Object.entries(REFUSED).map(([name, [, said]], i) => [name, said, i] as const))(
+      "are refused if they give access to the platform's ports on its nodes: %s",
+      (_name, said, i) => expect(results[`refused${i}`].wide).toEqual([expect.stringContaining(said)]),
+    );
 
-  test.each(Object.entries(KEPT).map(([name, live], i) => [name, live, i] as const))(
-    "are kept unchanged: %s",
-    (_name, live, i) => {
-      expect(results[`kept${i}`].wide).toEqual([]);
-      const { acls, grants = [] } = live as { acls?: object[]; grants?: object[] };
-      expect(policy(`kept${i}`).acls).toEqual(acls);
-      expect(policy(`kept${i}`).grants.slice(0, grants.length)).toEqual(grants);
-      expect(candidatePolicy(withClient, { ...live })).toEqual(policy(`kept${i}`));
-    },
-  );
-
-  test("a grant for an unrelated port stays where the tags are derived, too", () => {
-    expect(policy("derived").grants[0]).toMatchObject({ dst: ["tag:gvfx-server"], ip: ["tcp:9100"] });
-  });
-
-  test("a shared tag keeps its owners, grants and tests, and gains the OAuth client as an owner", () => {
-    const ours = renderedPolicy(tailnetPolicy(withClient));
-    expect(results.once.wide).toEqual([]);
-    expect(policy("once")).toMatchObject({
-      tagOwners: {
-        "tag:nomad-server": ["autogroup:admin", "tag:automation"],
-        "tag:gvfx-db": ["group:gvfx-operators", "tag:automation"],
+    test.each(Object.entries(KEPT).map(([name, live], i) => [name, live, i] as const))(
+      "are kept unchanged if they give no extra access to the platform's ports: %s",
+      (_name, live, i) => {
+        expect(results[`kept${i}`].wide).toEqual([]);
+        const { acls, grants = [] } = live as { acls?: object[]; grants?: object[] };
+        expect(policy(`kept${i}`).acls).toEqual(acls);
+        expect(policy(`kept${i}`).grants.slice(0, grants.length)).toEqual(grants);
+        expect(candidatePolicy(withClient, { ...live })).toEqual(policy(`kept${i}`));
       },
-      autoApprovers: { exitNode: ["tag:nas"] },
-      grants: [...EXISTING.Grants, ...ours.grants],
-      tests: [...EXISTING.Tests, ...ours.tests],
+    );
+
+    test("keep a grant for an unrelated port on a platform tag when the environment uses the default tag names", () => {
+      expect(policy("derived").grants[0]).toMatchObject({ dst: ["tag:gvfx-server"], ip: ["tcp:9100"] });
     });
-    expect(candidatePolicy(withClient, EXISTING)).toEqual(policy("once"));
-  });
 
-  test("a users' group without listed members keeps the policy's definition, or else is defined as empty and not tested", () => {
-    const asksForUsers = (name: string): boolean => JSON.stringify(policy(name).tests).includes("group:gvfx-users");
-    expect(policy("nobody").groups).toMatchObject({ "group:gvfx-users": [] });
-    expect(policy("somebody").groups).toMatchObject(WITH_USERS.groups);
-    expect([asksForUsers("nobody"), asksForUsers("somebody")]).toEqual([false, true]);
-    expect(candidatePolicy(unlisted, { grants: [] })).toEqual(policy("nobody"));
-    expect(candidatePolicy(unlisted, WITH_USERS)).toEqual(policy("somebody"));
-  });
+    test("keep the owners, grants and tests of a tag shared with the platform, and the OAuth client is added as an owner", () => {
+      const ours = renderedPolicy(tailnetPolicy(withClient));
+      expect(results.once.wide).toEqual([]);
+      expect(policy("once")).toMatchObject({
+        tagOwners: {
+          "tag:nomad-server": ["autogroup:admin", "tag:automation"],
+          "tag:gvfx-db": ["group:gvfx-operators", "tag:automation"],
+        },
+        autoApprovers: { exitNode: ["tag:nas"] },
+        grants: [...EXISTING.Grants, ...ours.grants],
+        tests: [...EXISTING.Tests, ...ours.tests],
+      });
+      expect(candidatePolicy(withClient, EXISTING)).toEqual(policy("once"));
+    });
 
-  test("merging twice changes nothing", () => expect(results.twice.policy).toBe(results.once.policy));
+    test("keep their definition of the users' group if the environment lists no members; without one, the group is empty and untested", () => {
+      const asksForUsers = (name: string): boolean => JSON.stringify(policy(name).tests).includes("group:gvfx-users");
+      expect(policy("nobody").groups).toMatchObject({ "group:gvfx-users": [] });
+      expect(policy("somebody").groups).toMatchObject(WITH_USERS.groups);
+      expect([asksForUsers("nobody"), asksForUsers("somebody")]).toEqual([false, true]);
+      expect(candidatePolicy(unlisted, { grants: [] })).toEqual(policy("nobody"));
+      expect(candidatePolicy(unlisted, WITH_USERS)).toEqual(policy("somebody"));
+    });
 
-  test("the laptop's access by address ends when legacy is retired", () => {
-    expect(results.once.policy).toContain("100.64.0.31");
-    expect(results.retired.policy).not.toContain("100.64.0.31");
-    expect(candidatePolicy(retired, policy("once"))).toEqual(policy("retired"));
-  });
+    test("give the same policy when the platform's rules are merged into them a second time", () =>
+      expect(results.twice.policy).toBe(results.once.policy));
 
-  test("rules that match a node by its user are reported until the node is tagged", () => {
-    expect(results.once.lapsing.map((text) => JSON.parse(text) as unknown)).toEqual([
-      ...EXISTING.Grants.slice(0, 2),
-      ...EXISTING.ssh,
-    ]);
-    expect(results.twice.lapsing).toEqual([]);
-  });
-});
+    test("no longer include the grants to the legacy laptop's IP address once legacy is retired", () => {
+      expect(results.once.policy).toContain("100.64.0.31");
+      expect(results.retired.policy).not.toContain("100.64.0.31");
+      expect(candidatePolicy(retired, policy("once"))).toEqual(policy("retired"));
+    });
+
+    test("are reported if they match a node by its user identity, until that node is tagged", () => {
+      expect(results.once.lapsing.map((text) => JSON.parse(text) as unknown)).toEqual([
+        ...EXISTING.Grants.slice(0, 2),
+        ...EXISTING.ssh,
+      ]);
+      expect(results.twice.lapsing).toEqual([]);
+    });
+  },
+);

@@ -53,13 +53,16 @@ describe("reachability", () => {
     ["another device", [FOREIGN], WITNESS_NODE, "tcp", []],
     ["a pure client", [APP], [SERVER], "tcp", [4647, 8301]],
     ["a pure client", [APP], [SERVER], "udp", [8301]],
-  ] as const)("%s %j reaches %j over %s on %j and nothing else", (_who, from, to, proto, ports) => {
-    const requested = [
-      22, 53, 80, 443, 3000, 3210, 3211, 4646, 4647, 4648, 5432, 8200, 8300, 8301, 8302, 8500, 8501, 8502, 8503, 8600,
-      8787, 9000, 9101, 19999, 20000, 32000, 32001,
-    ];
-    expect(requested.filter((port) => deviceReaches(from, to, proto, port))).toEqual(ports);
-  });
+  ] as const)(
+    "%s with the identity %j can reach a device tagged %j over %s on the ports %j and no others",
+    (_who, from, to, proto, ports) => {
+      const requested = [
+        22, 53, 80, 443, 3000, 3210, 3211, 4646, 4647, 4648, 5432, 8200, 8300, 8301, 8302, 8500, 8501, 8502, 8503, 8600,
+        8787, 9000, 9101, 19999, 20000, 32000, 32001,
+      ];
+      expect(requested.filter((port) => deviceReaches(from, to, proto, port))).toEqual(ports);
+    },
+  );
 
   test("internet egress is granted only through a configured exit node", () => {
     const exit = tailnetPolicy(productionWith({ exitNodeTag: "tag:exit-frankfurt" })).grants.filter((grant) =>
@@ -76,7 +79,7 @@ describe("reachability", () => {
     expect(retired.tagOwners).toHaveProperty([LEGACY]);
   });
 
-  test("on a node, the legacy processes are reached on their own ports", () => {
+  test("when legacy runs on a platform node, the policy grants its configured ports on that node and declares no legacy tag", () => {
     const host = { ...production.legacy.host, node: "server-1", tailnetAddress: "100.64.0.11" };
     const onNode = tailnetPolicy(
       productionWith(
@@ -138,9 +141,11 @@ describe("the policy tests that Tailscale runs", () => {
         `${LEGACY}:22`,
       ],
     ],
-  ])("%s is refused", (_who, src, targets) => expect(refused(src)).toEqual(expect.arrayContaining(targets)));
+  ])("assert that %s is denied access to the restricted ports", (_who, src, targets) =>
+    expect(refused(src)).toEqual(expect.arrayContaining(targets)),
+  );
 
-  test("each entry is valid for Tailscale, and covers either the platform's tags or others', not both", () => {
+  test("are each valid for Tailscale, and each target either the platform's tags or other tags, never both", () => {
     for (const { src, proto, accept = [], deny = [] } of POLICY.tests) {
       expect(src).toMatch(/^(tag|group):[a-z-]+$/);
       expect(["tcp", "udp"]).toContain(proto);
@@ -169,7 +174,7 @@ describe("the policy tests that Tailscale runs", () => {
 });
 
 describe("ownership", () => {
-  test("covers an exact list of tags, which no other environment shares", () => {
+  test("of policy entries is defined by an exact list of tags, which no other environment shares", () => {
     expect(POLICY.ownedTags).toEqual([SERVER, APP, DB, WITNESS, LEGACY, FOREIGN]);
     expect(tailnetPolicy(STAGING).ownedTags.filter((tag) => POLICY.ownedTags.includes(tag))).toEqual([]);
   });
@@ -180,7 +185,7 @@ describe("ownership", () => {
       "tag:automation",
     ]);
   });
-  test("of groups covers only those whose members the environment lists", () => {
+  test("of groups is limited to the groups whose members the environment file lists", () => {
     expect(POLICY.groups).toEqual({ [USERS]: ["trader@example.com"], [OPERATORS]: ["operator@example.com"] });
     expect(tailnetPolicy(productionWith({ userGroupMembers: [] })).groups).toEqual({
       [OPERATORS]: ["operator@example.com"],

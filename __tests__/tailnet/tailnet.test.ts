@@ -5,7 +5,7 @@ const { resource, data, locals } = synthesize(PRODUCTION);
 const OWNED = ["server", "app", "db", "witness", "legacy", "stranger"].map((role) => `tag:gvfx-${role}`);
 const POLICY_ADDRESS = `tailscale_acl.${Object.keys(resource.tailscale_acl)[0]}`;
 
-test("the policy is merged, never reset, and its first state is kept", () => {
+test("the tailnet policy is merged and never reset on destroy, and the original policy is saved in the Terraform state", () => {
   expect(only(resource, "tailscale_acl")).toMatchObject({
     acl: "${local.tailnet_policy}",
     overwrite_existing_content: true,
@@ -19,7 +19,7 @@ test("the policy is merged, never reset, and its first state is kept", () => {
   expect(only(resource, "tailscale_acl").depends_on).toEqual([`terraform_data.${found[0]}`]);
 });
 
-test("a deploy is refused while others' rules open the nodes, with the rules named", () => {
+test("the tailnet policy has a precondition that fails, and lists the rules, if existing rules give access to the platform's nodes", () => {
   const { precondition } = only(resource, "tailscale_acl").lifecycle as {
     precondition: { condition: string; error_message: string }[];
   };
@@ -38,7 +38,7 @@ test("the platform recognizes its policy entries by an exact list of tags, not b
   expect(JSON.stringify(locals)).not.toMatch(/startswith\((key|target|entry)/);
 });
 
-test("every node is tagged after the policy that declares its tags, and its key stops expiring after that", () => {
+test("each node is tagged after the tailnet policy is applied, and its key expiry is disabled after it is tagged", () => {
   for (const [id, tags] of Object.entries(resource.tailscale_device_tags)) {
     expect(tags.depends_on).toEqual([POLICY_ADDRESS]);
     expect(tags.device_id).toMatch(
@@ -52,7 +52,7 @@ test("every node is tagged after the policy that declares its tags, and its key 
   expect(Object.keys(resource.tailscale_device_tags)).toHaveLength(2);
 });
 
-test("nodes are looked up at plan time, because depending on the policy would remove and reapply their tags", () => {
+test("the nodes' Tailscale devices are looked up at plan time, without depends_on, which would remove and reapply their tags", () => {
   const nodes = Object.entries(data.tailscale_devices).filter(([id]) => id.startsWith("tailnet_device-"));
   expect(nodes.map(([, device]) => device.name_prefix)).toEqual([
     "server-1.example-tailnet.ts.net",
@@ -71,7 +71,7 @@ test("names in the Consul domain are resolved by both nodes", () => {
   });
 });
 
-test("with headscale, features that it lacks or treats differently are omitted, and nodes use their short names", () => {
+test("with headscale, split DNS and policy tests are omitted, and nodes are looked up by their short names", () => {
   const own = synthesize(productionWith({ name: "-", controlServer: "https://headscale.example.com" }));
   expect(own.resource.tailscale_dns_split_nameservers).toBeUndefined();
   expect((own.locals.tailnet_ours as { tests: unknown[] }).tests).toEqual([]);
@@ -94,7 +94,7 @@ test("the witness joins once, with a short-lived key for its two tags that is ne
   });
 });
 
-test("the wait for the witness follows its machine, and its address is read again only when the machine is replaced", () => {
+test("the witness's Tailscale device is awaited after its machine is created, and its address is reread only if the machine is replaced", () => {
   const witness = Object.entries(data.tailscale_device).find(([id]) => id.startsWith("witness_"))![1];
   expect(witness).toMatchObject({ hostname: "witness", wait_for: "15m", depends_on: ["terraform_data.machine"] });
   const [id, address] = Object.entries(resource.terraform_data).find(([name]) => name.startsWith("witness_address"))!;
@@ -107,7 +107,7 @@ test("the wait for the witness follows its machine, and its address is read agai
   });
 });
 
-test("a policy that contradicts itself fails synth", () => {
+test("synth fails if the tailnet policy's grants contradict its own tests", () => {
   expect(() => synthesize(productionWith({}, { ports: { ...production.ports, postgres: 25_432 } }))).toThrow(
     / tag:gvfx-db:25432 .*tcp.* tag:gvfx-app .*server-1/,
   );

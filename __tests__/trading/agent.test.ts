@@ -31,20 +31,23 @@ test.each<[string, TradingAgentStatus, RegExp]>([
   ["cutover run", { error: "down" }, /may be paused: down$/],
   ["release", { runs: [RUN] }, /^$/],
   ["release list", pausedBy("app"), /^$/],
-])("a paused agent is reported only after a procedure: gvfx %s, with %j", async (line, agent, expected) => {
-  let output = "";
-  const program = new Command();
-  line
-    .split(" ")
-    .reduce((parent, name) => parent.command(name), program)
-    .action(() => undefined);
-  reportPausedRunsAfterProcedures(program, () => environment, {
-    read: async () => agent,
-    write: (text) => void (output += text),
-  });
-  await program.parseAsync(line.split(" "), { from: "user" });
-  expect(output).toMatch(expected);
-});
+])(
+  "a paused trading agent is reported only after commands that change the platform: gvfx %s, with the agent status %j",
+  async (line, agent, expected) => {
+    let output = "";
+    const program = new Command();
+    line
+      .split(" ")
+      .reduce((parent, name) => parent.command(name), program)
+      .action(() => undefined);
+    reportPausedRunsAfterProcedures(program, () => environment, {
+      read: async () => agent,
+      write: (text) => void (output += text),
+    });
+    await program.parseAsync(line.split(" "), { from: "user" });
+    expect(output).toMatch(expected);
+  },
+);
 
 test.each<[Record<string, string>[], string]>([
   [[], "unknown"],
@@ -94,7 +97,7 @@ test.each<[string, [action: string, run: string, hoursAgo: number][], number | u
   ["only recent events", [["data_gap.detected", "g", 1]], undefined],
   ["no events", [], undefined],
 ])(
-  "with %s in the audit log, status tells whether a run is idle, and finds no problem",
+  "with %s in the audit log, status shows whether the trading agent's run is idle, and does not count idleness as a problem",
   async (_, events, idleHours) => {
     const toIso = (hoursAgo: number): string => new Date(1e12 - hoursAgo * 3_600_000).toISOString();
     const data = events.map(([action, resource_id, hours]) => ({ action, resource_id, created_at: toIso(hours) }));

@@ -54,7 +54,7 @@ const reportOf = async (...args: string[]) => {
 };
 
 describe("halt", () => {
-  test("sets the gateways and the kill switch, and a second halt keeps the first time and reason", async () => {
+  test("records the halt in Consul and sets the kill switch, and a second halt keeps the first one's time and reason", async () => {
     expect(await exitOf(HALT, "")).toBe(0);
     now = "2026-11-26T04:00:00.000Z";
     expect(await reportOf("halt", "--reason", "again")).toMatchObject({
@@ -66,7 +66,7 @@ describe("halt", () => {
     expect(platform.app.killSwitch).toEqual(MARKED);
   });
 
-  test("with Postgres down, it is partial: the app's fallback configuration does not confirm the kill switch", async () => {
+  test("exits 4 (partial halt) if Postgres is down, because the app's fallback configuration cannot confirm the kill switch", async () => {
     platform.app.databaseDown = true;
     expect(await exitOf(HALT, "Postgres is down")).toBe(4);
     expect(platform.record()?.state).toBe("halted");
@@ -92,7 +92,7 @@ describe("halt", () => {
     expect(platform.app.killSwitch).toEqual(MARKED);
   });
 
-  test("does not wait for a silent Consul before it sets the kill switch", async () => {
+  test("sets the kill switch without waiting for Consul servers that do not respond", async () => {
     platform.silent.add("consul-1").add("consul-2");
     let recordWhenSet: unknown = "the switch was not set";
     onProgress = (line) => {
@@ -112,12 +112,12 @@ describe("halt", () => {
       () => [platform.down.add("server-2"), platform.passing.add("server-2")],
       "unknown",
     ],
-  ])("is partial with a gateway that %s", async (_name, arrange, state) => {
+  ])("exits 4 (partial halt) if there is a gateway that %s", async (_name, arrange, state) => {
     arrange();
     expect(await reportOf(...HALT)).toMatchObject({ status: 4, gateways: [{ state: "halted" }, { state }] });
   });
 
-  test("before the data move it halts legacy's API, and leaves the platform's empty database alone", async () => {
+  test("before the data move, sets the kill switch through legacy's API and sends no request to the platform's API", async () => {
     platform.kv.set(`${KEYS.evidence}/data-move`, "none");
     Object.assign(platform, { traffic: "legacy", legacy: new AppDouble() });
     const { killSwitches } = await reportOf(...HALT);
@@ -141,14 +141,14 @@ describe("halt", () => {
   test.each<[string, (count: number) => void]>([
     ["a request in a gateway", (count) => (platform.inFlight = count)],
     ["an order", (count) => (platform.app.placed = Array(count).fill({ created_at: new Date().toISOString() }))],
-  ])("waits for %s", async (_name, setInFlight) => {
+  ])("waits until %s is no longer in flight before it exits", async (_name, setInFlight) => {
     setInFlight(1);
     onProgress = (line) => void (line.startsWith("Waiting") && setTimeout(setInFlight, 100, 0));
     expect(await exitOf(HALT)).toBe(0);
     expect([platform.inFlight, platform.app.placed]).toEqual([0, []]);
   });
 
-  test("a request that hangs in a gateway is harmless only with the kill switch on and no order pending", async () => {
+  test("exits 0 despite a request that hangs in a gateway only if the kill switch is on and no order is pending", async () => {
     const halt = [...HALT, "--wait", "100ms"];
     platform.inFlight = 1;
     expect(await exitOf(halt, "a request hangs")).toBe(0);
@@ -158,14 +158,14 @@ describe("halt", () => {
     expect(await exitOf(halt)).toBe(4);
   });
 
-  test("counts a stalled order as in flight, but only reports it if a node was lost", async () => {
+  test("exits 3 while a 40-second-old order is pending, but reports the order and exits 0 if a node is down", async () => {
     platform.app.placed = [{ created_at: new Date(Date.now() - 40_000).toISOString() }];
     expect(await exitOf([...HALT, "--wait", "100ms"], "an order is still in flight")).toBe(3);
     platform.down.add("server-2");
     expect(await exitOf(HALT, "a lost node left an order")).toBe(0);
   });
 
-  test("status counts the orders of a lost node as halt does", async () => {
+  test("is followed by a status that counts older pending orders as interrupted, not in flight, when a node is down", async () => {
     const placed = [40_000, 0].map((age) => ({ created_at: new Date(Date.now() - age).toISOString() }));
     await exitOf(HALT);
     platform.app.placed = placed;
@@ -176,7 +176,7 @@ describe("halt", () => {
     expect((await trading(["status"])).text).toMatch(/platform kill switch +on\nThe lost node left 1 order /);
   });
 
-  test("a trade that a crashed API left behind is not in flight", async () => {
+  test("does not wait for a months-old pending trade that a crashed API left behind", async () => {
     platform.app.placed = [{ created_at: "2026-01-01T00:00:00Z" }];
     expect(await exitOf(HALT)).toBe(0);
   });
@@ -185,7 +185,7 @@ describe("halt", () => {
     ["", "no reason given"],
     ["two\r\nlines\u001b[2J", "two lines [2J"],
     ["金".repeat(300), "金".repeat(200)],
-  ])("accepts any reason: %j", async (given, stored) => {
+  ])("accepts the reason %j and stores a sanitized version of it", async (given, stored) => {
     expect([await exitOf(["halt", "--reason", given]), platform.record()?.reason]).toEqual([0, stored]);
   });
 });
@@ -196,13 +196,13 @@ describe("resume", () => {
     now = "2026-11-26T05:00:00.000Z";
   });
 
-  test("clears both layers, and can be repeated", async () => {
+  test("marks the halt as resumed in Consul and turns the kill switch off, and can be repeated", async () => {
     expect([await exitOf(["resume"], ""), await exitOf(["resume"])]).toEqual([0, 0]);
     expect(platform.record()).toMatchObject({ state: "resumed", since: SINCE, resumedAt: now });
     expect(platform.app.killSwitch).toEqual(OFF);
   });
 
-  test("works from a machine whose clock is behind the halt", async () => {
+  test("succeeds on a machine whose clock is earlier than the halt's time, and records the halt's time as the resume time", async () => {
     now = "2026-11-26T01:00:00.000Z";
     expect([await exitOf(["resume"]), platform.record()]).toMatchObject([0, { resumedAt: SINCE }]);
   });
@@ -253,13 +253,13 @@ describe("status", () => {
     expect([await exitOf(["status"], "one layer is missing"), platform.app.killSwitch]).toEqual([4, OFF]);
   });
 
-  test("a key that was written manually is a halt", async () => {
+  test("treats arbitrary text written manually to the halt key in Consul as a halt, with that text as its reason", async () => {
     platform.kv.set(KEYS.tradingHalt, "stop");
     expect(await reportOf("status")).toMatchObject({ halt: { since: "", reason: "stop" } });
     expect([await exitOf(["halt"]), await exitOf(["resume"]), platform.app.killSwitch]).toEqual([0, 0, OFF]);
   });
 
-  test("is inconclusive when a layer cannot be checked", async () => {
+  test("exits 3 with the verdict unknown if the kill switch cannot be read because Postgres is down", async () => {
     platform.app.databaseDown = true;
     expect(await reportOf("status")).toMatchObject({ status: 3, verdict: "unknown" });
   });

@@ -15,7 +15,7 @@ test.each([
   expect(toExchangeSymbol(instrument)).toBe(symbol),
 );
 
-test("sizes are printed without an exponent, and keep their zeros", () => {
+test("position sizes are formatted without an exponent, and whole numbers keep their trailing zeros", () => {
   expect([0, 100, 0.0000001, 10.5].map(formatPositionSize)).toEqual(["0", "100", "0.0000001", "10.5"]);
 });
 
@@ -24,7 +24,7 @@ test("positions under aliases of one symbol are summed without floating-point er
   expect(judge(reading(app, [long(0.3, "XAUT-USDT")]))).toEqual(["XAUT-USDT long 0.3 0.3 equal"]);
 });
 
-test("the smallest step, a missing position and the wrong side all differ", () => {
+test("the app's and the exchange's positions differ if the size is off by 0.0001, one is missing, or they are on opposite sides", () => {
   expect(judge(reading(books([long(1)]), [long(1.0001)]))).toEqual(["BTC-USDT long 1 1.0001 differs"]);
   expect(judge(reading(books(), [long(1)]))).toEqual(["BTC-USDT long 0 1 differs"]);
   expect(judge(reading(books([long(1)]), [short(1)]))).toEqual([
@@ -40,7 +40,7 @@ test("a long and a short offset each other only in one-way mode", () => {
   expect(judge(reading(app, [long(2)]))).toEqual(["BTC-USDT long 3 2 differs", "BTC-USDT short 1 0 differs"]);
 });
 
-test("an entry and its close never show as a position difference, whenever the two sides are read", () => {
+test("opening and closing a trade never shows as a position difference, at whatever moments the app and the exchange are read", () => {
   const [entry, close] = [order(long(1), 0), order(long(1), 0, "exit")];
   // The app's books and the exchange's size after each step, with 5 held throughout.
   const steps = [
@@ -61,12 +61,12 @@ test("an entry and its close never show as a position difference, whenever the t
   expect(verdicts).toEqual(new Set(["equal", "in-flight"]));
 });
 
-test("an order in flight hides no larger difference, and none in another symbol or side", () => {
+test("an order in flight does not excuse a position difference larger than the order, or one in another symbol or side", () => {
   const app = books([long(6), short(1), long(1, "ETH-USDT")], [order(long(1), 0)]);
   expect(judge(reading(app, [long(4)])).map((row) => row.split(" ").at(-1))).toEqual(["differs", "differs", "differs"]);
 });
 
-test("an old order is unsettled, and no longer explains a difference", () => {
+test("an order pending longer than UNSETTLED_AFTER_MS is reported as unsettled, and no longer excuses a position difference", () => {
   const at = (ageMs: number) => comparePositions(reading(books([long(1)], [order(long(1, "BTCUSDT"), ageMs)])));
   expect(at(UNSETTLED_AFTER_MS - 1)).toMatchObject({ positions: [{ verdict: "in-flight" }], unsettled: [] });
   expect(at(UNSETTLED_AFTER_MS)).toMatchObject({
@@ -75,7 +75,7 @@ test("an old order is unsettled, and no longer explains a difference", () => {
   });
 });
 
-test("an excluded symbol is left out in any spelling, but not its unsettled order", () => {
+test("an excluded symbol's positions are not compared, however the symbol is spelled, but its unsettled order is still reported", () => {
   const app = books([], [order(long(1), UNSETTLED_AFTER_MS)]);
   expect(comparePositions(reading(app, [long(1), long(1, "ETH-USDT")]), ["BTCUSDT"])).toMatchObject({
     positions: [{ symbol: "ETH-USDT" }],

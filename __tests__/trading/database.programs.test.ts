@@ -51,7 +51,7 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
     },
   );
 
-  test("only recent live trades without an outcome are in flight", async () => {
+  test("is read together with the pending orders, which include only recent live trades with the status 'placed'", async () => {
     await query(`INSERT INTO trades VALUES ('placed', 'live', now() - interval '60 s'), ('placed', 'paper', now()), ('filled', 'live', now()),
       ('placed', 'live', now() - interval '6 minutes')`);
     expect((await apply({ kind: "read" })).pendingAges).toEqual([expect.closeTo(60, -2)]);

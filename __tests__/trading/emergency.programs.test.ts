@@ -57,9 +57,12 @@ test.each([
   ["trading halt --reason='bad fills'", "bad fills"],
   ["trading --reason late halt", "late"],
   ["trading halt -m bad", "--message bad"],
-])("npm run gvfx %s halts", async (line, reason) => void (await expectHalt(`npm run gvfx ${line}`, reason)));
+])(
+  "`npm run gvfx %s` halts trading and records the expected reason",
+  async (line, reason) => void (await expectHalt(`npm run gvfx ${line}`, reason)),
+);
 
-test("a conflict in the lock file stops only the commands that need it", async () => {
+test("a merge conflict in images.lock.json does not stop a trading halt, status or doctor, but makes render fail", async () => {
   checkout.edit("images.lock.json", conflict);
   expect((await expectHalt()).stderr).not.toContain("Falling back");
   expect((await checkout.gvfx("status 2>&1")).stdout).toContain("TRADING IS HALTED");
@@ -114,7 +117,7 @@ describe("a saved copy of the trading CLI", () => {
     });
   });
 
-  test("runs by itself if the launcher is broken", async () => {
+  test("can be run directly with node to halt trading when the scripts folder is deleted", async () => {
     checkout.delete("scripts");
     await expectHalt("cd environments && node ../.gvfx/live/trading.cjs trading halt -5% fills", "-5% fills");
   });
@@ -123,21 +126,24 @@ describe("a saved copy of the trading CLI", () => {
     ["other", "", 2],
     ["./other/gvfx.live.ts", "", 2],
     ["live", "--env staging", 1],
-  ])("is not used for GVFX_ENV=%s %s", async (selector, flags, status) => {
-    checkout.variables.GVFX_ENV = selector;
-    expect(await checkout.gvfx(`trading halt ${flags}`)).toMatchObject({
-      status,
-      stderr: expect.stringMatching(/NOT (BE )?HALTED/),
-    });
-    expect([platform.record(), platform.app.requests]).toEqual([undefined, 0]);
-  });
+  ])(
+    "is not used to halt trading if another environment is selected: GVFX_ENV=%s %s",
+    async (selector, flags, status) => {
+      checkout.variables.GVFX_ENV = selector;
+      expect(await checkout.gvfx(`trading halt ${flags}`)).toMatchObject({
+        status,
+        stderr: expect.stringMatching(/NOT (BE )?HALTED/),
+      });
+      expect([platform.record(), platform.app.requests]).toEqual([undefined, 0]);
+    },
+  );
 
   test("is found from another working directory, and when its folder has a duplicate", async () => {
     await checkout.run("cp -R .gvfx/live '.gvfx/live 2'");
     await expectHalt("cd scripts && node gvfx.mjs trading halt bad fills");
   });
 
-  test("a file that is selected by its path must still name the saved environment", async () => {
+  test("is used for a broken environment file selected by path only if that file still has the saved environment's name", async () => {
     checkout.delete(FILE);
     checkout.variables.GVFX_ENV = "current.json";
     checkout.write("current.json", JSON.stringify(input));

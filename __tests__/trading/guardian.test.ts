@@ -53,7 +53,7 @@ test("without a halt, the guardian changes and announces nothing, even if the ki
   expect([platform.kv.writes, platform.app.killSwitch, alerts]).toEqual([[], own, []]);
 });
 
-test("sets the kill switch once Postgres is back", async () => {
+test("during a halt, the guardian sets the kill switch once Postgres is available again", async () => {
   store(HALTED);
   platform.app.databaseDown = true;
   await check();
@@ -66,7 +66,7 @@ test.each([
   ["never halted", undefined],
   ["resumed before", { ...RESUMED, since: "2026-01-01T00:00:00.000Z", resumedAt: "2026-01-02T00:00:00.000Z" }],
 ])(
-  "stores a halt that was ordered while Consul was down (%s), and keeps the kill switch on until Consul is back",
+  "the guardian keeps the kill switch on for a halt ordered while Consul was down (%s), and stores the halt once Consul is back",
   async (_name, record) => {
     if (record) store(record);
     recorder.memory.announced = record && { since: record.since, resumed: true };
@@ -86,15 +86,18 @@ test.each([
   ["a stale dashboard", { ...MARKED, enabled: false }],
   ["a restore", OFF],
   ["the circuit breaker", { enabled: true, reason: CIRCUIT_BREAKER_REASON }],
-])("takes over the kill switch from %s, without another alert", async (_name, changed) => {
-  store(HALTED);
-  await check();
-  platform.app.killSwitch = changed;
-  await check(1);
-  expect([platform.app.killSwitch, alerts.length]).toEqual([MARKED, 1]);
-});
+])(
+  "during a halt, the guardian restores the kill switch and its reason after %s changed them, without another alert",
+  async (_name, changed) => {
+    store(HALTED);
+    await check();
+    platform.app.killSwitch = changed;
+    await check(1);
+    expect([platform.app.killSwitch, alerts.length]).toEqual([MARKED, 1]);
+  },
+);
 
-test("deleting the key does not end a halt", async () => {
+test("the guardian writes the halt record to Consul again if the key is emptied during a halt", async () => {
   store(HALTED);
   await check();
   platform.kv.set(KEYS.tradingHalt, "");
@@ -116,7 +119,7 @@ test("reverts neither step of a resume (Consul's record, then the kill switch), 
   ]);
 });
 
-test("a resume in the middle of a check is not undone", async () => {
+test("the guardian does not turn the kill switch back on if trading is resumed in the middle of its check", async () => {
   store(HALTED);
   await check();
   const answer = platform.app.answer.bind(platform.app);
@@ -129,7 +132,7 @@ test("a resume in the middle of a check is not undone", async () => {
   expect(platform.app.killSwitch).toEqual(OFF);
 });
 
-test("announces a halt that ended between two checks", async () => {
+test("the guardian announces both the halt and the resume if trading was halted and resumed between two of its checks", async () => {
   store(RESUMED);
   await check();
   expect(alerts).toEqual(["trading-halt warning bad fills", "trading-halt info bad fills"]);
@@ -150,7 +153,7 @@ describe("a check", () => {
   const SET = ["info turned the app's kill switch on, because trading is halted"];
   const listWarnings = () => logged.filter((line) => line.startsWith("warning")).map((line) => line.split("set: ")[1]);
 
-  test("runs once in the idle interval without a halt, and every time during one", async () => {
+  test("of the trading halt runs once per idle interval while trading is not halted, and on every call during a halt", async () => {
     guardian = createGuardian(15_000);
     const counts: number[] = [];
     for (const at of [50_000, 64_999, 65_000, 65_001]) {
@@ -162,12 +165,12 @@ describe("a check", () => {
     expect(counts).toEqual([1, 1, 2, 3]);
   });
 
-  test("does not overlap another", async () => {
+  test("of the trading halt is skipped while another one is still running", async () => {
     await Promise.all([guardian.check(), guardian.check()]);
     expect(platform.app.requests).toBe(1);
   });
 
-  test("sets and logs only the part of a halt that is missing", async () => {
+  test("sets and logs the kill switch once, and does not rewrite a halt that is already stored in Consul", async () => {
     store(HALTED);
     await check();
     expect([platform.kv.writes, logged, platform.app.requests]).toEqual([[], SET, 3]);
@@ -185,13 +188,16 @@ describe("a check", () => {
   test.each([
     [500, [{ ModifyIndex: 1, Value: btoa(formatHaltRecord(RESUMED)) }]],
     [200, []],
-  ])("keeps the halt, and writes nothing, after Consul's answer %d %j", async (status, body) => {
-    store(HALTED);
-    await check(1);
-    platform.kv.answer = () => ({ status, body });
-    await check();
-    expect([guardian.halt, listWarnings()]).toEqual([HALT, [`GET of ${KEYS.tradingHalt} answered ${status}`]]);
-  });
+  ])(
+    "keeps the known halt and logs one warning if Consul answers the read of the halt record with %d %j",
+    async (status, body) => {
+      store(HALTED);
+      await check(1);
+      platform.kv.answer = () => ({ status, body });
+      await check();
+      expect([guardian.halt, listWarnings()]).toEqual([HALT, [`GET of ${KEYS.tradingHalt} answered ${status}`]]);
+    },
+  );
 
   test.each<[string, number, unknown, string]>([
     ["GET", 200, { id: "local-fallback", kill_switch: false }, "the app cannot read its kill switch"],
@@ -199,16 +205,20 @@ describe("a check", () => {
     ["GET", 200, "<html>", "GET /agent/config answered 200"],
     ["GET", 503, { id: "c1", kill_switch: true }, "GET /agent/config answered 503"],
     ["POST", 200, { enabled: false }, "the kill switch is still off after it was set"],
-  ])("warns once for each outage in which %s answers %d %j", async (method, status, body, warning) => {
-    store(HALTED);
-    const answer = platform.app.answer.bind(platform.app);
-    for (const isFailing of [true, false, true]) {
-      platform.app.killSwitch = OFF;
-      platform.app.answer = (request) => (isFailing && request.method === method ? { status, body } : answer(request));
-      await check();
-    }
-    expect(listWarnings()).toEqual([warning, warning]);
-  });
+  ])(
+    "warns once per outage in which the app's API answers the kill switch's %s request with %d %j",
+    async (method, status, body, warning) => {
+      store(HALTED);
+      const answer = platform.app.answer.bind(platform.app);
+      for (const isFailing of [true, false, true]) {
+        platform.app.killSwitch = OFF;
+        platform.app.answer = (request) =>
+          isFailing && request.method === method ? { status, body } : answer(request);
+        await check();
+      }
+      expect(listWarnings()).toEqual([warning, warning]);
+    },
+  );
 
   test.each<[string, () => unknown, string[]]>([
     ["succeeds", () => undefined, ["info stored the trading halt in Consul, for the gateways"]],

@@ -58,7 +58,7 @@ test.each<[string, string, string, boolean, string, number[]]>([
   ["open", "open unknown", "off", false, "unknown", [1, 3, 3]],
   ["open", "open open", "off unknown", false, "unknown", [1, 3, 3]],
 ])(
-  "Consul %s, gateways %s and kill switches %s (halt recorded: %s) give the verdict %s",
+  "with Consul '%s', gateways '%s' and kill switches '%s' (halt recorded: %s), the trading halt's verdict is %s",
   (consul, gateways, switches, isRecorded, verdict, codes) => {
     const state = {
       halt: isRecorded ? HALT : undefined,

@@ -18,12 +18,12 @@ const createStore = () => createConsulHaltStore(platform.connection());
 test.each([
   ["pass", true],
   ["fail", false],
-])("the data move's evidence %j means that the data has moved: %s", async (evidence, dataMoved) => {
+])("with the data move's verdict %j in Consul, the halt store reports dataMoved as %s", async (evidence, dataMoved) => {
   platform.kv.set(`${KEYS.evidence}/data-move`, evidence);
   expect(await createStore().read()).toEqual({ record: undefined, dataMoved });
 });
 
-test("an unchanged or absent record is not written", async () => {
+test("the halt store writes nothing to Consul if an update returns the same halt record or none", async () => {
   platform.kv.set(KEYS.tradingHalt, formatHaltRecord(HALTED));
   for (const change of [(record?: HaltRecord) => record, () => undefined])
     expect((await createStore().update(change)).record).toEqual(HALTED);
@@ -43,20 +43,20 @@ test.each([
   ).toEqual(result);
 });
 
-test("a denied key is reported before another server's failure", async () => {
+test("if one Consul server is down and another denies access to the halt key, the error reports the denial", async () => {
   platform.down.add("consul-1");
   platform.kv.answer = () => ({ status: 403, body: "Permission denied" });
   await expect(createStore().read()).rejects.toThrow("and after an upgrade deploy all stacks");
 });
 
-test("servers that stay silent are reported with the timeout, and failing ones with their error", async () => {
+test("the halt store's error gives the HTTP status if the Consul servers fail, and the timeout if none responds", async () => {
   platform.kv.outage = () => true;
   await expect(createStore().read()).rejects.toThrow("answered with status 500");
   replace(AbortSignal, "timeout", () => AbortSignal.abort());
   await expect(createStore().read()).rejects.toThrow("no server responded within 8s");
 });
 
-test("only passing gateways are listed, by the service's address or else the node's", async () => {
+test("the halt store lists only gateways that pass their Consul checks, by service address or, if that is empty, node address", async () => {
   const instances = [
     ["192.0.2.1", "192.0.2.11"],
     ["", "192.0.2.12"],
@@ -89,7 +89,7 @@ test.each([
   },
 );
 
-test("a procedure that moves no data does not block a resume", async () => {
+test("an unfinished cutover, which moves no data, does not block resuming trading", async () => {
   const claim = { id: "cutover", kind: "cutover", by: "me@laptop", since: HALTED.since, run: "r", beat: null };
   platform.kv.set(KEYS.claims, JSON.stringify([claim]));
   expect(await createTradingHaltClients(platform.connection()).listBlockers()).toEqual([]);

@@ -75,7 +75,7 @@ const listDatabases = ({ killSwitches }: { killSwitches: readonly { database: st
   killSwitches.map(({ database }) => database);
 
 describe("halt", () => {
-  test("announces each layer, and sets the kill switch again once the gateways refuse orders", async () => {
+  test("reports the kill switch and each gateway as they take effect, and sets the kill switch again once the gateways refuse orders", async () => {
     const { halt, said, platform, gateway } = createPlatform();
     gateway.read.mockResolvedValueOnce({ trading: "open", inFlight: 0 });
     expect(await halt()).toMatchObject({ halt: HALT, consul: { state: "halted" }, gateways: [{ state: "halted" }] });
@@ -98,7 +98,7 @@ describe("halt", () => {
     [false, "set in the app", "overwrite"],
     [false, formatKillSwitchReason({ since: "T", reason: "earlier" }), "enable"],
   ])(
-    "overwrites a foreign kill switch reason only if Consul is down (Consul up: %s, reason: %j, action: %s)",
+    "overwrites a kill switch reason not written by a halt only if Consul is down (Consul up: %s, reason: %j, action: %s)",
     async (isUp, reason, action) => {
       const { halt, platform, consul, gateway } = createPlatform();
       if (!isUp) consul.reach = fail(new Error("no leader"));
@@ -110,14 +110,14 @@ describe("halt", () => {
     },
   );
 
-  test("does not overwrite the kill switch's reason while it waits for an order, which may be old", async () => {
+  test("counts an old pending order as in flight, and does not overwrite the kill switch's reason while it checks that order", async () => {
     const { halt, platform } = createPlatform();
     platform.state.pendingAges = [100];
     const { killSwitches } = await halt({ wait: Duration.ms(0) });
     expect([platform.actions, killSwitches]).toMatchObject([["enable", "enable", "enable"], [{ inFlight: 1 }]]);
   });
 
-  test("waits neither for a gateway that is down nor for its old orders", async () => {
+  test("does not wait for a gateway that is down, and counts older pending orders as interrupted instead of in flight", async () => {
     const { halt, platform, gateway, said } = createPlatform();
     gateway.read.mockRejectedValue(new Unreachable("refused", "no route"));
     platform.state.pendingAges = [30];
@@ -136,7 +136,7 @@ describe("halt", () => {
     expect(said).toContain(`Waiting up to ${limit} for orders in flight.`);
   });
 
-  test("does not announce or repeat a kill switch that it could not set", async () => {
+  test("neither reports the kill switch as on nor tries again if setting it failed", async () => {
     const { halt, platform, said } = createPlatform();
     const client = jest.fn(fail(new Error("down")));
     platform.clients = [client];
@@ -148,7 +148,7 @@ describe("halt", () => {
     [true, ["legacy"]],
     [false, ["platform", "legacy"]],
   ])(
-    "tries both databases while Consul is slow. If the data has moved (%s), it reports %j",
+    "tries the platform's and legacy's kill switches while Consul is slow (data moved: %s), and reports the databases %j",
     async (dataMoved, reported) => {
       const { halt, platform, consul } = createPlatform(undefined, dataMoved);
       platform.clients = [fail(new Error("down"))];
@@ -170,7 +170,7 @@ describe("resume", () => {
     expect(consul.record).toBeUndefined();
   });
 
-  test("ends a halt that is recorded only in kill switches, and dates the resume no earlier than their latest halt", async () => {
+  test("ends a halt that is recorded only in the kill switches' reasons, with a resume time no earlier than the latest halt time", async () => {
     const { access, consul, platform, legacy } = createPlatform(undefined, false);
     const ahead = "2026-11-27T00:00:00.000Z";
     platform.state.reason = formatKillSwitchReason(HALT);
@@ -182,7 +182,7 @@ describe("resume", () => {
     ]);
   });
 
-  test("leaves the kill switch on if the record cannot be written", async () => {
+  test("leaves the kill switch on if the resume cannot be recorded in Consul", async () => {
     const { access, platform } = createPlatform(HALTED);
     access.store.update = fail(new Error("no leader"));
     await expect(resumeTrading(access, NOW, TIMEOUTS)).rejects.toThrow("Consul cannot be used: no leader");
@@ -221,7 +221,7 @@ describe("a layer", () => {
     [new Unreachable("refused", "no route"), fail(new Error("no leader")), "unknown"],
     [new Error("an earlier release"), async () => [], "unknown"],
   ])(
-    "is down only if it is unreachable, and unhealthy in Consul: %s (%#)",
+    "of the halt (a gateway) is reported as down only if it is both unreachable and unhealthy in Consul: %s (%#)",
     async (error, listHealthyGateways, state) => {
       const { access, gateway } = createPlatform();
       gateway.read.mockRejectedValue(error);
@@ -233,7 +233,7 @@ describe("a layer", () => {
   test.each([
     [[new Error("down\ndetails"), new Error("down"), new Error("no SSH")], { state: "unknown", error: "down; no SSH" }],
     [[new Error("down"), new TradingAgentConfigMissing()], { state: "unused" }],
-  ])("(a kill switch) whose clients fail with %s has the state %j", async (errors, state) => {
+  ])("of the halt (the kill switch) is reported, when its clients fail with %s, as %j", async (errors, state) => {
     const found = await runKillSwitchAction({ name: "platform", clients: errors.map(fail) }, { kind: "read" });
     expect(found).toEqual({ database: "platform", reason: null, inFlight: 0, ...state });
   });
@@ -241,14 +241,17 @@ describe("a layer", () => {
   test.each([
     [[29.9], { inFlight: 1 }],
     [[29.9, 30, 31], { inFlight: 1, interrupted: 2 }],
-  ])("(a kill switch) with pending orders aged %j seconds reports %j", async (pendingAges, orders) => {
-    const database = createDatabase("platform");
-    database.state.pendingAges = pendingAges;
-    const found = await runKillSwitchAction(database, { kind: "read" }, Duration.seconds(30));
-    expect(found).toEqual({ database: "platform", state: "off", reason: null, ...orders });
-  });
+  ])(
+    "of the halt (the kill switch) counts pending orders aged %j seconds as %j, given a limit of 30 seconds",
+    async (pendingAges, orders) => {
+      const database = createDatabase("platform");
+      database.state.pendingAges = pendingAges;
+      const found = await runKillSwitchAction(database, { kind: "read" }, Duration.seconds(30));
+      expect(found).toEqual({ database: "platform", state: "off", reason: null, ...orders });
+    },
+  );
 
-  test("is not reported as down because of a programming error, which is rethrown", () => {
+  test("of the halt is not reported as down because of a programming error; that error is rethrown", () => {
     for (const error of [new ReferenceError("x is not defined"), new TypeError("x is not a function")])
       expect(() => firstErrorLine(error)).toThrow(error);
     for (const error of [new TypeError("fetch failed"), new Error("x is not a function")])

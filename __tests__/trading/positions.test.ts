@@ -57,7 +57,7 @@ test.each([
   ["an unreachable exchange", UNREACHABLE],
   ["a rejected key", REJECTED],
   ["Postgres is down", reading(books(), [long(1)], { app: { error: "Connection closed" } })],
-])("status shows %s, and keeps the halt's exit status", async (scene, body) => {
+])("`trading status` reports this problem with the position comparison and still exits 0: %s", async (scene, body) => {
   answerWith(body);
   const result = await trading(["status"]);
   expect(result.status).toBe(0);
@@ -68,12 +68,15 @@ test.each([
 test.each([
   ["an earlier version's API", { status: 404 }, /deploy app/],
   ["another answer", { status: 200, body: { hasKey: true } }, /unknown format/],
-])("%s is an error", async (_, answer, error) => {
-  platform.positions = answer;
-  expect(await readPositions()).toEqual({ error: expect.stringMatching(error) });
-});
+])(
+  "`trading status` reports a positions error if the positions request gets an unusable response: %s",
+  async (_, answer, error) => {
+    platform.positions = answer;
+    expect(await readPositions()).toEqual({ error: expect.stringMatching(error) });
+  },
+);
 
-test("an excluded symbol is no difference, and the check can be turned off", async () => {
+test("positions.exclude omits a symbol from the position comparison, and positions.compare: false skips the comparison", async () => {
   answerWith(reading(books(), [long(1)]));
   expect(await readPositions({ positions: { exclude: ["BTC-USDT"] } })).toMatchObject({ positions: [], errors: {} });
   platform.positionRequests = 0;
@@ -84,14 +87,17 @@ test("an excluded symbol is no difference, and the check can be turned off", asy
 test.each([
   ["before the data move", () => platform.kv.set(`${KEYS.evidence}/data-move`, "undone"), /SSH to legacy/],
   ["while Consul is down", () => platform.setConsulDown(true), /Consul/],
-])("%s, the platform's database does not count as the app's books", async (_, arrange, error) => {
-  answerWith(reading(books([long(1)]), [long(1)]));
-  arrange();
-  expect(await readPositions()).toMatchObject({
-    positions: [{ app: null, exchange: 1, verdict: "unread" }],
-    errors: { app: expect.stringMatching(error) },
-  });
-});
+])(
+  "%s, the app's positions are reported as unread instead of being taken from the platform's database",
+  async (_, arrange, error) => {
+    answerWith(reading(books([long(1)]), [long(1)]));
+    arrange();
+    expect(await readPositions()).toMatchObject({
+      positions: [{ app: null, exchange: 1, verdict: "unread" }],
+      errors: { app: expect.stringMatching(error) },
+    });
+  },
+);
 
 test("a halt never requests the exchange's positions", async () => {
   platform.positions = new Promise(() => undefined);
@@ -121,14 +127,14 @@ describe("resume", () => {
     expect(isHalted()).toEqual([false, false]);
   });
 
-  test("in a script, a difference is a warning", async () => {
+  test("without a terminal, warns about a position difference and resumes trading", async () => {
     answerWith(DIFFERING);
     const result = await trading(["resume"]);
     expect([result.status, isHalted()]).toEqual([0, [false, false]]);
     expectTranscript("trading resume", [], result, [], "a difference, in a script");
   });
 
-  test("with --json, the warning is on standard error and the difference in the result", async () => {
+  test("with --json, prints the warning about a position difference to standard error and includes the difference in the JSON", async () => {
     answerWith(DIFFERING);
     const { written, errorOutput } = await trading(["resume", "--json"], { ask: async () => "n" });
     expect(JSON.parse(written)).toMatchObject({ verdict: "open", positions: { unsettled: [{ tradeId: "t1" }] } });

@@ -24,7 +24,7 @@ const entry = (FILLED_SIZE: number): string => fillIn("Record an entry", { FILLE
 const close = (REMAINING_SIZE: number): string => fillIn("Record a close", { REMAINING_SIZE });
 const CANCEL = fillIn("Cancel an order");
 
-describeUnless(postgresMissing(), "the runbook's repair", () => {
+describeUnless(postgresMissing(), "the repair SQL in the order reconciliation runbook", () => {
   let server: PostgresServer;
   beforeAll(async () => {
     server = await PostgresServer.create();
@@ -191,7 +191,7 @@ describeUnless(postgresMissing(), "the runbook's repair", () => {
     }
   });
 
-  test("adds one trade for an order, and corrects its fill", () => {
+  test("adds only one trade for an exchange order when run repeatedly, and updates its filled size", () => {
     server.sql("TRUNCATE trades, trade_executions");
     for (const FILLED_SIZE of [0.3, 1, 1])
       server.sql(fillIn("Add a trade", { ORDER_ID: 7, SYMBOL: "BTC-USDT", SIDE: "long", FILLED_SIZE }));

@@ -67,7 +67,7 @@ test("giving a free lease to Nomad sets the owner by check-and-set, waits until 
   expect(said).toContain(`${OWNER}: legacy -> nomad`);
 });
 
-test("from Nomad to legacy: reports when the old side released the lease", async () => {
+test("giving the worker from Nomad to legacy reports how long Nomad's worker took to release the lease", async () => {
   consul.set(OWNER, "nomad");
   nomadTakes();
   const { result } = await give("legacy", {
@@ -80,7 +80,7 @@ test("from Nomad to legacy: reports when the old side released the lease", async
   expect(result).toMatchObject({ outcome: "given", from: "nomad", tookMs: 1_500, releasedAfterMs: 500 });
 });
 
-test("the timeout and the reported time start at the change, however long the legacy host took to answer", async () => {
+test("the handover's timeout and reported duration start when the owner key changes, not while the legacy host is being checked", async () => {
   let time = 0;
   const { result } = await give(
     "nomad",
@@ -100,7 +100,7 @@ test("the timeout and the reported time start at the change, however long the le
   expect(result).toMatchObject({ outcome: "given", tookMs: 250 });
 });
 
-test("the old holder is not mistaken for the new one", async () => {
+test("a handover to legacy times out, instead of succeeding, while Nomad's worker still holds the lease", async () => {
   consul.set(OWNER, "nomad");
   nomadTakes();
   const { result } = await give("legacy");
@@ -113,14 +113,14 @@ test("the old holder is not mistaken for the new one", async () => {
   });
 });
 
-test("nothing is written when the owner is already right", async () => {
+test("giving the worker to the side that already owns it writes nothing to Consul", async () => {
   consul.set(OWNER, "nomad");
   nomadTakes();
   expect((await give("nomad")).result.outcome).toBe("already");
   expect(writes()).toEqual([]);
 });
 
-test("when repeated after an interrupt, it waits for the handover in progress", async () => {
+test("a handover that is repeated after an interrupt waits for the lease to be acquired, without writing the owner key again", async () => {
   const stop = new AbortController();
   const first = await give("nomad", { 1: () => stop.abort() }, { signal: stop.signal });
   expect(first.result).toMatchObject({ outcome: "interrupted", changed: true });
@@ -129,13 +129,13 @@ test("when repeated after an interrupt, it waits for the handover in progress", 
   expect(writes()).toHaveLength(1);
 });
 
-test("an interrupt before the start changes nothing", async () => {
+test("a handover that is interrupted before it starts leaves the owner key unchanged", async () => {
   const { result } = await give("nomad", {}, { signal: AbortSignal.abort() });
   expect(result).toMatchObject({ outcome: "interrupted", changed: false });
   expect(owner()).toBe("legacy");
 });
 
-test("succeeds when the owner changed and changed back before the holder noticed, so it kept the lease", async () => {
+test("a handover succeeds if the owner key changed and changed back before the lease holder noticed, so it kept the lease", async () => {
   consul.set(OWNER, "nomad");
   nomadTakes();
   consul.set(OWNER, "legacy");
@@ -143,7 +143,7 @@ test("succeeds when the owner changed and changed back before the holder noticed
   expect(result).toMatchObject({ outcome: "given", changed: true, releasedAfterMs: undefined });
 });
 
-test("a concurrent change by another client is never overwritten", async () => {
+test("a handover is refused if another client changes the owner key at the same time, and that client's value is kept", async () => {
   consul.onRequest = ({ path }) => {
     if (path.includes("?cas=") && owner() === "legacy") consul.set(OWNER, "nobody");
   };
@@ -152,12 +152,12 @@ test("a concurrent change by another client is never overwritten", async () => {
   expect(owner()).toBe("nobody");
 });
 
-test("detects that another client reverted the owner during the wait", async () => {
+test("a handover reports that another client changed the owner key while it waited for the lease to be acquired", async () => {
   const { result } = await give("nomad", { 2: () => consul.set(OWNER, "nobody") });
   expect(result).toEqual({ outcome: "taken-back", from: "legacy", found: "nobody" });
 });
 
-test("a missing owner key is refused, and not created", async () => {
+test("a handover is refused if the owner key is missing from Consul, and does not create the key", async () => {
   consul.keys.delete(OWNER);
   const { result } = await give("nomad");
   expect(result).toMatchObject({ outcome: "refused", why: "no-key" });
@@ -175,7 +175,7 @@ test("the handover waits through a Consul leader election", async () => {
   expect(result).toMatchObject({ outcome: "given", tookMs: 1_000 });
 });
 
-test("a Consul that stays unreachable is reported at the end, with the last known owner", async () => {
+test("if Consul keeps failing after the owner key was changed, the handover times out and reports Consul's last error", async () => {
   const { result } = await give("nomad", { 1: () => void (consul.failure = 500) });
   expect(result).toMatchObject({
     outcome: "not-taken",
@@ -185,7 +185,7 @@ test("a Consul that stays unreachable is reported at the end, with the last know
   });
 });
 
-test("when the response to the change is lost, the key shows that the change was made", async () => {
+test("if the write of the owner key gets no response, the handover continues only if reading the key shows that the write was applied", async () => {
   const { sources } = createWorkerLeaseClients(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
@@ -213,7 +213,7 @@ test("when the response to the change is lost, the key shows that the change was
   await expect(handOverWorker(before, "legacy", { commands, legacyWorkerStopped: false })).rejects.toThrow("no answer");
 });
 
-test("a server without a leader is skipped, also for the change", async () => {
+test("a Consul server without a leader is skipped both when reading and when writing the owner key", async () => {
   const cutOff = await new ConsulDouble().start();
   cutOff.failure = 500;
   const sources = new LeaseConsulClient([cutOff.url, consul.url], TOKEN, kvPaths("gvfx"));
@@ -238,7 +238,7 @@ describe("the command", () => {
     of.says("active", "nomads");
   };
 
-  test("exits 0 when the owner changed, and when it was already right", async () => {
+  test("exits 0 when it gives the worker to Nomad, and when Nomad already owns the worker", async () => {
     onceOwner("nomad", takes);
     expect(await operator.reads("to nomad", "nomad", "--legacy-worker-stopped")).toBe(0);
     expect(await operator.reads("it has it already", "nomad")).toBe(0);
@@ -256,7 +256,7 @@ describe("the command", () => {
     expect(await operator.reads("", "legacy")).toBe(0);
   });
 
-  test("when repeated, waits for the handover in progress", async () => {
+  test("waits for the lease to be acquired if the owner key already names Nomad, then exits 0", async () => {
     operator.consul.set(OWNER, "nomad");
     let polls = 0;
     onceOwner("nomad", (of) => void (++polls === 3 && takes(of)));
@@ -266,10 +266,13 @@ describe("the command", () => {
   test.each<[string, number, (of: ConsulDouble) => void]>([
     ["somebody takes it back", 1, (of) => of.set(OWNER, "nobody")],
     ["interrupted", 130, () => void process.emit("SIGINT")],
-  ])("exits with a failure status on this event during the wait: %s", async (scene, status, happens) => {
-    onceOwner("nomad", happens);
-    expect(await operator.reads(scene, "nomad", "--legacy-worker-stopped")).toBe(status);
-  });
+  ])(
+    "exits with a failure status if this happens while it waits for the worker handover: %s",
+    async (scene, status, happens) => {
+      onceOwner("nomad", happens);
+      expect(await operator.reads(scene, "nomad", "--legacy-worker-stopped")).toBe(status);
+    },
+  );
 
   test("exits 1 when another client changes the owner at the same moment", async () => {
     const { consul: of } = operator;
@@ -293,7 +296,7 @@ describe("the command", () => {
     });
   });
 
-  test("a Consul that stays unreachable is reported at the end", async () => {
+  test("exits 1 at the timeout if Consul keeps failing after the owner key was changed", async () => {
     const { consul: of } = operator;
     of.onRequest = ({ path }) => (of.failure = path.includes("txn") && operator.owner === "nomad" ? 500 : undefined);
     const args = ["nomad", "--legacy-worker-stopped", "--timeout", "1ms"];

@@ -69,7 +69,7 @@ async function bothTrade(giveWorker: typeof giveAsItIs): Promise<boolean> {
   return legacyRuns && nomadRuns();
 }
 
-test("beside a legacy worker that was started by hand, Nomad's never starts", async () => {
+test("giving the worker to Nomad is refused while a manually started legacy worker may be running, so Nomad's worker never starts", async () => {
   expect(await bothTrade(giveAsItIs)).toBe(false);
   expect([owner(), written()]).toEqual(["legacy", 0]);
 });
@@ -78,9 +78,12 @@ test.each([
   ["the guard dropped", "!options.legacyWorkerStopped && !isHeldByLegacy(found)", "false"],
   ["the statement taken as made", "!options.legacyWorkerStopped", "false"],
   ["a free lease taken for legacy's", "!isHeldByLegacy(found)", "found.holder !== undefined"],
-])("planted defect: with %s, both workers run", async (_what, text, by) => {
-  expect(await bothTrade(loadGive({ text, by }))).toBe(true);
-});
+])(
+  "a deliberately broken handover (%s) lets the legacy worker and Nomad's worker run at the same time",
+  async (_what, text, by) => {
+    expect(await bothTrade(loadGive({ text, by }))).toBe(true);
+  },
+);
 
 test.each<[string, () => void]>([
   ["nobody owns it after a roll-back, and the lease is free", () => consul.set(OWNER, "nobody")],
@@ -101,7 +104,7 @@ test.each<[string, () => void]>([
       consul.set(OWNER, "legacy");
     },
   ],
-])("giving the worker to Nomad is also refused when %s", async (_what, arrange) => {
+])("without --legacy-worker-stopped, giving the worker to Nomad is refused when %s", async (_what, arrange) => {
   arrange();
   const before = owner();
   expect((await give("nomad", false)).result).toMatchObject({
@@ -121,12 +124,15 @@ test.each<[string, () => void]>([
       consul.set(OWNER, "nobody");
     },
   ],
-])("needs no operator statement when the legacy worker holds the lease: %s", async (_what, arrange) => {
-  arrange();
-  legacyRuns = true;
-  expect((await give("nomad", false)).result).toMatchObject({ outcome: "given", changed: true });
-  expect([legacyRuns, nomadRuns()]).toEqual([false, true]);
-});
+])(
+  "giving the worker to Nomad needs no --legacy-worker-stopped if the legacy worker holds the lease: %s",
+  async (_what, arrange) => {
+    arrange();
+    legacyRuns = true;
+    expect((await give("nomad", false)).result).toMatchObject({ outcome: "given", changed: true });
+    expect([legacyRuns, nomadRuns()]).toEqual([false, true]);
+  },
+);
 
 test("the worker is given to Nomad when the operator states that legacy's worker is stopped", async () => {
   expect((await give("nomad", true)).result).toMatchObject({ outcome: "given", changed: true, from: "legacy" });
@@ -149,13 +155,13 @@ test("giving the worker to legacy needs no --legacy-worker-stopped, because Noma
   expect((await give("legacy", false)).result).toMatchObject({ outcome: "not-taken", changed: true });
 });
 
-test("the lab's suggested commands inspect the lab's own legacy machine", () => {
+test("in the lab, the suggested command for listing legacy workers runs on the lab's legacy machine", () => {
   expect(leaseCommandHints(loadEnvironment("lab")).listLegacyWorkers).toMatch(
     /^npm run gvfx -- lab exec legacy -- sh -c 'ps -ww -o pid,args -p "\$\(cat \/home\/trader\/tv-goldviewfx\/\.pids\/backend-jobs\.pid\)" 2>\/dev\/null; /,
   );
 });
 
-test("the command refuses with the problem, the reason and both fixes, as text and as JSON", async () => {
+test("without proof that the legacy worker is stopped, the handover command refuses and explains why, as text and as JSON", async () => {
   const operator = await new Operator().start();
   expect(await operator.reads("nothing shows whether a legacy worker runs", "nomad")).toBe(1);
   expect(JSON.parse((await operator.gives("nomad", "--json")).said)).toMatchObject({

@@ -56,7 +56,7 @@ describe("a data move", () => {
     expect(operator.owner).toBe("legacy");
   });
 
-  test("that has ended blocks nothing", async () => {
+  test("stops blocking the worker's handover to Nomad once it has released its claim (lock)", async () => {
     const held = await openProcedureClaims(connection()).take("data-move", MOVE);
     await operator.gives(...TO_NOMAD);
     expect(operator.owner).toBe("legacy");
@@ -77,7 +77,7 @@ describe("a cutover", () => {
   test.each([
     ["legacy", "a cutover has not ended: to legacy", "nomad"],
     ["nomad", "a cutover has not ended: to Nomad", "legacy"],
-  ])("keeps %s from being given the worker by hand, by any operator", async (to, scene, owner) => {
+  ])("in progress blocks any operator from manually giving the worker to %s", async (to, scene, owner) => {
     operator.consul.set(OWNER, owner);
     await record(plan("forward"), { kind: "began", step: "stop-legacy-worker" });
     expect(await operator.reads(scene, to, "--legacy-worker-stopped")).toBe(1);
@@ -92,13 +92,13 @@ describe("a cutover", () => {
     expect(operator.owner).toBe("nomad");
   });
 
-  test("that has only run its checks blocks nothing", async () => {
+  test("that has only begun its preflight checks does not block giving the worker to Nomad", async () => {
     await record(plan("forward"), { kind: "began", step: "preflight" });
     await operator.gives(...TO_NOMAD);
     expect(operator.owner).toBe("nomad");
   });
 
-  test("that cannot be read does not block giving the worker, and a warning says so", async () => {
+  test("whose ledger cannot be read does not block giving the worker to Nomad, but causes a warning", async () => {
     await record(plan("forward"));
     delete operator.variables.NOMAD_TOKEN;
     await operator.reads("a cutover would not be seen", ...TO_NOMAD);

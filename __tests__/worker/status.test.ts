@@ -58,7 +58,7 @@ async function reads(scene: string, variables?: Readonly<Record<string, string>>
   return status;
 }
 
-test("is healthy when Nomad is the owner and its worker holds the lease, and shows who, where and since when", async () => {
+test("the lease status is healthy when Nomad is the owner and its worker holds the lease, and shows the holder, its node and since when", async () => {
   given("nomad");
   consul.take(SESSION, `nomad on server-1 (allocation ${ALLOCATION})`);
   consul.says("active", SESSION);
@@ -80,7 +80,7 @@ test("prints the status as JSON", async () => {
   });
 });
 
-describe("the status is also healthy:", () => {
+describe("`lease status` reports healthy and exits 0 in this case:", () => {
   test.each<[string, () => void]>([
     ["legacy holds it under its own wrapper, although its host is not asked", () => consul.take(SESSION)],
     [
@@ -122,7 +122,7 @@ describe("the status is also healthy:", () => {
   });
 });
 
-describe("the status is unhealthy, with a fix:", () => {
+describe("`lease status` reports unhealthy, suggests a fix and exits 1 in this case:", () => {
   test.each<[string, string, () => void]>([
     ["legacy owns it and none runs", "nobody", () => undefined],
     [
@@ -212,7 +212,7 @@ describe("the status is unhealthy, with a fix:", () => {
   });
 });
 
-test("the state is read again after a handover between the two reads", async () => {
+test("`lease status` reads the state again if the lease changes holder between its reads of the key and of the session", async () => {
   given("nomad");
   consul.take(SESSION);
   consul.says("active", "other");
@@ -227,7 +227,7 @@ test("the state is read again after a handover between the two reads", async () 
   expect(JSON.parse(said)).toMatchObject({ holder: { session: "other" } });
 });
 
-describe("a failed query exits 2 with the problem, the reason and a fix", () => {
+describe("`lease status` exits 2 with the problem, the reason and a fix when it cannot query Consul:", () => {
   test.each<[string, () => Readonly<Record<string, string>>]>([
     ["no token", () => ({ CONSUL_HTTP_ADDR: consul.url })],
     ["a token that Consul does not know", () => ({ CONSUL_HTTP_ADDR: consul.url, CONSUL_HTTP_TOKEN: "another" })],

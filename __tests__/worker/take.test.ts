@@ -34,7 +34,7 @@ function take(script: Readonly<Record<number, () => void>> = {}, options: Partia
   });
 }
 
-test("sets the owner to nobody, and returns once the lease is released", async () => {
+test("revoking the worker's ownership sets the owner key to nobody, and returns once the lease is released", async () => {
   consul.take("nomads", "nomad");
   expect(await take({ 4: () => consul.release() })).toEqual({
     outcome: "taken",
@@ -45,14 +45,14 @@ test("sets the owner to nobody, and returns once the lease is released", async (
   expect(owner()).toBe("nobody");
 });
 
-test("taking the worker a second time changes nothing", async () => {
+test("revoking the worker's ownership a second time changes nothing", async () => {
   await take();
   const index = consul.keys.get(OWNER)!.modified;
   expect(await take()).toEqual({ outcome: "taken", changed: false, from: "nobody", tookMs: 0 });
   expect(consul.keys.get(OWNER)!.modified).toBe(index);
 });
 
-test("a lease that is never released is reported as still held", async () => {
+test("revoking the worker's ownership reports 'still-held' if the lease is not released before the timeout", async () => {
   consul.take("nomads", "nomad");
   expect(await take()).toEqual({
     outcome: "still-held",
@@ -63,7 +63,7 @@ test("a lease that is never released is reported as still held", async () => {
   });
 });
 
-test("an owner that another client sets concurrently is overwritten; one set afterwards is reported", async () => {
+test("revoking the worker's ownership overwrites a concurrent write of the owner key, and reports a write made afterwards", async () => {
   let first = true;
   const raced = {
     ...sources,
@@ -84,7 +84,7 @@ test("an owner that another client sets concurrently is overwritten; one set aft
   expect(await take({ 2: () => consul.set(OWNER, "legacy") })).toEqual({ outcome: "set-again", found: "legacy" });
 });
 
-test("reports a missing key, and an interrupt", async () => {
+test("revoking the worker's ownership reports an interrupt or a missing owner key as its outcome", async () => {
   expect(await take({}, { signal: AbortSignal.abort() })).toEqual({ outcome: "interrupted", changed: false });
   expect(owner()).toBe("nomad");
   consul.keys.delete(OWNER);

@@ -23,7 +23,7 @@ const hasTimescale =
   );
 const described = programs === undefined ? describe.skip : describe;
 
-test("an address becomes libpq's variables, safe in a shell", () => {
+test("a Postgres URL is converted to shell-quoted libpq variables, and any other URL is refused", () => {
   expect(libpqVariables("postgres://us%40er:p'%20w@db.example:6000/name?sslmode=require")).toBe(
     "PGHOST='db.example' PGPORT='6000' PGUSER='us@er' PGPASSWORD='p'\\'' w' PGDATABASE='name' PGSSLMODE='require'",
   );
@@ -94,7 +94,7 @@ described("with a Postgres of this machine", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("the copy matches the source, can be repeated, and is removed when cleared", async () => {
+  test("the platform's copy of the legacy database matches the source, can be copied again, and can be dumped, cleared and restored", async () => {
     const database = moved();
     expect(await database.check(false)).toEqual([]);
     await database.copy();
@@ -127,7 +127,7 @@ described("with a Postgres of this machine", () => {
     expect(await database.check(false)).toEqual([]);
   });
 
-  test("a table that only the platform's running API has created stays, empty", async () => {
+  test("a table that exists only in the platform's database is kept but emptied when the legacy database is copied", async () => {
     sql("platform", "CREATE TABLE ops_alerts (id text); INSERT INTO ops_alerts VALUES ('replaced')");
     const database = moved();
     await database.copy();
@@ -136,7 +136,7 @@ described("with a Postgres of this machine", () => {
     await database.clear();
   });
 
-  test("a schema that the platform's database cannot take is refused before the freeze, and a failed copy changes nothing", async () => {
+  test("a schema that the platform's Postgres cannot load fails the preflight check, and a failed copy leaves the target unchanged", async () => {
     sql("postgres", "CREATE DATABASE typed");
     sql("typed", "CREATE TYPE side AS ENUM ('long'); CREATE TABLE trades (side side)");
     sql("platform", "CREATE TABLE trades (id text); INSERT INTO trades VALUES ('kept')");
@@ -150,7 +150,7 @@ described("with a Postgres of this machine", () => {
 
   // Registered only where the extension is installed, which no distribution's Postgres package does.
   if (hasTimescale)
-    test("TimescaleDB: hypertables become plain tables, compressed chunks too, and what stays behind is named", async () => {
+    test("TimescaleDB hypertables, compressed chunks included, are copied as plain tables, and the views and jobs not copied are listed", async () => {
       sql("postgres", "CREATE DATABASE hyper");
       for (const statement of [
         "CREATE EXTENSION timescaledb",
@@ -189,7 +189,7 @@ described("with a Postgres of this machine", () => {
       await database.clear();
     });
 
-  test("a database other than the one that the environment names is not moved", async () => {
+  test("the preflight check fails if the source URL names a different database than the environment file does", async () => {
     expect(await moved("legacy", "other").check(false)).toEqual([
       expect.stringMatching(/127\.0\.0\.1:\d+\/legacy.*127\.0\.0\.1:\d+\/other/),
     ]);

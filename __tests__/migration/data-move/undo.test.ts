@@ -32,7 +32,7 @@ test.each([
   expect([changes(calls), await operator.state()]).toEqual([[], "finished"]);
 });
 
-test("the platform's Convex is not emptied when the worker was given to Nomad while legacy started", async () => {
+test("an undo does not empty the platform's Convex if Nomad became the worker's owner while the legacy processes were starting", async () => {
   const operator = await moved();
   const { host, state } = operator.clients;
   const { start } = host;
@@ -50,7 +50,7 @@ test("the platform's Convex is not emptied when the worker was given to Nomad wh
   expect(state.target.rows).toEqual({});
 });
 
-test("an env file whose backup is missing does not count as reverted, and the Convex that it names is not emptied", async () => {
+test("if an env file's backup is missing, an undo does not empty the platform's Convex until that file is reverted manually", async () => {
   const operator = await moved();
   const { state } = operator.clients;
   for (const path of Object.keys(state.files)) if (path.includes(".before-move-")) delete state.files[path];
@@ -61,7 +61,7 @@ test("an env file whose backup is missing does not count as reverted, and the Co
   expect([state.running.worker, state.target.rows]).toEqual([true, {}]);
 });
 
-test("a file that was set to the platform's Convex by hand keeps the processes from being started on it", async () => {
+test("an undo does not start the legacy worker while an env file that was edited manually points to the platform's Convex", async () => {
   const operator = await frozen();
   const { state } = operator.clients;
   state.files["backend/.env"] = `CONVEX_URL=${NEW_URL}\n`;
@@ -69,7 +69,7 @@ test("a file that was set to the platform's Convex by hand keeps the processes f
   expect([state.running.worker, "trades" in state.target.rows]).toEqual([false, true]);
 });
 
-test("a process that still starts on the platform's Convex is detected before that Convex is emptied", async () => {
+test("an undo does not empty the platform's Convex while a restarted legacy process still uses it", async () => {
   const operator = await moved();
   const { host, state } = operator.clients;
   const { inspect: checkCommands } = host;
@@ -89,7 +89,7 @@ test("a process that still starts on the platform's Convex is detected before th
   expect(state.target.rows).toEqual({});
 });
 
-describe("an operator's emergency stop", () => {
+describe("a kill switch that an operator turned on", () => {
   const STOP = { enabled: true, reason: "losing money" };
   const thrownAtStart = ({ host, api }: ClientsDouble): void => {
     const { start } = host;
@@ -101,21 +101,21 @@ describe("an operator's emergency stop", () => {
     });
   };
 
-  test("during the freeze is still in effect after the move has restarted the app", async () => {
+  test("while the data move had the app stopped is still on after the move has restarted the app", async () => {
     const operator = new Operator();
     thrownAtStart(operator.clients);
     expect((await operator.types("move")).said).toContain(`(${STOP.reason})`);
     expect(await operator.clients.api.killSwitch()).toEqual(STOP);
   });
 
-  test("outlasts an undo", async () => {
+  test("during an undo of the data move is still on after the undo", async () => {
     const operator = await frozen();
     thrownAtStart(operator.clients);
     await operator.types("move", "undo");
     expect(await operator.clients.api.killSwitch()).toEqual(STOP);
   });
 
-  test("before the move is unchanged afterwards", async () => {
+  test("before the data move is still on, with the same reason, after the move", async () => {
     const clients = new ClientsDouble();
     await clients.api.setKillSwitch("gold-rl-agent", STOP);
     await moved(clients);
@@ -123,8 +123,8 @@ describe("an operator's emergency stop", () => {
   });
 });
 
-describe("an undo after the thaw, before it stops any process:", () => {
-  test("trading is halted and open orders are reconciled, and trading stays halted once legacy is on its own Convex", async () => {
+describe("undoing a data move after the app was restarted on the platform's Convex:", () => {
+  test("trading is halted and open orders are reconciled before any process stops, and trading stays halted on legacy's own Convex", async () => {
     const operator = await moved();
     const { api, host, state } = operator.clients;
     state.openOrders = 2;
@@ -165,7 +165,7 @@ describe("an undo after the thaw, before it stops any process:", () => {
     expect(state.running).toEqual({ worker: true, api: true });
   });
 
-  test("no kill switch is set for an app that cannot trade", async () => {
+  test("no kill switch is set if the move was run with --app-cannot-trade", async () => {
     const operator = new Operator();
     const { calls, faults } = operator.clients;
     faults.tradingImpossible = "the store is not configured";
@@ -174,7 +174,7 @@ describe("an undo after the thaw, before it stops any process:", () => {
     expect([await operator.state(), calls.includes("api.setKillSwitch")]).toEqual(["undone", false]);
   });
 
-  test("an emergency stop since the thaw is kept, and is on in legacy's own Convex afterwards", async () => {
+  test("a kill switch that an operator turned on after the move is also on in legacy's own Convex afterwards", async () => {
     const operator = await moved();
     const { api, state } = operator.clients;
     await api.setKillSwitch("gold-rl-agent", { enabled: true, reason: "losing money" });
@@ -183,7 +183,7 @@ describe("an undo after the thaw, before it stops any process:", () => {
     expect(await api.killSwitch()).toEqual({ enabled: true, reason: "losing money" });
   });
 
-  test("trading is halted only once, even if the undo is resumed after the API was stopped", async () => {
+  test("an undo that failed after it stopped the API can be resumed without halting trading through that API again", async () => {
     const clients = new ClientsDouble();
     const journal = new MemoryJournal(clients);
     await performMove(options(clients, journal));
@@ -197,7 +197,7 @@ describe("an undo after the thaw, before it stops any process:", () => {
   });
 });
 
-test("the run that legacy's stopped worker left is ended before it starts again", async () => {
+test("an undo ends the ingestion run that the stopped legacy worker left marked as running", async () => {
   const operator = await frozen();
   const { state } = operator.clients;
   expect(state.source.rows.ingestion_runs.join()).toContain("running");
@@ -205,7 +205,7 @@ test("the run that legacy's stopped worker left is ended before it starts again"
   expect(state.source.rows.ingestion_runs.join()).not.toContain("running");
 });
 
-test("an undo that is refused before it starts takes no claim, so the suggested fix can be applied", async () => {
+test("an undo that is refused before it starts takes no lock, and succeeds once the reported problem is fixed", async () => {
   const operator = await moved();
   const { state } = operator.clients;
   const kept = state.source.rows.trades.splice(0, 1);
@@ -216,13 +216,13 @@ test("an undo that is refused before it starts takes no claim, so the suggested 
   expect(await operator.state()).toBe("undone");
 });
 
-test("--trading-halted-by-hand is refused before the thaw, where it would mean nothing", async () => {
+test("an undo refuses --trading-halted-by-hand if the data move has not yet restarted the app on the platform's Convex", async () => {
   const operator = await frozen();
   await operator.reads("halted by hand before the thaw", "move undo", "--trading-halted-by-hand");
   expect(await operator.state()).toBe("open");
 });
 
-test("an unreachable platform Convex does not block legacy's return, and is left unchanged", async () => {
+test("if the platform's Convex is unreachable, an undo still restarts legacy on its own Convex and leaves the platform's data unchanged", async () => {
   const operator = await moved();
   const { state, target } = operator.clients;
   const rows = structuredClone(state.target.rows.trades);
@@ -234,7 +234,7 @@ test("an unreachable platform Convex does not block legacy's return, and is left
   expect(state.files["backend/.env"]).not.toContain(NEW_URL);
 });
 
-test("the platform's data is not replaced while its export is damaged", async () => {
+test("an undo does not empty the platform's Convex while the backup export of that data is damaged", async () => {
   const operator = await moved();
   const { faults, state } = operator.clients;
   faults.exportDamaged = true;

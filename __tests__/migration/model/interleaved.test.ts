@@ -98,7 +98,7 @@ const typed = fc.record({ command: fc.constantFrom(...COMMANDS), fate });
 const terminal = fc.array(typed, { minLength: 1, maxLength: 4 });
 const stretches = fc.array(fc.integer({ min: 0, max: 90 }), { minLength: 4, maxLength: 12 });
 
-test("in any order, at most one worker runs and no data is lost", async () => {
+test("however the migration commands of two operators interleave or fail, at most one worker runs and no data is lost", async () => {
   const inAnyOrder = fc.asyncProperty(terminal, terminal, stretches, async (one, other, order) =>
     expect(await play([one, other], order)).toEqual([]),
   );
@@ -117,6 +117,6 @@ test("giving the worker to Nomad during a data move never runs two workers", asy
   expect(await givenAway()).toEqual(new Set());
 });
 
-test("without claims and the owner check, two workers run", async () => {
+test("the model detects two running workers when procedure locks and the worker owner check are disabled", async () => {
   expect(await givenAway(true)).toContain("two workers ran");
 });

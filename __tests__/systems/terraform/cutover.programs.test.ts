@@ -87,7 +87,7 @@ describeUnless(skipped, "cutover", () => {
     folder.remove();
   });
 
-  test("the first deploy leaves everything with legacy, and no deploy reverts a run-time change", async () => {
+  test("the first deploy sets the worker owner and traffic keys in Consul to legacy, and later deploys do not revert changes to them", async () => {
     write(address, {});
     expect((await folder.run("apply", "-input=false", "-auto-approve")).status).toBe(0);
     expect(await Promise.all(["worker-owner", "traffic", "sections"].map((key) => get(`gvfx/${key}`)))).toEqual([
@@ -101,7 +101,7 @@ describeUnless(skipped, "cutover", () => {
     expect(await get("gvfx/worker-owner")).toBe("nomad");
   });
 
-  test("existing keys are adopted unchanged after the state is lost", async () => {
+  test("a deploy after the Terraform state is lost leaves the existing Consul keys unchanged", async () => {
     folder.discardState();
     expect((await folder.run("apply", "-input=false", "-auto-approve")).status).toBe(0);
     expect(await get("gvfx/worker-owner")).toBe("nomad");
@@ -110,19 +110,22 @@ describeUnless(skipped, "cutover", () => {
   test.each([
     ["retiring legacy", { "legacy.retired": true }, "watch", /legacy\.retired[\s\S]*"watch"/],
     ["letting the guardian act", { "cutover.guardianMode": "act" }, "data-move", /guardian[\s\S]*"data-move"/],
-  ] as const)("%s waits for the evidence of its gate", async (_name, edits, gate, refusal) => {
-    write(address, edits);
-    for (const verdict of [undefined, "fail", "inconclusive"]) {
-      if (verdict) await put(`gvfx/evidence/${gate}`, verdict);
-      const plan = await folder.run("plan", "-input=false");
-      expect(plan.status).toBe(1);
-      expect(plan.output).toMatch(refusal);
-    }
-    await put(`gvfx/evidence/${gate}`, "pass");
-    expect(await folder.run("plan", "-input=false")).toMatchObject({ status: 0 });
-  });
+  ] as const)(
+    "the Terraform plan for %s fails until the required check's verdict in Consul is 'pass'",
+    async (_name, edits, gate, refusal) => {
+      write(address, edits);
+      for (const verdict of [undefined, "fail", "inconclusive"]) {
+        if (verdict) await put(`gvfx/evidence/${gate}`, verdict);
+        const plan = await folder.run("plan", "-input=false");
+        expect(plan.status).toBe(1);
+        expect(plan.output).toMatch(refusal);
+      }
+      await put(`gvfx/evidence/${gate}`, "pass");
+      expect(await folder.run("plan", "-input=false")).toMatchObject({ status: 0 });
+    },
+  );
 
-  test("destroy removes the switches", async () => {
+  test("terraform destroy deletes the cutover's Consul keys in an unprotected environment", async () => {
     write(address, {});
     expect((await folder.run("destroy", "-input=false", "-auto-approve")).status).toBe(0);
     expect((await fetch(`${address}/v1/kv/gvfx/traffic`)).status).toBe(404);

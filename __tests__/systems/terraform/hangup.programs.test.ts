@@ -63,20 +63,23 @@ describeUnless(
       return Object.fromEntries(state.resources.map(({ name, instances }) => [name, instances[0].status ?? "created"]));
     }
 
-    test.each(["deploy", "lab up"])("stops the provisioner, writes the state and releases the lock: %s", (mode) => {
-      expect(closeDuring(mode, "never")).toBe(130);
-      expect(resources()).toEqual({ first: "created", slow: "tainted" });
-      expect(existsSync(at("finished"))).toBe(false);
-      expect(readdirSync(at(STATES)).filter((name) => name.includes("lock"))).toEqual([]);
-      expect(statSync(at(STATES, "foundation.tfstate")).mode & 0o777).toBe(0o600);
-    });
+    test.each(["deploy", "lab up"])(
+      "during `%s` stops the provisioner, and Terraform still writes its state and releases the state lock",
+      (mode) => {
+        expect(closeDuring(mode, "never")).toBe(130);
+        expect(resources()).toEqual({ first: "created", slow: "tainted" });
+        expect(existsSync(at("finished"))).toBe(false);
+        expect(readdirSync(at(STATES)).filter((name) => name.includes("lock"))).toEqual([]);
+        expect(statSync(at(STATES, "foundation.tfstate")).mode & 0o777).toBe(0o600);
+      },
+    );
 
-    test("lets a rotation's apply finish", () => {
+    test("during a credential rotation lets the Terraform apply finish", () => {
       expect(closeDuring("rotate", "closed")).toBe(0);
       expect(resources()).toEqual({ first: "created", slow: "created", last: "created" });
     });
 
-    test("declines a prompt", () => {
+    test("at the confirmation prompt ends the command without applying anything", () => {
       // The terminal's end of input may end the command before the signal arrives.
       expect([130, -1]).toContain(closeDuring("prompt", "never"));
       expect(existsSync(at(STATES, "foundation.tfstate"))).toBe(false);

@@ -9,7 +9,7 @@ import { problem } from "../../command/support/problem";
 import { environment } from "../../jobs/support/example-environment";
 import { describeUnless, hasTerraform, TerraformFolder } from "./support/terraform";
 
-describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack with a local state", () => {
+describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack with a local Terraform state", () => {
   const env: Environment = {
     ...environment,
     backend: { kind: "local", folder: "states" },
@@ -30,7 +30,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack w
     folder.remove();
   });
 
-  test("is refused while its state is lost, works once it is restored, and can be destroyed twice", async () => {
+  test("cannot be applied while its state file is missing; once the file is restored, it can be planned and repeatedly destroyed", async () => {
     await terraform.apply("foundation");
     writeFileSync("ca.pem", "");
     renameSync(state, "backup");

@@ -64,7 +64,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a deploy'
     expect(readFileSync(/Full output: (.*)/.exec(message)![1], "utf8")).toContain("(local-exec): 50");
   });
 
-  test("has a fix if another run holds the state lock", async () => {
+  test("suggests a fix if another Terraform run holds the state lock", async () => {
     // The provisioner's Terraform meets the lock of the apply that runs it.
     await expect(deploy({ a: provision("terraform apply -auto-approve -no-color") })).rejects.toThrow(
       /Lock Info[^]*Fix: let that run finish/,

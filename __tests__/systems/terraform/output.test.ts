@@ -11,7 +11,7 @@ let clock: Clock;
 beforeEach(() => void (clock = install({ toFake: ["Date", "setInterval", "clearInterval"] })));
 afterEach(() => void clock.uninstall());
 
-test("a long wait names the unfinished resources, until Terraform exits", () => {
+test("during a long apply, progress lines name the unfinished resources, and stop once Terraform exits", () => {
   const said: string[] = [];
   const summary = new TerraformOutputSummarizer("foundation apply", { say: (line) => void said.push(line) });
   for (const line of [
@@ -30,7 +30,7 @@ test("a long wait names the unfinished resources, until Terraform exits", () => 
   ]);
 });
 
-test("warnings are kept apart from progress, and end where the next section starts", () => {
+test("Terraform's warnings are reported separately from progress lines, and each ends where the next section of output starts", () => {
   const [said, notified]: string[][] = [[], []];
   const summary = new TerraformOutputSummarizer("app apply", {
     say: (line) => void said.push(line),
@@ -55,18 +55,21 @@ test("warnings are kept apart from progress, and end where the next section star
   expect(said).toEqual(["Apply complete! Resources: 1 added, 0 changed, 0 destroyed."]);
 });
 
-test.each([0, 9, 500])("a script's error keeps its cause and its fix around %i quoted lines", (count) => {
-  const summary = new TerraformOutputSummarizer("foundation apply", {});
-  const numbered = (text: string, length: number) => Array.from({ length }, (_, n) => `${text} ${n}`);
-  const [cause, fix] = ["server-2: ERROR: the switch failed", "Fix: deploy again"];
-  for (const text of [...numbered("wrote file", 100), cause, ...numbered("ERROR: quoted", count), fix])
-    summary.read(`terraform_data.node (remote-exec): ${text}`);
-  summary.close();
-  const lines = summary.describeFailure("Error: remote-exec provisioner error\n");
-  expect(lines).toEqual(expect.arrayContaining([cause, fix].map((text) => `terraform_data.node: ${text}`)));
-  expect(lines).not.toContain("terraform_data.node: wrote file 0");
-  expect(lines.length).toBeLessThan(50);
-});
+test.each([0, 9, 500])(
+  "the summary of a failed provisioner keeps its cause line and its Fix line when %i other lines come between them",
+  (count) => {
+    const summary = new TerraformOutputSummarizer("foundation apply", {});
+    const numbered = (text: string, length: number) => Array.from({ length }, (_, n) => `${text} ${n}`);
+    const [cause, fix] = ["server-2: ERROR: the switch failed", "Fix: deploy again"];
+    for (const text of [...numbered("wrote file", 100), cause, ...numbered("ERROR: quoted", count), fix])
+      summary.read(`terraform_data.node (remote-exec): ${text}`);
+    summary.close();
+    const lines = summary.describeFailure("Error: remote-exec provisioner error\n");
+    expect(lines).toEqual(expect.arrayContaining([cause, fix].map((text) => `terraform_data.node: ${text}`)));
+    expect(lines).not.toContain("terraform_data.node: wrote file 0");
+    expect(lines.length).toBeLessThan(50);
+  },
+);
 
 test("without a terminal, a step's progress is printed once every ten seconds", () => {
   const lines: string[] = [];

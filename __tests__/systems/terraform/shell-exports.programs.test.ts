@@ -12,7 +12,7 @@ import { environment } from "../../jobs/support/example-environment";
 import { missingProgram } from "../../keys/secrets/support/dev-servers";
 import { describeUnless } from "./support/terraform";
 
-describeUnless(missingProgram("terraform"), "the prepared shell", () => {
+describeUnless(missingProgram("terraform"), "a shell set up with the exports of `gvfx open --env`", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx o'clock-"));
   const caFile = join(folder, "ca.pem");
   const env = {
@@ -33,13 +33,13 @@ describeUnless(missingProgram("terraform"), "the prepared shell", () => {
     return JSON.parse(execFileSync("sh", ["-ec", script], { env: inherited, encoding: "utf8" }));
   }
 
-  test("has the reader token and the CA, and no NOMAD_CACERT for the provider to reject", () => {
+  test("has Nomad's reader token and CA, and an empty NOMAD_CACERT, which the Terraform provider would otherwise reject", () => {
     const shell = prepare({ NOMAD_CACERT: "earlier.pem" });
     expect(shell).toMatchObject({ NOMAD_TOKEN: "of-reader", NOMAD_CACERT: "" });
     expect(readCaFromVariables("NOMAD", shell, readText)).toBe(readText(caFile));
   });
 
-  test("gvfx still selects each command's token, unless the operator exported one before or afterwards", () => {
+  test("lets gvfx choose each command's Nomad token, unless the operator exported NOMAD_TOKEN before or after the setup", () => {
     const shells = [prepare({}), prepare({ NOMAD_TOKEN: "before" }), { ...prepare({}), NOMAD_TOKEN: "afterwards" }];
     shells.forEach(unsetDefaultNomadToken);
     expect(shells.map((shell) => connect(env, shell).nomad("operator").token)).toEqual([

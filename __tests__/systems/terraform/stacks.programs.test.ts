@@ -32,7 +32,7 @@ const skipped = !hasTerraform
     ? "terraform finds no providers"
     : undefined;
 
-describeUnless(skipped, "the real providers accept", () => {
+describeUnless(skipped, "terraform validate, with the real providers, accepts the stack", () => {
   test.each(STACK_IDS)("%s", (id) => {
     expect(init(id)).toMatchObject({ status: 0 });
     const result = terraform(join(outdir, "stacks", id), "validate", "-json");
@@ -92,7 +92,7 @@ describeUnless(skipped, "an image without a digest", () => {
 
 const nomad = spawnSync("nomad", ["version"], { encoding: "utf8" }).status === 0;
 
-describeUnless(nomad ? undefined : "nomad is not on PATH", "nomad job validate accepts", () => {
+describeUnless(nomad ? undefined : "nomad is not on PATH", "nomad job validate accepts the job", () => {
   test.each(JOB_KEYS)("%s", (key) => {
     const file = join(outdir, `${key}.nomad.json`);
     writeFileSync(file, renderJobJson(JOB_BUILDERS[key](environment, pinned), 2));

@@ -20,7 +20,7 @@ afterEach(() => {
 const app = join("cdktf.out", "stacks", "app", "cdk.tf.json");
 const edited = "{}";
 
-test("the stacks are written where a deploy expects them, and regenerated when the sources, the environment, one of its files or the output changes", async () => {
+test("cached stacks are written to cdktf.out, reused, and synthesized again when the sources, the environment or the output change", async () => {
   const { stacks, held } = await synthesizeCached(environment, "one");
   expect([Object.keys(stacks).sort(), held > 10]).toEqual([[...STACK_IDS].sort(), true]);
   for (const stack of STACK_IDS) expect(existsSync(join("cdktf.out", "stacks", stack, "cdk.tf.json"))).toBe(true);

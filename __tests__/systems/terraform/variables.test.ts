@@ -2,7 +2,7 @@
 import { terraformCredentialVariables } from "../../../scripts/systems/connect";
 import { environment } from "../../jobs/support/example-environment";
 
-test("TFE_TOKEN is used for the environment's state host, unless that host has its own token", () => {
+test("TFE_TOKEN is passed to Terraform as the state backend host's token, unless a TF_TOKEN_ variable is set for that host", () => {
   const backend = {
     kind: "hcp",
     hostname: "tfe.example-org.com",
