@@ -73,7 +73,7 @@ const policy =
     });
 const ofJob = (jobId: string) => ({ jobAcl: { namespace: "gvfx", jobId } });
 
-test("the policies of VariableWorkloads pass, and so does a glob beside the secrets", () => {
+test("synth accepts the ACL policies that VariableWorkloads creates, and a policy whose path glob covers no secret", () => {
   expect(synth((stack) => void new VariableWorkloads(stack, "secrets", { namespace: "gvfx" }))).toContain(
     "gvfx-secrets-gvfx-backup",
   );
@@ -261,7 +261,7 @@ test.each<[string, (stack: TerraformStack) => void, RegExp]>([
   expect(() => synth(build)).toThrow(expected);
 });
 
-test("a job that was moved is checked at its new address only", () => {
+test("a job resource that was moved with moveTo is checked only at its new Terraform address", () => {
   const move = (stack: TerraformStack): void => {
     const jobspec = escapeTemplates(renderJobJson(worker()));
     new Job(stack, "new", { jobspec, ...sound }).addMoveTarget("worker");
@@ -282,7 +282,7 @@ test.each(["stack", "app", "app, before the stack exists"])("guardrails on the %
   expect(errors.filter((error) => error.startsWith("[protected]"))).toHaveLength(1);
 });
 
-test("every rule has the planted defects that it names", () => {
+test("the defects that each resource rule lists as tested are exactly this file's test cases for that rule", () => {
   for (const { id, defects } of RESOURCE_RULES) {
     expect(
       DEFECTS.filter(([, , expected]) => expected.source.startsWith(`\\[${id}\\]`)).map(([defect]) => defect),
@@ -290,14 +290,14 @@ test("every rule has the planted defects that it names", () => {
   }
 });
 
-test("an override of the pairs passes when the environment allows it", () => {
+test("BINGX_MARKET_DATA_PAIRS may differ from the market catalog's trading pairs when the environment declares an override", () => {
   const items = { ...marketVariableItems(environment), BINGX_MARKET_DATA_PAIRS: "BTC-USDT" };
   expect(
     synth((stack) => void new Variable(stack, "market", { path: MARKET_VARIABLE, items }), { pairsOverridden: true }),
   ).toContain("BTC-USDT");
 });
 
-test("prevent_destroy is not required without protect, and never on a node's own key", () => {
+test("prevent_destroy is not required when the protect option is off, and never on a node's private TLS key", () => {
   expect(
     synth(
       (stack) =>
@@ -308,7 +308,7 @@ test("prevent_destroy is not required without protect, and never on a node's own
   expect(synth(bare("tls_private_key", ["pki", "server-1-key"]))).toContain("tls_private_key");
 });
 
-test("each row of the table of protected resources matches one in production's stacks", () => {
+test("each entry of PROTECTED_RESOURCES matches at least one resource in the production stacks", () => {
   const app = new App({ stackTraces: false });
   declareStacks(app, environment, pinned);
   const found = app.node
@@ -322,7 +322,7 @@ function jobId(node: IConstruct): string | undefined {
   return node instanceof Job ? (JSON.parse(unescapeTemplates(node.jobspecInput!)) as { ID: string }).ID : undefined;
 }
 
-describe("a fifth stack that does not add the guardrails", () => {
+describe("an extra stack, beside the platform's four, that breaks a rule and does not add the guardrails itself", () => {
   const breach = (app: App): void => {
     const stack = new TerraformStack(app, "fifth");
     new NomadProvider(stack, "nomad", { address: "https://100.64.0.11:4646" });
@@ -335,7 +335,7 @@ describe("a fifth stack that does not add the guardrails", () => {
       "inside another construct",
       (app) => (declareStacks(app, environment, pinned), breach(new Construct(app, "more") as App)),
     ],
-  ])("is refused when it is declared %s, and nothing is left to deploy", (_when, declare) => {
+  ])("fails synth when it is declared %s, and no cdk.tf.json is left to deploy", (_when, declare) => {
     const outdir = mkdtempSync(join(tmpdir(), "gvfx-fifth-"));
     try {
       const app = new App({ outdir, stackTraces: false });
@@ -358,7 +358,7 @@ test("changes made by another Aspect are checked", () => {
   expect(() => synth(loosen)).toThrow(/\[waits-for-health\].*detach/);
 });
 
-test("Nomad's own ${…} survives Terraform", () => {
+test("Nomad's ${…} interpolation is escaped so that Terraform leaves it alone, and unescaping restores the original text", () => {
   expect(unescapeTemplates(escapeTemplates("a ${node.class} b %{ if }"))).toBe("a ${node.class} b %{ if }");
   expect(escapeTemplates("${x}")).toBe("$${x}");
 });

@@ -31,7 +31,7 @@ test.each<Case>([
   ["an identity that the task cannot read", "api", { [`${TASK}.Identity`]: { Env: false, File: false } }],
   ["a Nomad token in a job without secrets", "images", { [`${TASK}.Identity`]: { Env: true } }],
   ["a variable's value in a script", "api", script("API_TOKEN=$OTHER\n")],
-])("%s is allowed", (_title, key, edits) => {
+])("the job guardrails report no violation for %s", (_title, key, edits) => {
   expect(jobViolations(planted(key, edits))).toEqual([]);
 });
 
@@ -96,14 +96,14 @@ test.each<Refusal>([
   ],
   ["a Nomad token for another task of the guardian", "guardian", { [`${TASK}.Name`]: "other" }, /gets its Nomad token/],
   ["an undeclared path", "api", env('{{ nomadVar "other" }}'), /own-variables.*reads variable other.*Fix: read "/],
-])("%s is refused", (_title, key, edits, violation) => {
+])("the job guardrails report a violation for %s", (_title, key, edits, violation) => {
   expect(jobViolations(planted(key, edits))).toContainEqual(expect.stringMatching(violation));
 });
 
 test.each([
   ["gvfx-binance", "BINANCE_WS_ENABLED", 0],
   ["gvfx-binance", "BINGX_WS_ENABLED", 1],
-])("%s with %s has %d violations of worker-only-env", (ID, key, count) => {
+])("the job %s that sets the variable %s has %d violations of the worker-only-env rule", (ID, key, count) => {
   const found = jobViolations(planted("api", { ID, [`${TASK}.Env.${key}`]: "true" }));
   expect(found.filter((message) => message.startsWith("[worker-only-env]"))).toHaveLength(count);
 });
@@ -113,11 +113,11 @@ test("an error in a rule is thrown, not reported as a violation", () => {
   expect(() => jobViolations(rendered("api"), catalog)).toThrow(TypeError);
 });
 
-test("the strings of a job include its keys, and no list indexes or other values", () => {
+test("texts() collects the keys and string values of a nested object, but no array indexes or non-string values", () => {
   expect(texts({ a: ["b", null, 1, undefined, { c: "d" }] })).toEqual(["a", "b", "c", "d"]);
 });
 
-describe("a secret in a template", () => {
+describe("detection of secrets that a template assigns in plain text", () => {
   const FIELD = "{{ .Data.data.KEY }}";
   const WITH = '{{ with secret "gvfx/data/app/api-token" }}';
   const find = (template: string, asEnv: boolean) => plainlyAssigned(template, new Set(["KEY", "DB_URL"]), asEnv);
@@ -138,7 +138,7 @@ describe("a secret in a template", () => {
     [fromVault(`KEY=prefix${FIELD}`), ["KEY"]],
     [fromVault("DB_URL=postgres://db"), ["DB_URL"]],
     ["KEY=", ["KEY"]],
-  ])("is reported in the env template %j for the keys %j", (template, exposed) => {
+  ])("in the env template %j, the secrets found in plain text are %j", (template, exposed) => {
     expect(find(template, true)).toEqual(exposed);
   });
 
@@ -154,7 +154,7 @@ describe("a secret in a template", () => {
     ['KEY = ""', []],
     ["KEY=", []],
     ["KEY==other", []],
-  ])("is reported in the script %j for the keys %j", (template, exposed) => {
+  ])("in the script %j, the secrets found in plain text are %j", (template, exposed) => {
     expect(find(template, false)).toEqual(exposed);
   });
 });

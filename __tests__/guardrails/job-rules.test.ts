@@ -19,7 +19,7 @@ test.each(DEFECTS)("the rule %s reports the planted defect: %s", (rule, _defect,
   expect(found.filter((message) => message.startsWith(`[${rule}]`)).length).toBeGreaterThan(0);
 });
 
-test("a defect in the lease yields one message, and the unmodified job yields none", () => {
+test("each defect in the worker's lease setup yields exactly one leased-worker violation, and the unmodified job yields none", () => {
   expect(jobViolations(planted("worker", lease({})))).toEqual([]);
   for (const [rule, defect, key, edits] of DEFECTS) {
     if (rule === "leased-worker")
@@ -30,7 +30,7 @@ test("a defect in the lease yields one message, and the unmodified job yields no
   }
 });
 
-test("every rule has the planted defects that it names", () => {
+test("the defects that each job rule lists as tested are exactly this file's test cases for that rule", () => {
   for (const { id, defects } of JOB_RULES) {
     expect(defects.length).toBeGreaterThan(0);
     expect(DEFECTS.filter(([rule]) => rule === id).map(([, defect]) => defect)).toEqual(defects);
@@ -75,7 +75,7 @@ test.each<[string, string, Edits]>([
     "postgres",
     { "TaskGroups.0.Disconnect": { Replace: false, Reconcile: "keep_original", LostAfter: 1 } },
   ],
-])("%s is allowed", (_what, key, edits) => {
+])("the job guardrails report no violation for %s", (_what, key, edits) => {
   expect(jobViolations(planted(key as (typeof JOB_KEYS)[number], edits))).toEqual([]);
 });
 
@@ -106,7 +106,7 @@ test("a job with only a name, a group and a task gets a message for every missin
   );
 });
 
-test("a message says what, why and how to fix", () => {
+test("a violation message names the rule and the job, and says what is wrong, why it matters and how to fix it", () => {
   const [message] = jobViolations(planted("worker", { "TaskGroups.0.Count": 2 }));
   expect(message).toMatch(/^\[single-worker\] gvfx-worker: group worker: .*2: .+\. Fix: .+/);
 });

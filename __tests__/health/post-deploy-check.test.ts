@@ -41,10 +41,13 @@ test.each<[string, LeaseObservation["unleased"]]>([
   expect(problemsOf(beforeCutover(unleased))).toEqual([]);
 });
 
-test.each(["nomad", "consul", "lease"])("%s that could not be checked is not healthy", (part) => {
-  const seen = { ...beforeCutover([]), [part]: { error: "no token", unchecked: true } };
-  expect(problemsOf(seen)).toEqual(["not checked: no token"]);
-});
+test.each(["nomad", "consul", "lease"])(
+  "the post-deploy check reports a problem if the state of %s could not be checked",
+  (part) => {
+    const seen = { ...beforeCutover([]), [part]: { error: "no token", unchecked: true } };
+    expect(problemsOf(seen)).toEqual(["not checked: no token"]);
+  },
+);
 
 test("a gateway that does not reach the API is not healthy", () => {
   const gateways = [{ node: "server-1", problem: "GET /health answers 503" }];

@@ -37,7 +37,7 @@ function startJest(source: string, options: object = RUNNERS.default) {
   return { pid: child.pid!, read, ended: once(child, "close").then(([status]) => ({ status, output })) };
 }
 
-test("the forbidden hosts include the example's, and not the lab's network", () => {
+test("the hosts that tests may not contact include those of the example environments, but not the lab's subnet", () => {
   const forbidden = JSON.parse(readFileSync(join(process.env.GVFX_TEST_FOLDER!, "forbidden.json"), "utf8"));
   const names = [...production.nodes, ...staging.nodes].map((node) => node.tailnetName);
   expect(forbidden).toEqual(expect.arrayContaining(["100.64.0.0/24", "100.64.1.0/24", "s3.example.com", ...names]));
@@ -45,7 +45,7 @@ test("the forbidden hosts include the example's, and not the lab's network", () 
 });
 
 test.each(Object.entries(RUNNERS))(
-  "with the %s runner, an attempt sends nothing, and fails its test although the error is swallowed",
+  "with the %s runner, a connection to a forbidden host is blocked and fails its test, even if the test catches the error",
   async (_, runner) => {
     const received = jest.fn();
     const [tcp, udp] = [createServer(received).listen(0, "127.0.0.1"), createSocket("udp4", received)];
@@ -82,7 +82,7 @@ test.each(Object.entries(RUNNERS))(
   },
 );
 
-test("an attempt outside any test fails the run", async () => {
+test("a DNS lookup of a forbidden host in jest's global setup fails the run, although all tests pass", async () => {
   const globalSetup = join(mkdtempSync(join(tmpdir(), "setup-")), "setup.cjs");
   writeFileSync(
     globalSetup,
@@ -107,7 +107,7 @@ describe("a test's temporary files are removed", () => {
     expect(existsSync(dirname(read("left")))).toBe(false);
   });
 
-  test.each(["SIGINT", "SIGKILL"])("after %s", async (signal) => {
+  test.each(["SIGINT", "SIGKILL"])("after jest is killed with %s", async (signal) => {
     const { pid, read } = startJest(leaveFolder("await new Promise((resolve) => setTimeout(resolve, 90_000));"));
     const left = await waitUntil(() => read("left"), "the folder", { ms: 60_000, everyMs: 100, retryErrors: true });
     expect(existsSync(left)).toBe(true);

@@ -17,7 +17,7 @@ const tuned = (tuning: Partial<typeof environment.tuning>) => ({
 });
 const compare = (legacy: Record<string, string>) => compareSettings(legacy, environment, { partial: true });
 
-test("Gold-USDT is shown, and ingested only by an override, with a warning", () => {
+test("the pair Gold-USDT is listed in the gold market, but its data is ingested only if bingxOverride names it, which causes a warning", () => {
   const { MARKET_GOLD_PAIRS, BINGX_MARKET_DATA_PAIRS } = marketVariableItems(environment);
   expect([MARKET_GOLD_PAIRS, BINGX_MARKET_DATA_PAIRS].map((pairs) => pairs.includes("Gold-USDT"))).toEqual([
     true,
@@ -39,7 +39,7 @@ test.each([
   [41, { BINGX_MARKET_DATA_INTERVALS: "1m" }, /need 205 .* at most 40 pairs \(markets\)$/],
   [12, { BINGX_WS_ENABLED: "false" }, undefined],
 ])(
-  "%i pairs with %j get a warning only if they exceed the WebSocket stream's topic limit",
+  "%i trading pairs with the worker settings %j get a warning only if they exceed the exchange WebSocket's topic limit",
   (count, worker, warning) => {
     const markets = { gold: [], crypto: Array.from({ length: count }, (_, at) => `COIN${at}-USDT`) };
     expect(
@@ -48,7 +48,7 @@ test.each([
   },
 );
 
-test("the gateway's timeouts follow the app's, and the drain stays within Nomad's limit", () => {
+test("the gateway's timeouts are derived from the app's timeout settings, and the connection drain time is capped at 29 minutes for Nomad", () => {
   const env = tuned({ frontend: { BACKEND_PROXY_TIMEOUT_MS: "90500" }, worker: { RL_SERVICE_TIMEOUT_MS: "5400000" } });
   expect(haproxyConfig(env)).toContain("  timeout server 95500ms\n");
   expect(haproxyConfig(env)).toContain(
@@ -57,7 +57,7 @@ test("the gateway's timeouts follow the app's, and the drain stays within Nomad'
   expect(String(requestTimeouts(env).drain)).toBe("29m");
 });
 
-test("the raw data lake is refused, and not recommended", () => {
+test("the setting DATA_LAKE_RAW_ENABLED=true is refused, and the settings comparison marks it as unsupported", () => {
   const worker = { DATA_LAKE_RAW_ENABLED: "true" };
   expect(() => appEnvironment(tuned({ worker }), "worker")).toThrow(
     problem("setting-unsupported", { key: "DATA_LAKE_RAW_ENABLED" }),
@@ -66,7 +66,7 @@ test("the raw data lake is refused, and not recommended", () => {
 });
 
 test.each<Record<string, string>>([{ TRADINGVIEW_USE_BROWSER: "true" }, { TRADINGVIEW_COOKIES_PATH: "cookies.json" }])(
-  "%j adds the browser to the image and sets the cookies' path, and an image without a browser is reported",
+  "the worker setting %j adds Chromium to the image build and sets the cookies path, and is reported if the image has no browser",
   (worker) => {
     expect([environment, tuned({ worker })].map(listChromiumBuildArguments)).toEqual([
       [],
@@ -84,7 +84,7 @@ test.each<Record<string, string>>([{ TRADINGVIEW_USE_BROWSER: "true" }, { TRADIN
   },
 );
 
-test("a cookies file is stored without its local storage, and any other text is refused", async () => {
+test("a TradingView cookies file is stored without its local storage entries, and text that is not a cookies file is refused", async () => {
   const read = (text: string) =>
     new SecretValueSource({ readFile: () => text }, {}).value("TRADINGVIEW_COOKIES", { file: "f" });
   const cookies = [{ name: "sessionid", value: "v", domain: "example.com", path: "/" }];
@@ -97,13 +97,16 @@ test.each([
   ["promoted", "stopped", "fail"],
   ["retired", "paused", "fail"],
   ["retired", "stopped", "pass"],
-])("the model storage check of a %s file:// model with a %s run gives: %s", async (status, run, verdict) => {
-  const versions = [
-    { id: "new", status: "draft" },
-    { id: "old", status, artifact_uri: "file:///models/a.zip" },
-  ];
-  const outcome = await checkTradingModelsLoadable(async (path) =>
-    path.endsWith("runs") ? [{ status: run, agent_version_id: "old" }] : versions,
-  );
-  expect(outcome).toMatchObject({ verdict, detail: expect.stringContaining("file:///models/a.zip") });
-});
+])(
+  "the check that trading models can be loaded, given a %s model at a file:// URI that a %s run uses, has the verdict %s",
+  async (status, run, verdict) => {
+    const versions = [
+      { id: "new", status: "draft" },
+      { id: "old", status, artifact_uri: "file:///models/a.zip" },
+    ];
+    const outcome = await checkTradingModelsLoadable(async (path) =>
+      path.endsWith("runs") ? [{ status: run, agent_version_id: "old" }] : versions,
+    );
+    expect(outcome).toMatchObject({ verdict, detail: expect.stringContaining("file:///models/a.zip") });
+  },
+);

@@ -43,7 +43,7 @@ describe("the job", () => {
   });
 
   test.each(["server-1", "server-2"])(
-    "with the data on %s it prefers the other app node, and may run on either",
+    "prefers the other app node when the data node is %s, but may run on either",
     (node) => {
       const [{ Constraints, Affinities, Volumes }] = renderJob(
         backupJob(parseEnvironment("moved", { ...production, dataPlane: { ...production.dataPlane, node } }), pinned),
@@ -72,7 +72,7 @@ describe("the job", () => {
       expect(RESTIC_SCRIPT).toContain(`"${path.replace(RUN_FOLDER, "$data")}"`);
   });
 
-  test("restic's time budget ends before the next run is due, and every step keeps the node's disk reserve", () => {
+  test("gives restic a time limit of 9 minutes, less than the backup interval, and passes the tasks the disk space to keep free", () => {
     expect(task("restic").Env).toMatchObject({
       RUN_SECONDS: "540",
       RESERVE_MIB: "2048",
@@ -82,12 +82,12 @@ describe("the job", () => {
     expect(settings()).toMatchObject({ reserveBytes: 2 * 2 ** 30, dataNode: "server-1" });
   });
 
-  test("restic's heap stays a quarter below the task's memory, on any number of cores", () => {
+  test("limits restic's Go heap to 75% of the task's memory, and restic to two cores", () => {
     const { Env, Resources } = task("restic");
     expect(Env).toMatchObject({ GOMEMLIMIT: `${Resources.MemoryMB * 0.75}MiB`, GOMAXPROCS: "2" });
   });
 
-  test("covers the whole cluster of databases and every bucket but those of exports and import uploads", () => {
+  test("backs up the whole Postgres server and every Convex bucket except those for exports and import uploads", () => {
     expect(task("database").Env).toMatchObject({
       POSTGRES_SERVER: "host=gvfx-postgres.service.consul port=5432 user=gvfx_backup",
     });
@@ -100,7 +100,7 @@ describe("the job", () => {
     ).toEqual(settings().buckets);
   });
 
-  test("each task reads only its own secrets, and the key is a file that only root reads", () => {
+  test("lets each task read only its own secrets, and delivers the backup encryption key as a file with mode 0600", () => {
     const reads = (name: string) =>
       [
         ...(task(name).Templates ?? [])
@@ -123,7 +123,7 @@ describe("the job", () => {
     expect(task("restic").Env).toMatchObject({ RESTIC_PASSWORD_FILE: "/secrets/backup-key" });
   });
 
-  test("an apply waits for no deployment, since there is none", () => {
+  test("has only the 5-minute base timeout in terraform apply, because a batch job has no Nomad deployment to wait for", () => {
     expect(deployTimeout(backupJob(environment, pinned)).toString()).toBe("5m");
   });
 });
@@ -148,7 +148,7 @@ test.each<[string, string | RegExp]>([
 test.each([
   ["database", "bash", DATABASE_SCRIPT],
   ["restic", "sh", RESTIC_SCRIPT],
-])("%s is valid shell", (_name, shell, text) => {
+])("the script of the backup's %s task has valid shell syntax", (_name, shell, text) => {
   expect(spawnSync(shell, ["-n"], { input: text, encoding: "utf8" })).toMatchObject({ status: 0, stderr: "" });
 });
 
@@ -165,7 +165,7 @@ describe("settings from the environment", () => {
     ).TaskGroups[0].Tasks;
   const ca = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n";
 
-  test("without S3, nothing is copied", () => {
+  test("without an S3 repository, the restic task gets no S3 settings for an off-site copy", () => {
     const restic = other({ s3: undefined }).find(({ Name }) => Name === "restic")!;
     expect(Object.keys(restic.Env!).filter((name) => name.startsWith("S3_"))).toEqual([]);
     expect(task("restic").Env).toMatchObject({
@@ -224,7 +224,7 @@ describe("settings from the environment", () => {
       { clusterSnapshots: { consul: { permitted: true }, vault: { permitted: false } } },
       /clusterSnapshots\.vault\.reason: is missing/,
     ],
-  ])("%s fails synth", (_what, backup, message) => {
+  ])("backup settings are rejected with an explanation for this defect: %s", (_what, backup, message) => {
     expect(() => other(backup)).toThrow(message);
   });
 });
@@ -240,6 +240,6 @@ test.each([
   ["s3:httpstore.example.com/backups", false],
   ["s3:key:secret@s3.example.com/backups", false],
   ["s3.example.com/backups", false],
-])("the repository %s is accepted: %s", (repository, accepted) => {
+])("validation of the S3 backup repository URL %s returns success = %s", (repository, accepted) => {
   expect(backupSchema.shape.s3.safeParse({ repository, region: "us-east-1" }).success).toBe(accepted);
 });

@@ -7,7 +7,7 @@ import { everything, pinned } from "./support/example-environment";
 const live = renderJob(binanceJob(everything, pinned));
 const backfill = renderJob(binanceBackfillJob(everything, pinned));
 
-test("a backfill has one group per kind of data, which the app's script identifies by number", () => {
+test("the Binance backfill job has one task group per kind of data, and tells the app's script which kind through NOMAD_ALLOC_INDEX", () => {
   expect(backfill.TaskGroups.map(({ Name, Count }) => [Name, Count])).toEqual(
     BINANCE_BACKFILLS.map((kind) => [kind, 1]),
   );

@@ -116,42 +116,45 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
     ["stays", "stays down"],
     ["returns", "returns after Nomad has replaced the run"],
     ["reboots", "returns before Nomad notices"],
-  ])("%s: a node that is killed during a run and %s gives one start and one alert", async (name) => {
-    const job = declare(name);
-    await job.register("sleep 600");
-    await job.force();
-    await waitFor("the start", async () => (await job.listAllocations())[0].ClientStatus === "running");
-    const node = await waitFor("the command", () => nodes.find((it) => it.name === job.listStarts()[0]));
-    await node.powerOff();
-    if (name === "reboots") await node.start();
-    await waitFor("the run's end", async () => {
-      await job.check();
-      return (await job.listAllocations()).some(({ ClientStatus }) => ClientStatus === "failed");
-    });
-    if (name === "returns") {
-      await node.start();
-      await waitFor("the node's report", async () =>
-        (await job.listAllocations()).every(({ TaskStates }) => TaskStates?.run.State === "dead"),
-      );
-    }
-    expect(await job.check()).toHaveLength(1);
-    expect(job.listStarts()).toEqual([node.name]);
-    expect(job.alerts).toEqual([
-      expect.stringMatching(`^critical a run of gvfx-job-${name} on ${node.name} was interrupted, because its node`),
-    ]);
+  ])(
+    'case "%s": if a node is killed during a run and %s, the command is not started again and one alert is sent',
+    async (name) => {
+      const job = declare(name);
+      await job.register("sleep 600");
+      await job.force();
+      await waitFor("the start", async () => (await job.listAllocations())[0].ClientStatus === "running");
+      const node = await waitFor("the command", () => nodes.find((it) => it.name === job.listStarts()[0]));
+      await node.powerOff();
+      if (name === "reboots") await node.start();
+      await waitFor("the run's end", async () => {
+        await job.check();
+        return (await job.listAllocations()).some(({ ClientStatus }) => ClientStatus === "failed");
+      });
+      if (name === "returns") {
+        await node.start();
+        await waitFor("the node's report", async () =>
+          (await job.listAllocations()).every(({ TaskStates }) => TaskStates?.run.State === "dead"),
+        );
+      }
+      expect(await job.check()).toHaveLength(1);
+      expect(job.listStarts()).toEqual([node.name]);
+      expect(job.alerts).toEqual([
+        expect.stringMatching(`^critical a run of gvfx-job-${name} on ${node.name} was interrupted, because its node`),
+      ]);
 
-    await job.register("true", {}, { everySecond: true });
-    await waitFor("a later run", async () => (await job.check()).length === 0);
-    await job.register("true", { paused: true });
-    expect(job.alerts.slice(1)).toEqual([expect.stringMatching("^info Resolved")]);
-  });
+      await job.register("true", {}, { everySecond: true });
+      await waitFor("a later run", async () => (await job.check()).length === 0);
+      await job.register("true", { paused: true });
+      expect(job.alerts.slice(1)).toEqual([expect.stringMatching("^info Resolved")]);
+    },
+  );
 
   const secret = { DestPath: "secrets/env", EmbeddedTmpl: '{{ with nomadVar "nomad/jobs" }}{{ .KEY }}{{ end }}' };
   test.each([
     ["secret", {}, [secret], 3, /could not start: a secret or key is missing .*nomad\/jobs/],
     ["memory", { memory: "4096GiB" }, [], 11, /could not start: no node has room for it \(memory\)/],
   ])(
-    "a run without its %s alerts, and does not block the corrected job",
+    "a run that cannot start for lack of its %s raises an alert, and does not block later runs once the job is corrected",
     async (name, fields, Templates, late, cause) => {
       const job = declare(name);
       await job.register("true", fields, { everySecond: true, Templates });
@@ -169,7 +172,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
     },
   );
 
-  test("a run that the operator stops alerts, and leaves no page open", async () => {
+  test("a run stopped with nomad job stop sends one warning, and leaves no alert open", async () => {
     const job = declare("stopped");
     await job.register("sleep 600");
     await job.force();
@@ -180,7 +183,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
     expect(job.alerts).toEqual([expect.stringMatching("^warning .* by nomad job stop")]);
   });
 
-  test("a paused job cannot be forced", async () => {
+  test("Nomad refuses to force a run of a paused periodic job", async () => {
     const job = declare("paused");
     await job.register("true", { every: "1m", paused: true });
     await expect(job.force()).rejects.toThrow("non-tracked");
@@ -194,7 +197,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
     [{ cron: "15 9 * jan-dec MON#2", timeZone: "Asia/Ho_Chi_Minh" }, "Asia/Ho_Chi_Minh", /^Mon 09:15$/],
     [{ cron: "0 12 * * 7" }, "UTC", /^Sun 12:00$/],
     [{ cron: "5 5 L * *" }, "UTC", / 05:05$/],
-  ])("Nomad plans the next run of %j on time", async (fields, timeZone, expected) => {
+  ])("Nomad computes the expected next launch time for the schedule %j", async (fields, timeZone, expected) => {
     await declare("planned").register("true", fields);
     const Job = await agent.call("GET", "job/gvfx-job-planned");
     const plan = await agent.call<{ NextPeriodicLaunch: string }>("POST", "job/gvfx-job-planned/plan", { Job });

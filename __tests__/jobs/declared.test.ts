@@ -32,7 +32,7 @@ test.each([
   ["vault_policy", {}],
   ["nomad_acl_policy", WITHOUT_VAULT],
 ])(
-  "the guide's example declarations pass the guardrails, and only the secret's readers and the operator get a %s",
+  "the guide's example of a custom job and secret passes the guardrails, and only the secret's readers and the operator get a %s for it",
   (type, store) => {
     expect(DECLARATIONS.trim().split("\n").length).toBeLessThanOrEqual(15);
     const folder = mkdtempSync(join(tmpdir(), "gvfx-declared-"));
@@ -50,7 +50,7 @@ test.each([
   },
 );
 
-test("a job inherits no scheduler and no exchange key, and has no schedule unless it sets one", () => {
+test("a user-declared job inherits no worker-only setting and no exchange API key, and has no schedule unless it sets one", () => {
   const env = parse({ ...job({}), tuning: { worker: { BINGX_MARKET_DATA_INTERVAL_MIN: "2" } } });
   const rendered = renderJob(declaredJobs(env, UNPINNED_IMAGES)[0]);
   const keys = Object.keys(rendered.TaskGroups[0].Tasks[0].Env!);
@@ -60,7 +60,7 @@ test("a job inherits no scheduler and no exchange key, and has no schedule unles
   expect(rendered.Periodic!.Specs).toEqual([expect.stringMatching(/ 2099$/)]);
 });
 
-test("restores and alerts include the optional and the declared jobs", () => {
+test("optional and user-declared jobs are listed among the database writers that a restore stops, and among the jobs monitored for alerts", () => {
   const env = { ...evaluate(DECLARATIONS), binance: {}, marketDataRetention: "30d" };
   expect(listAppWriters(env)).toEqual([
     "gvfx-api",
@@ -88,12 +88,12 @@ test.each([
   ["app.jobs.a.every", "divides", job({ every: "7h" })],
   ["app.jobs.a.secrets", "the platform's own secret", job({ secrets: ["BACKUP_KEY"] })],
   ["app.jobs.a.tuning.BINGX_WS_ENABLED", "worker only", job({ tuning: { BINGX_WS_ENABLED: "true" } })],
-])("refuses %s: %s", (path, text, fields) => {
+])("an invalid value at %s is refused with a message that contains: %s", (path, text, fields) => {
   const findings = [expect.objectContaining({ path, message: expect.stringContaining(text) })];
   expect(() => parse(fields)).toThrow(expect.objectContaining({ findings }));
 });
 
-test("one failed group fails a run, until a later run has completed all of its groups", () => {
+test("a periodic job counts as failed after one task group fails, until a later run has completed all of its task groups", () => {
   const hasFailed = (...runs: string[][]) => {
     const allocations = runs.flatMap((groups, run) =>
       groups.map((ClientStatus) => ({ JobID: `a/${run}`, CreateIndex: run, ClientStatus })),

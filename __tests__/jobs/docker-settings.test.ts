@@ -9,7 +9,7 @@ import { parseEnvironment } from "../../environments/parse";
 
 const env = parseEnvironment("production", production);
 
-test("every task sets its limit of open files, and pulls without a login if the helper has none", () => {
+test("every Docker task sets an open files limit, and sets auth_soft_fail so that public images are pulled without registry credentials", () => {
   const tasks = Object.values(JOB_BUILDERS)
     .map((build) => build(env, UNPINNED_IMAGES))
     .filter(({ id }) => jobsOf(env).includes(id))

@@ -42,7 +42,7 @@ async function started(port: number): Promise<void> {
 }
 
 (linux ? describe : describe.skip)(`drain${linux ? "" : " (not run: no /proc/net/tcp)"}`, () => {
-  test("a call in flight is answered, and only then the server stops", async () => {
+  test("on SIGTERM, the drain script lets a request in flight finish before it stops the server", async () => {
     const port = await freePort();
     const child = spawn("sh", [
       join(folder, "drain.sh"),
@@ -87,7 +87,7 @@ async function started(port: number): Promise<void> {
     ).toMatchObject({ code: 7 });
   });
 
-  test("planted defect: without the drain, the call is cut", async () => {
+  test("control case: without the drain script, SIGTERM aborts the request in flight", async () => {
     const port = await freePort();
     const child = spawn(process.execPath, [join(folder, "server.js"), String(port)]);
     await started(port);

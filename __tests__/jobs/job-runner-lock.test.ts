@@ -36,13 +36,13 @@ async function requestLock(): Promise<() => boolean> {
   return () => isHeld;
 }
 
-test("a holder keeps the lock for as long as Postgres answers", async () => {
+test("a job run keeps its Postgres advisory lock for as long as Postgres responds", async () => {
   const isHeld = await requestLock();
   await clock.tickAsync(300_000);
   expect([isHeld(), onLost.mock.calls, log.mock.calls]).toEqual([true, [], []]);
 });
 
-test("a run waits for the previous one without a deadline, and says so once", async () => {
+test("a job run waits indefinitely for the previous run's lock, and logs only once that it is waiting", async () => {
   postgres = "locked";
   const isHeld = await requestLock();
   expect(log).toHaveBeenCalledTimes(1);
@@ -53,7 +53,7 @@ test("a run waits for the previous one without a deadline, and says so once", as
   expect(isHeld()).toBe(true);
 });
 
-test("a holder gives up 30 s after the last answer, well before Postgres frees the lock", async () => {
+test("a job run treats its lock as lost 30 s after Postgres last responded, well before Postgres would release the lock", async () => {
   await requestLock();
   await clock.tickAsync(10_000);
   postgres = "unresponsive";
@@ -64,7 +64,7 @@ test("a holder gives up 30 s after the last answer, well before Postgres frees t
   expect(idleTimeoutMs).toBeGreaterThanOrEqual(60_000);
 });
 
-test("a holder gives up at its next query when the connection fails", async () => {
+test("a job run treats its lock as lost at its next query after the Postgres connection fails", async () => {
   await requestLock();
   postgres = "disconnected";
   await clock.tickAsync(2_000);

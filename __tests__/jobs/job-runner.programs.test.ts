@@ -60,14 +60,14 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     rmSync(cwd, { recursive: true });
   });
 
-  test("two runs take turns, and each ends with its command's status", async () => {
+  test("two concurrent runs of a job execute one after the other, and each exits with its command's status", async () => {
     const results = await Promise.all(
       [0, 7].map((status) => runJob(`printf '(' >>log; sleep 3; printf ')' >>log; exit ${status}`)),
     );
     expect([results.map(([status]) => status), readFileSync(join(cwd, "log"), "utf8")]).toEqual([[0, 7], "()()"]);
   });
 
-  test("three starts of one run that wait for the lock together start its command once", async () => {
+  test("if the same run is started three times while another run holds the lock, its command executes only once", async () => {
     writeFileSync(join(cwd, "waiting"), "");
     const holder = runJob("touch first; until grep -q xxx waiting; do sleep 0.1; done");
     await waitUntil(() => existsSync(join(cwd, "first")), "the first run", { ms: 60_000, everyMs: 50 });
@@ -81,7 +81,7 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     expect(readFileSync(join(cwd, "once"), "utf8")).toBe("x");
   });
 
-  test("a command's exit status is never mistaken for one of the runner's own, and a stopped command does not count as a success", async () => {
+  test("exits with 1 if the command exits with a status reserved for the runner, and with 143 if a command stopped by SIGTERM exits with 0", async () => {
     expect(await runJob("exit 121")).toEqual([1, expect.stringContaining("ended with 121")]);
     expect(await runJob(`trap 'exit 0' TERM; ${LINGER} kill $PPID; wait`)).toEqual([
       143,
@@ -93,11 +93,11 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     ["is killed by a signal", "kill -KILL $$", 137],
     ["does not exist", ["./missing"], 125],
     ["leaves a process behind", `${LINGER} exit 7`, 7],
-  ])("the run of a command that %s ends with its own status", async (_title, script, status) => {
+  ])("when the command %s, the runner exits with the status for that case", async (_title, script, status) => {
     expect((await runJob(script))[0]).toBe(status);
   });
 
-  test("while a run holds the lock, a second start of it fails at once, and a waiting run can be stopped", async () => {
+  test("a duplicate start of the run that holds the lock fails immediately, and SIGTERM stops a different run that waits for the lock", async () => {
     const sameRun = { NOMAD_JOB_ID: "test/holder" };
     const holder = runJob("touch held; until [ -e release ]; do sleep 0.1; done", sameRun);
     const release = () => writeFileSync(join(cwd, "release"), "");
@@ -134,9 +134,12 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     ]);
   });
 
-  test.each(["bun run start", "bun run script.ts"])("%s cannot start the worker", async (script) => {
-    expect(await runJob(script)).toEqual([1, expect.stringContaining("may not start the worker")]);
-  });
+  test.each(["bun run start", "bun run script.ts"])(
+    "a job whose command `%s` would start the trading worker fails with an error",
+    async (script) => {
+      expect(await runJob(script)).toEqual([1, expect.stringContaining("may not start the worker")]);
+    },
+  );
 
   test.each([
     [0, { GVFX_JOB_OWNER: "legacy", GVFX_JOB_SCHEDULED: "true" }],

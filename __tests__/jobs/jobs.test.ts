@@ -20,7 +20,7 @@ const task = (key: JobKey, index = 0): ApiTask => rendered(key).TaskGroups[0].Ta
 const template = (key: JobKey, destination: string, index = 0) =>
   task(key, index).Templates!.find((t) => t.DestPath === destination)!.EmbeddedTmpl;
 
-test("the RL service runs where the environment says", () => {
+test("the RL service job is constrained to the node that rlServiceNode names", () => {
   const env = parseEnvironment("test", { ...production, rlServiceNode: "server-2" });
   const job = renderJob(JOB_BUILDERS.rlService(env, pinned));
   expect(job.TaskGroups[0].Constraints).toContainEqual({
@@ -87,7 +87,7 @@ describe("the worker", () => {
       });
   });
 
-  test("has the market data socket, and no other job has it", () => {
+  test("is the only job with the market data WebSocket setting, BINGX_WS_ENABLED", () => {
     for (const key of JOB_KEYS) {
       const names = JSON.stringify(rendered(key)).includes("BINGX_WS_ENABLED");
       expect(names).toBe(key === "worker");
@@ -96,7 +96,7 @@ describe("the worker", () => {
 });
 
 test.each(["postgres", "objectstore", "convex", "backupStream", "metrics", "rlService"] as const)(
-  "%s starts slowly, and has five minutes to become healthy even where the API has less",
+  "the slow-starting job %s keeps a healthy deadline of five minutes when the environment shortens the API's to 90 s",
   (stateful) => {
     const env = parseEnvironment("test", { ...production, rollout: { healthyDeadline: "90s" } });
     const deadline = (key: JobKey) => renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups[0].Update!.HealthyDeadline;
@@ -165,7 +165,7 @@ describe("the data plane", () => {
         encoding: "utf8",
       });
 
-    test("is refused, with the fix", () => {
+    test("the Postgres start script refuses an empty volume unless initialization is permitted, and prints the fix", () => {
       const result = start(join(folder, "empty"), "no");
       expect(result.status).toBe(78);
       expect(result.stderr).toMatch(
@@ -173,11 +173,11 @@ describe("the data plane", () => {
       );
     });
 
-    test("is initialized only on an explicitly permitted first boot", () => {
+    test("the Postgres start script accepts an empty volume when initialization is explicitly permitted", () => {
       expect(start(join(folder, "empty"), "yes").stdout).toBe("reached\n");
     });
 
-    test("check passes once there is data", () => {
+    test("the Postgres start script accepts a volume that already has data, without permission to initialize", () => {
       mkdirSync(join(folder, "full"));
       writeFileSync(join(folder, "full", "PG_VERSION"), "17\n");
       expect(start(join(folder, "full"), "no").stdout).toBe("reached\n");
@@ -186,16 +186,19 @@ describe("the data plane", () => {
     test.each([
       ["PG_VERSION", "major", "16"],
       ["gvfx-collation", "collation", "glibc 2.1"],
-    ])("check also refuses data whose %s does not match the image", (file, kind, version) => {
-      const data = mkdtempSync(join(folder, "other-"));
-      writeFileSync(join(data, "PG_VERSION"), "17\n");
-      writeFileSync(join(data, file), `${version}\n`);
-      expect(start(data, "yes")).toMatchObject({
-        status: 78,
-        stdout: "",
-        stderr: expect.stringContaining(`the data has ${kind} version ${version},`),
-      });
-    });
+    ])(
+      "the Postgres start script also refuses a volume with data if the version in its %s file does not match the image",
+      (file, kind, version) => {
+        const data = mkdtempSync(join(folder, "other-"));
+        writeFileSync(join(data, "PG_VERSION"), "17\n");
+        writeFileSync(join(data, file), `${version}\n`);
+        expect(start(data, "yes")).toMatchObject({
+          status: 78,
+          stdout: "",
+          stderr: expect.stringContaining(`the data has ${kind} version ${version},`),
+        });
+      },
+    );
   });
 
   test("the scripts are valid shell", () => {
@@ -213,20 +216,20 @@ describe("the data plane", () => {
   });
 });
 
-describe("environment of the app", () => {
-  test("the worked example honours the contract for every service", () => {
+describe("the app's environment variables", () => {
+  test("in the example environment, each service gets only variables that the app's environment contract lists for it", () => {
     for (const service of ["api", "worker", "frontend", "rl-service"] as const) {
       const known = new Set(entriesFor(service).map((e) => e.key));
       expect(Object.keys(appEnvironment(environment, service)).filter((key) => !known.has(key))).toEqual([]);
     }
   });
 
-  test("the frontend adds the API token itself", () => {
+  test("the frontend gets API_TOKEN from the secret store, and the API's URL is its Consul service name", () => {
     expect(appEnvironment(environment, "frontend").API_TOKEN).toEqual({ from: "secret" });
     expect(serviceUrl(environment, "api")).toBe("http://gvfx-api.service.consul:8787");
   });
 
-  test("optional secrets are left out when Vault has none, required ones stop the start", () => {
+  test("the secrets template skips an optional secret that Vault lacks, always reads a required one, and refuses one that the job may not read", () => {
     const { data } = secretEnvTemplate("gvfx", JOBS.worker, ["TIMESCALE_URL", "BINGX_API_KEY"]);
     expect(data).toContain(
       '{{ if index .Data.data "BINGX_API_KEY" }}BINGX_API_KEY={{ index .Data.data "BINGX_API_KEY" | toJSON }}{{ end }}',
@@ -237,7 +240,7 @@ describe("environment of the app", () => {
     );
   });
 
-  test("a changed catalog changes only the jobs that read it or measure the feeds", () => {
+  test("changing the trading pairs changes only the jobs that read them or monitor their feeds", () => {
     const other = parseEnvironment("other", {
       ...production,
       markets: { ...production.markets, crypto: ["BTC-USDT"] },

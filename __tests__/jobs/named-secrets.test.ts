@@ -16,7 +16,7 @@ const taskOf = (key: string) => declaredJobs(naming(key), UNPINNED_IMAGES)[0].gr
 const isAppSecret = (key: string): boolean => ENV_CONTRACT.some((entry) => entry.key === key);
 const FIELDS = SECRETS.map(({ field }) => field).filter((field) => field !== "TRADINGVIEW_COOKIES");
 
-test("a job that names the cookies gets their file, its path and a browser; no other job does", () => {
+test("only a user-declared job that lists TRADINGVIEW_COOKIES gets the cookies file, its path variable and Chromium in the image", () => {
   const env = naming("TRADINGVIEW_COOKIES");
   const task = taskOf("TRADINGVIEW_COOKIES");
   expect(task.env!.TRADINGVIEW_COOKIES_PATH).toBe("/secrets/tradingview-cookies.json");
@@ -30,9 +30,12 @@ test("a job that names the cookies gets their file, its path and a browser; no o
   expect(listChromiumBuildArguments(naming("OPENAI_API_KEY"))).toEqual([]);
 });
 
-test.each(FIELDS.filter(isAppSecret))("a job receives %s", (key) => {
-  expect(taskOf(key).templates!.some(({ data, asEnv }) => asEnv && data.includes(`${key}=`))).toBe(true);
-});
+test.each(FIELDS.filter(isAppSecret))(
+  "a user-declared job that lists the secret %s receives it as an environment variable",
+  (key) => {
+    expect(taskOf(key).templates!.some(({ data, asEnv }) => asEnv && data.includes(`${key}=`))).toBe(true);
+  },
+);
 
 test.each([...FIELDS.filter((key) => !isAppSecret(key)), "BINGX_BASE_URL", "NOMAD_TOKEN", "NEXT_PUBLIC_API_TOKEN"])(
   "%s is refused as a job's secret, and the error does not suggest declaring it, which would also be refused",

@@ -48,95 +48,101 @@ interface Received {
   readonly env: Readonly<Record<string, string>>;
 }
 
-describeUnless(missing, "the operator's text", () => {
-  const texts = [...CARRIED, ...fc.sample(anyText, 200).filter((text) => findRefusingFields(text).length === 0)];
-  // Secrets do not pass through Terraform, so they may hold any text that a variable can.
-  const secrets = nameTexts("HIDDEN", [
-    ...CARRIED,
-    ...REFUSED.map(([text]) => text).filter((text) => !/[\0\p{Cs}]/u.test(text)),
-  ]);
-  const environment = environmentWith(texts, Object.keys(secrets));
-  const { namespace } = environment.nomad;
-  let nomad: NomadAgent;
-  let terraform: TerraformFolder;
-  const receivedBy = (task: string): Promise<Received> =>
-    waitFor(task, () => JSON.parse(readFileSync(join(nomad.folder, `${task}.json`), "utf8")) as Received);
+describeUnless(
+  missing,
+  "operator-supplied text with special characters, passed through real Terraform and Nomad",
+  () => {
+    const texts = [...CARRIED, ...fc.sample(anyText, 200).filter((text) => findRefusingFields(text).length === 0)];
+    // Secrets do not pass through Terraform, so they may hold any text that a variable can.
+    const secrets = nameTexts("HIDDEN", [
+      ...CARRIED,
+      ...REFUSED.map(([text]) => text).filter((text) => !/[\0\p{Cs}]/u.test(text)),
+    ]);
+    const environment = environmentWith(texts, Object.keys(secrets));
+    const { namespace } = environment.nomad;
+    let nomad: NomadAgent;
+    let terraform: TerraformFolder;
+    const receivedBy = (task: string): Promise<Received> =>
+      waitFor(task, () => JSON.parse(readFileSync(join(nomad.folder, `${task}.json`), "utf8")) as Received);
 
-  async function storeSecrets(): Promise<void> {
-    const stored = secretsFor(JOB, secretsOf(environment));
-    for (const path of new Set(stored.map((secret) => secret.path))) {
-      const items = stored.filter((secret) => secret.path === path).map(({ field }) => [field, secrets[field] ?? "a"]);
-      await nomad.call("PUT", `var/${secretVariable(path)}`, { Items: Object.fromEntries(items) });
+    async function storeSecrets(): Promise<void> {
+      const stored = secretsFor(JOB, secretsOf(environment));
+      for (const path of new Set(stored.map((secret) => secret.path))) {
+        const items = stored
+          .filter((secret) => secret.path === path)
+          .map(({ field }) => [field, secrets[field] ?? "a"]);
+        await nomad.call("PUT", `var/${secretVariable(path)}`, { Items: Object.fromEntries(items) });
+      }
+      await nomad.call("POST", "acl/policy/read", {
+        Name: "read",
+        Rules: `namespace "${namespace}" { variables { path "*" { capabilities = ["read", "list"] } } }`,
+        JobACL: { Namespace: namespace, JobID: JOB },
+      });
     }
-    await nomad.call("POST", "acl/policy/read", {
-      Name: "read",
-      Rules: `namespace "${namespace}" { variables { path "*" { capabilities = ["read", "list"] } } }`,
-      JobACL: { Namespace: namespace, JobID: JOB },
-    });
-  }
 
-  /** Runs the task that Terraform registered, and each service's template of settings. */
-  async function runRecorders(): Promise<void> {
-    const recorder = join(nomad.folder, "recorder.mjs");
-    writeFileSync(recorder, RECORDER);
-    const [{ Config, Env, Templates }] = (await nomad.call<ApiJob>("GET", `job/${JOB}`)).TaskGroups[0].Tasks;
-    const task = (Name: string, args: readonly string[], fields: object): object => ({
-      Name,
-      Driver: "raw_exec",
-      Config: { command: "bun", args: ["run", recorder, ...args] },
-      Resources: { CPU: 10, MemoryMB: 256 },
-      LogConfig: { Disabled: true },
-      ...fields,
-    });
-    const Tasks = [
-      task("run", (Config.args as string[]).slice(2), {
-        Env: { ...Env, BUN_OPTIONS: "" },
-        Templates: Templates!.filter(({ Envvars }) => Envvars),
-      }),
-      ...APP_SERVICES.map((service) => {
-        const { data, destination } = variableEnvTemplate(appEnvironment(environment, service));
-        return task(service, [], { Templates: [{ EmbeddedTmpl: data, DestPath: destination, Envvars: true }] });
-      }),
-    ];
-    await nomad.call("POST", "jobs", {
-      Job: {
-        ID: JOB,
-        Type: "batch",
-        Periodic: { Enabled: true, SpecType: "cron", Spec: "0 0 1 1 * 2099" },
-        TaskGroups: [{ Name: "group", Tasks }],
+    /** Runs the task that Terraform registered, and each service's template of settings. */
+    async function runRecorders(): Promise<void> {
+      const recorder = join(nomad.folder, "recorder.mjs");
+      writeFileSync(recorder, RECORDER);
+      const [{ Config, Env, Templates }] = (await nomad.call<ApiJob>("GET", `job/${JOB}`)).TaskGroups[0].Tasks;
+      const task = (Name: string, args: readonly string[], fields: object): object => ({
+        Name,
+        Driver: "raw_exec",
+        Config: { command: "bun", args: ["run", recorder, ...args] },
+        Resources: { CPU: 10, MemoryMB: 256 },
+        LogConfig: { Disabled: true },
+        ...fields,
+      });
+      const Tasks = [
+        task("run", (Config.args as string[]).slice(2), {
+          Env: { ...Env, BUN_OPTIONS: "" },
+          Templates: Templates!.filter(({ Envvars }) => Envvars),
+        }),
+        ...APP_SERVICES.map((service) => {
+          const { data, destination } = variableEnvTemplate(appEnvironment(environment, service));
+          return task(service, [], { Templates: [{ EmbeddedTmpl: data, DestPath: destination, Envvars: true }] });
+        }),
+      ];
+      await nomad.call("POST", "jobs", {
+        Job: {
+          ID: JOB,
+          Type: "batch",
+          Periodic: { Enabled: true, SpecType: "cron", Spec: "0 0 1 1 * 2099" },
+          TaskGroups: [{ Name: "group", Tasks }],
+        },
+      });
+      await nomad.call("POST", `job/${JOB}/periodic/force`);
+    }
+
+    beforeAll(async () => {
+      [nomad, terraform] = [new NomadAgent(namespace), new TerraformFolder()];
+      await nomad.start();
+      const { SecretID } = await nomad.call<{ SecretID: string }>("POST", "acl/token", { Type: "management" });
+      terraform.write("main.tf.json", synthesizeTexts(environment, nomad.address, SecretID));
+      for (const args of [["init"], ["apply", "-auto-approve"]]) {
+        const { status, output } = await terraform.run(...args);
+        if (status !== 0) throw new Error(output);
+      }
+      await storeSecrets();
+      await runRecorders();
+    }, 240_000);
+    afterAll(async () => {
+      terraform.remove();
+      await nomad.stop();
+    }, 60_000);
+
+    test("a user-declared job receives its command arguments, settings and secrets unchanged", async () => {
+      const { args, env } = await receivedBy("run");
+      expect(args).toEqual(["echo", ...texts]);
+      expect(env).toMatchObject({ ...nameTexts("SHARED", texts), ...nameTexts("OWN", texts), ...secrets });
+    }, 90_000);
+
+    test.each(APP_SERVICES)(
+      "the %s service receives its settings unchanged",
+      async (service) => {
+        expect((await receivedBy(service)).env).toMatchObject(nameTexts("SHARED", texts));
       },
-    });
-    await nomad.call("POST", `job/${JOB}/periodic/force`);
-  }
-
-  beforeAll(async () => {
-    [nomad, terraform] = [new NomadAgent(namespace), new TerraformFolder()];
-    await nomad.start();
-    const { SecretID } = await nomad.call<{ SecretID: string }>("POST", "acl/token", { Type: "management" });
-    terraform.write("main.tf.json", synthesizeTexts(environment, nomad.address, SecretID));
-    for (const args of [["init"], ["apply", "-auto-approve"]]) {
-      const { status, output } = await terraform.run(...args);
-      if (status !== 0) throw new Error(output);
-    }
-    await storeSecrets();
-    await runRecorders();
-  }, 240_000);
-  afterAll(async () => {
-    terraform.remove();
-    await nomad.stop();
-  }, 60_000);
-
-  test("a job receives its command, its own and inherited settings, and its secrets", async () => {
-    const { args, env } = await receivedBy("run");
-    expect(args).toEqual(["echo", ...texts]);
-    expect(env).toMatchObject({ ...nameTexts("SHARED", texts), ...nameTexts("OWN", texts), ...secrets });
-  }, 90_000);
-
-  test.each(APP_SERVICES)(
-    "%s receives its settings",
-    async (service) => {
-      expect((await receivedBy(service)).env).toMatchObject(nameTexts("SHARED", texts));
-    },
-    90_000,
-  );
-});
+      90_000,
+    );
+  },
+);

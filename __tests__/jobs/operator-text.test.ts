@@ -71,7 +71,7 @@ const refusal = (path: string, reason: string): Error =>
     findings: expect.arrayContaining([{ path, message: expect.stringContaining(reason) }]),
   });
 
-test("any text is delivered unchanged, or refused in each field that has it", () => {
+test("any text in a job's command or settings either reaches the job unchanged, or is refused by validation in all of these fields", () => {
   fc.assert(
     fc.property(anyText, (text) => {
       const refusing = findRefusingFields(text);
@@ -82,12 +82,12 @@ test("any text is delivered unchanged, or refused in each field that has it", ()
   );
 }, 60_000);
 
-test("the known texts pass the guardrails, and are delivered by the app stack", () => {
+test("the sample texts with special characters pass the guardrails, and appear unchanged in the synthesized app stack", () => {
   expectDelivered(synthesizeStacks(environmentWith(CARRIED)).app, CARRIED);
 }, 60_000);
 
 test.each([...REFUSED, ["<".repeat(11_000), "65000 bytes"] as const])(
-  "text %# is refused in every field",
+  "a text that cannot be passed safely to a job is refused in every command and settings field (case %#)",
   (text, reason) => {
     expect(findRefusingFields(text)).toEqual(FIELDS);
     expect(() => environmentWith([text])).toThrow(refusal(FIELDS[0], reason));
@@ -109,28 +109,34 @@ test.each([
   ["consul.dataDir", "/srv/a\nb", "U+000A"],
   ["witness.ssh.user", "a b", "split"],
   ["legacy.commands.start", "a\0", "U+0000"],
-])("%s refuses %j", (path, text, reason) => {
-  expect(() => parseWith({ [path]: text })).toThrow(refusal(path, reason));
-});
+])(
+  "the environment field %s refuses the value %j, whose special characters would not arrive unchanged",
+  (path, text, reason) => {
+    expect(() => parseWith({ [path]: text })).toThrow(refusal(path, reason));
+  },
+);
 
 test.each([
   ["alerts.destination", "https://example.com/${a}"],
   ["legacy.commands.start", "cd ${HOME}\ndocker ps --format '{{.ID}}'"],
   ["nodes.0.volumesRoot", "/mnt/second disk"],
   ["vultr.sshAuthorizedKeys.0", "ssh-ed25519 AAAA operator's laptop\n"],
-])("%s accepts %j", (path, text) => {
+])("the environment field %s accepts the value %j and keeps its special characters", (path, text) => {
   expect(JSON.stringify(parseWith({ [path]: text }))).toContain(JSON.stringify(text));
 });
 
 describe("shell syntax in a command", () => {
-  test.each(["&&", "||"])("%s is refused, with the command for sh -c", (operator) => {
-    expect(() => parseCommand(["bun", "a.ts", operator, "bun", "b.ts"])).toThrow(
-      refusal("app.jobs.a.command", `["sh", "-c", "bun a.ts ${operator} bun b.ts"]`),
-    );
-  });
+  test.each(["&&", "||"])(
+    "the operator %s as an argument is refused, and the error suggests the equivalent sh -c command",
+    (operator) => {
+      expect(() => parseCommand(["bun", "a.ts", operator, "bun", "b.ts"])).toThrow(
+        refusal("app.jobs.a.command", `["sh", "-c", "bun a.ts ${operator} bun b.ts"]`),
+      );
+    },
+  );
 
   test.each(["|", ";", "&", ">", ">>", "<", "2>", "2>&1", "&>", ">/dev/null", "$PAIR", "--pair=${PAIR}"])(
-    "%s gets a warning",
+    "the argument %s gets a warning that suggests sh -c, because no shell will interpret it",
     (word) => {
       expect(listEnvironmentWarnings(parseCommand(["bun", "a.ts", word]))).toEqual([
         { what: expect.stringContaining("app.jobs.a.command"), fix: expect.stringContaining('["sh", "-c", ') },
@@ -143,18 +149,18 @@ describe("shell syntax in a command", () => {
     [["timeout", "5", "/bin/bash", "-ec", "echo $X"]],
     [["find", ".", "-exec", "echo", "{}", ";"]],
     [["bun", "a.ts", "--where", "price > 1", "<b>"]],
-  ])("%j gets no warning", (command) => {
+  ])("the command %j gets no warning about uninterpreted shell syntax", (command) => {
     expect(listEnvironmentWarnings(parseCommand(command))).toEqual([]);
   });
 
-  test("the suggested command evaluates operators and variables, and keeps the other words", () => {
+  test("the suggested sh -c command evaluates shell operators and variables, and passes the other arguments literally", () => {
     const suggestion = formatAsShellCommand(["printf", "[%s]", "it's a", '"$X"', "", "&&", "echo", "b", "|", "cat"]);
     const [shell, ...args] = JSON.parse(suggestion) as string[];
     const { stdout } = spawnSync(shell, args, { encoding: "utf8", env: { PATH: process.env.PATH, X: "1 2" } });
     expect(stdout).toBe('[it\'s a]["1 2"][]b\n');
   });
 
-  test("an option cannot be the program, because Bun would drop a leading --", () => {
+  test("a command whose first word is an option is refused, because Bun would drop a leading --", () => {
     expect(() => parseCommand(["--"])).toThrow(refusal("app.jobs.a.command", "option"));
   });
 });

@@ -5,13 +5,16 @@ import { environment, everything, pinned, withoutVault } from "./support/example
 test.each([
   ["Vault", everything],
   ["Nomad Variables", withoutVault],
-])("with %s, no poststop task needs its identity, which Nomad rejects after a failure", (_, env) => {
-  const tasks = Object.values(JOB_BUILDERS).flatMap((build) => build(env, pinned).group.tasks);
-  const uses = tasks
-    .filter(({ hook }) => hook === "poststop")
-    .map((task) => task.callsNomad ?? task.vaultRole ?? task.readsConsul ?? task.templates);
-  expect(new Set(uses)).toEqual(new Set([undefined]));
-});
+])(
+  "with secrets in %s, no poststop task uses its workload identity, which Nomad rejects once the allocation has failed",
+  (_, env) => {
+    const tasks = Object.values(JOB_BUILDERS).flatMap((build) => build(env, pinned).group.tasks);
+    const uses = tasks
+      .filter(({ hook }) => hook === "poststop")
+      .map((task) => task.callsNomad ?? task.vaultRole ?? task.readsConsul ?? task.templates);
+    expect(new Set(uses)).toEqual(new Set([undefined]));
+  },
+);
 
 test("market data is trimmed only if the environment sets its retention", () => {
   expect([environment, everything].map((env) => jobsOf(env).includes(JOBS.trim))).toEqual([false, true]);

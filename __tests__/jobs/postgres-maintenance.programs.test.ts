@@ -85,7 +85,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     rmSync(root, { recursive: true });
   });
 
-  test("a new database has data checksums, with initializeEmptyVolumes and with a permit", async () => {
+  test("a new database has data checksums, whether initializeEmptyVolumes or a first-boot permit file allowed its creation", async () => {
     await start(IMAGE, "yes");
     expect(sql("SHOW data_checksums", "postgres")).toBe("on");
     stop();
@@ -97,7 +97,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
       INSERT INTO trades SELECT md5(n::text) FROM generate_series(1, 5000) n UNION SELECT 'CREATE ROLE postgres;'`);
   });
 
-  test("doctor warns without checksums; the runbook enables them, and leaves a crashed server as it was", async () => {
+  test("doctor warns if data checksums are off; the runbook's commands enable them, except on a server that was not shut down cleanly", async () => {
     const page = "docs/runbooks/enable-checksums.md";
     const rows = sql(ROWS);
     stop();
@@ -125,7 +125,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     expect(await doctor()).toMatchObject({ verdict: "pass" });
   });
 
-  test("a deploy compares the image with the versions in the data folder", async () => {
+  test("the deploy's Postgres image check passes if the major and collation versions match the data folder, and fails if the collation differs", async () => {
     expect(await review()).toContain("keeps major version 17 and collation version glibc");
     inServer('cd "$PGDATA"; grep glibc gvfx-collation; echo glibc 2.1 >gvfx-collation');
     await expect(review()).rejects.toMatchObject({ id: "postgres-collation-changed", data: { current: "glibc 2.1" } });

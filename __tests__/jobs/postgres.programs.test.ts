@@ -27,7 +27,7 @@ describeUnless(postgresMissing(), "two replicas that create the app's schema at 
     expect(await race("CREATE INDEX IF NOT EXISTS by_pair ON trades (pair)")).toEqual([]);
   });
 
-  test("without the event trigger, one fails", async () => {
+  test("one fails with a duplicate key error if the event trigger that serializes DDL is dropped", async () => {
     server.sql("DROP EVENT TRIGGER gvfx_serialize_ddl", APP_DATABASE);
     expect(await race("CREATE TABLE IF NOT EXISTS orders (pair text)")).toMatchObject([
       { reason: { stderr: expect.stringContaining("duplicate key") } },

@@ -32,21 +32,21 @@ test("every image that any job runs is pulled, each once", () => {
   expect(new Set(imagesOf(job)).size).toBe(IMAGE_ROLES.length);
 });
 
-test("detects an omitted image", () => {
+test("control case: the test helper notPulled reports an image that is removed from the pre-pull job", () => {
   const without = { ...job, TaskGroups: job.TaskGroups.filter(({ Name }) => Name !== "rl-service") };
   expect(notPulled(without)).toEqual([
     expect.stringMatching(/^registry\.example\.com\/tv-goldviewfx-rl-service@sha256:/),
   ]);
 });
 
-test("detects every image whose digest differs from the one that jobs run", () => {
+test("control case: the test helper notPulled reports every image that the pre-pull job pulls at a different digest than the other jobs use", () => {
   const older = Object.fromEntries(
     IMAGE_ROLES.map((role) => [role, { digest: `sha256:${"f".repeat(64)}`, source: null }]),
   ) as unknown as ImageLock;
   expect(notPulled(renderJob(imagesJob(environment, older)))).toHaveLength(IMAGE_ROLES.length);
 });
 
-test("runs on every app node and never on the witness, with the data on either server", () => {
+test("the pre-pull job runs on every app node and never on the witness node, whichever server is the data node", () => {
   for (const node of ["server-1", "server-2"]) {
     const moved = parseEnvironment("moved", { ...production, dataPlane: { ...production.dataPlane, node } });
     const { Type, TaskGroups } = renderJob(imagesJob(moved, pinned));
@@ -62,7 +62,7 @@ test("a failed pull does not stop the others: each image has its own group", () 
   for (const group of job.TaskGroups) expect(group.Tasks.map(({ Name }) => Name)).toEqual([group.Name]);
 });
 
-test("stays registered when it has ended, and never runs twice at once", () => {
+test("the pre-pull job is periodic (hourly), so it stays registered after a run, and its runs never overlap", () => {
   expect(job.Periodic).toEqual({
     Enabled: true,
     Specs: ["0 */1 * * *"],
@@ -72,7 +72,7 @@ test("stays registered when it has ended, and never runs twice at once", () => {
   });
 });
 
-test("runs daily in the lab, where each run stalls the shared host", () => {
+test("the pre-pull job runs only daily in the lab environment, because each run slows down the host that the lab's nodes share", () => {
   expect(renderJob(imagesJob(parseEnvironment("lab", lab), pinned)).Periodic?.Specs).toEqual(["0 0 * * *"]);
 });
 
@@ -86,7 +86,7 @@ test("pulls time out after 30 minutes and are retried at most twice", () => {
   }
 });
 
-test("starts no program of an image, holds no secret and reserves few resources", () => {
+test("the pre-pull job's tasks run only a no-op shell command, get no secrets, and reserve little CPU and memory", () => {
   for (const {
     Tasks: [task],
     Services,
@@ -141,7 +141,7 @@ test("the pre-pull job changes with an image's digest, but not with replicas or 
   expect(renderJobJson(imagesJob(retuned, pinned))).toBe(text);
 });
 
-test("two roles with one image pull it once", () => {
+test("an image that is configured for both the MinIO server and the MinIO client is pulled only once", () => {
   const shared = parseEnvironment("shared", {
     ...production,
     images: { ...production.images, minioClient: production.images.minio },
@@ -151,7 +151,7 @@ test("two roles with one image pull it once", () => {
   expect(notPulled(renderJob(imagesJob(shared, lock)), shared, lock)).toEqual([]);
 });
 
-test("an apply registers the pre-pull job and waits for no pull", () => {
+test("the pre-pull job has only the 5-minute base timeout in terraform apply, which does not wait for image pulls", () => {
   expect(deployTimeout(imagesJob(environment, pinned)).toString()).toBe("5m");
   // The object store's server and client share one image.
   expect(imagesOf(renderJob(imagesJob(environment, unpinned)))).toHaveLength(IMAGE_ROLES.length - 1);

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { programText } from "../../constructs/jobs/program";
 
-test("a delimiter of Nomad's templates in a program is refused", () => {
+test("a script to be embedded in a job is refused if it contains {{, which Nomad would treat as template syntax", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-program-"));
   writeFileSync(join(folder, "nested.sh"), "echo {{}}\n");
   const file = relative("runtime", join(folder, "nested.sh"));

@@ -21,13 +21,13 @@ test.each([
   [{ cron: "30 2 * * *", timeZone: "Asia/Kolkata" }, "30 2 * * *", "Asia/Kolkata"],
   [{ cron: "05 07 * 01 01-05,00", timeZone: "Asia/Ho_Chi_Minh" }, "05 07 * 01 1-5,0", "Asia/Ho_Chi_Minh"],
   [{ cron: "0 0 * * 0-06/2", timeZone: "Etc/UTC" }, "0 0 * * 0-6/2", "Etc/UTC"],
-])("%j is scheduled as %s in %s", (fields, cron, TimeZone) => {
+])("the job schedule %j becomes the cron expression %s in the time zone %s", (fields, cron, TimeZone) => {
   const { Periodic, TaskGroups } = render(fields);
   expect(Periodic).toMatchObject({ Enabled: true, Specs: [cron], TimeZone, ProhibitOverlap: true });
   expect(TaskGroups[0].Tasks[0].Env!.GVFX_JOB_SCHEDULED).toBe("true");
 });
 
-test("a paused job stays paused with a release's image", () => {
+test("a paused periodic job stays disabled when a release changes its image", () => {
   const digest = `sha256:${"a".repeat(64)}`;
   const job = render({ every: "6h", paused: true }, { ...UNPINNED_IMAGES, backend: { tag: "next", digest } } as never);
   expect([job.Periodic!.Enabled, job.TaskGroups[0].Tasks[0].Config.image]).toEqual([
@@ -69,9 +69,12 @@ test.each([
   ["30 1-4 * * *", "Europe/Berlin", [2]],
   ["30 1-4 * * *", "Asia/Tokyo", []],
   ["30 * * * *", "Europe/Berlin", []],
-])("daylight saving time changes affect %s in %s at the hours %j", (cron, timeZone, hours) => {
-  expect(findShiftedHours(cron, timeZone, Date.UTC(2024, 0))).toEqual(hours);
-});
+])(
+  "for the cron expression %s in the time zone %s, the hours that daylight saving time skips or repeats are %j",
+  (cron, timeZone, hours) => {
+    expect(findShiftedHours(cron, timeZone, Date.UTC(2024, 0))).toEqual(hours);
+  },
+);
 
 test("a schedule in an hour that daylight saving time skips or repeats gets a warning", () => {
   expect(listEnvironmentWarnings(parse({ cron: "30 2 * * *", timeZone: "Europe/Berlin" }))).toEqual([

@@ -40,7 +40,7 @@ function secretReads(env: Environment, key: JobKey): unknown[] {
   );
 }
 
-describe.each(JOB_KEYS)("%s without Vault", (key) => {
+describe.each(JOB_KEYS)("the job %s in an environment without Vault", (key) => {
   test("passes the guardrails, has no vault block, and gets every declared secret", () => {
     const job = JOB_BUILDERS[key](withoutVault, pinned);
     expect(jobViolations(renderJob(job))).toEqual([]);
@@ -49,7 +49,7 @@ describe.each(JOB_KEYS)("%s without Vault", (key) => {
     expect(() => requireSecretsDelivered(withoutVault, [job])).not.toThrow();
   });
 
-  test("reads the same fields with the same quoting and options as with Vault", () => {
+  test("reads the same secret fields from Nomad Variables, with the same quoting and template options, as it would from Vault", () => {
     expect(secretReads(withoutVault, key)).toEqual(secretReads(everything, key));
   });
 
@@ -62,7 +62,7 @@ describe.each(JOB_KEYS)("%s without Vault", (key) => {
   });
 });
 
-test("templates for the other store deliver nothing", () => {
+test("the check that a job receives its secrets fails if its templates read Vault while the environment uses Nomad Variables, or the reverse", () => {
   expect(() => requireSecretsDelivered(withoutVault, [JOB_BUILDERS.api(everything, pinned)])).toThrow(/API_TOKEN/);
   expect(() => requireSecretsDelivered(everything, [JOB_BUILDERS.api(withoutVault, pinned)])).toThrow(/API_TOKEN/);
 });
@@ -73,7 +73,7 @@ test("the guardian probes Vault only where there is one", () => {
   expect(probed(withoutVault)).toEqual(probed(everything).filter((id) => id !== "vault"));
 });
 
-test("the backup has no settings for a snapshot of Vault", () => {
+test("in an environment without Vault, the backup job has snapshot settings only for Consul", () => {
   const collect = tasksOf(withoutVault, "backup").find(({ Name }) => Name === "collect")!;
   const settings = collect.Templates!.find(({ DestPath }) => DestPath === "local/settings.json")!.EmbeddedTmpl;
   expect(Object.keys((JSON.parse(settings) as { clusterSnapshots: object }).clusterSnapshots)).toEqual(["consul"]);
@@ -93,7 +93,7 @@ test("a snapshot of Vault is refused in an environment without Vault", () => {
   );
 });
 
-test("all four stacks pass the guardrails without Vault, and foundation grants the secrets", () => {
+test("without Vault, all four stacks pass the guardrails, and the foundation stack has the Nomad ACL policy for reading secrets", () => {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-no-vault-"));
   try {
     const app = new App({ outdir, stackTraces: false });
@@ -126,7 +126,7 @@ test("with Vault, the readers of an optional declared secret pass the guardrails
   }
 });
 
-test("an existing Vault mount is neither created nor destroyed, also without protect", () => {
+test("with existingKvMount, Terraform neither creates nor destroys the Vault mount, even when the protect option is off", () => {
   const stack = new TerraformStack(Testing.app(), "vault");
   const props = { namespace: "gvfx", consulDomain: "consul", raftSnapshots: false, protect: false };
   new VaultWorkloads(stack, "vault", { ...everything.vault!, ...props, existingKvMount: true });

@@ -108,7 +108,7 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
   afterAll(() => nomad.stop(), 60_000);
 
   test.each(jobsWithSecrets())(
-    "%s gets each value unchanged, and no absent or empty one",
+    "the job %s receives each secret unchanged, and no environment variable for an absent or empty secret",
     async (job) => {
       for (const task of readingTasks(job)) {
         const environment = await environmentOf(job, task.Name);
@@ -132,7 +132,7 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
   );
 
   test.each(jobsWithSecrets())(
-    "the identity of %s reads its own paths, and is denied all others and every write",
+    "the workload identity of %s can read its own secret paths, and is denied all other secret paths and every write",
     async (job) => {
       const { NOMAD_TOKEN: token } = await environmentOf(job, readingTasks(job)[0].Name);
       const own = secretPathsFor(job);
@@ -151,7 +151,7 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
     [JOBS.metrics, "DATA_SOURCE_NAME", "APP_DB_PASSWORD"],
     [JOBS.binanceBackfill, "TIMESCALE_URL", "APP_DB_PASSWORD"],
   ])(
-    "%s gets its password inside %s",
+    "the job %s receives its database password URL-encoded in the connection URL %s",
     async (job, variable, field) => {
       const environment = await environmentOf(job, readingTasks(job)[0].Name);
       // urlquery writes a space as a plus sign.

@@ -27,7 +27,7 @@ const withFallback = (
 ) =>
   parseEnvironment("other", { ...input, lease: { ...input.lease, fallback }, consul: { ...input.consul, ...consul } });
 
-test("the lease program runs the worker", () => {
+test("the worker task starts worker-lease.mjs, with the app's worker command as its child process", () => {
   expect(task.Config).toMatchObject({
     command: "bun",
     args: ["/local/worker-lease.mjs", "/local/worker-lease.json", "--", "bun", "run", "src/jobs/worker.ts"],
@@ -78,7 +78,7 @@ const rendered = (env: Environment): unknown =>
       .replaceAll("{{ env `meta.tailnet_address` }}", "100.64.0.11"),
   );
 
-test("the lease program accepts the settings", () => {
+test("the lease settings generated for production, staging and the lab pass the lease program's own validation", () => {
   expect(JSON.stringify(rendered(environment))).not.toContain("{{");
   for (const env of [environment, staging, loadEnvironment("lab")])
     expect([env.name, findSettingsErrors(rendered(env))]).toEqual([env.name, []]);
@@ -131,7 +131,7 @@ test("property: the lease program accepts all durations that are valid in an env
   expect(taken).toBeLessThan(1_900);
 });
 
-test("the lease program gets the role's token in a file that the image's user can read", () => {
+test("the lease program gets its Consul token in a file that the container's user can read", () => {
   expect(task.Consul).toEqual({});
   expect(task.Templates).toContainEqual(
     expect.objectContaining({
@@ -149,7 +149,7 @@ test("the lease program listens on the port that Nomad publishes, and the worker
   expect(task.Env).toMatchObject({ METRICS_PORT: "9465" });
 });
 
-test("the worker's task is stopped in time, restarts at once, and hands over without unnecessary delay", () => {
+test("the worker task has a 28 s kill timeout, 1 s shutdown and restart delays, and unlimited rescheduling after 5 s", () => {
   expect(task).toMatchObject({ KillSignal: "SIGTERM", KillTimeout: 28_000_000_000 });
   expect(group.ShutdownDelay).toBe(1_000_000_000);
   expect(group.RestartPolicy).toEqual({ Attempts: 5, Interval: 60_000_000_000, Delay: 1_000_000_000, Mode: "fail" });
@@ -166,7 +166,7 @@ describe("Consul's servers", () => {
   const delivered = (fallback: EnvironmentInput["lease"]["fallback"], input: EnvironmentInput = production) =>
     workerJob(withFallback(input, fallback), pinned).group.tasks[0].templates;
 
-  test("are verified with the environment's CA", () => {
+  test("the lease program is given the environment's CA certificate to verify the Consul servers", () => {
     expect(new X509Certificate(file("local/consul-ca.pem")!).ca).toBe(true);
     expect(delivered({ enabled: true, ca: { pem } })).toContainEqual({
       data: pem,
@@ -174,7 +174,7 @@ describe("Consul's servers", () => {
     });
   });
 
-  test("of a lab are used only once its CA exists", () => {
+  test("in a lab, the lease program falls back to the Consul servers only once the lab's CA file exists", () => {
     const before = withFallback(lab, { enabled: true, ca: { file: join(folder, "none.pem") } });
     expect(leaseSettings(before)).toMatchObject({ servers: [] });
     expect(leaseSettings(before)).not.toHaveProperty("caFile");
@@ -184,7 +184,7 @@ describe("Consul's servers", () => {
     });
   });
 
-  test("of the lab are reached on their internal port, not the one published for the operator", () => {
+  test("in the lab, the lease program uses the Consul servers' internal port, not the port published for the operator", () => {
     expect(loadEnvironment("lab").consul.address).toBe("https://127.0.0.1:18501");
     expect(leaseSettings(withFallback(lab, { enabled: true, ca: { file: made } })).servers).toEqual([
       "https://100.127.0.21:8501",
@@ -193,7 +193,7 @@ describe("Consul's servers", () => {
     ]);
   });
 
-  test("that use HTTP need no CA, and keep the configured port", () => {
+  test("the lease program needs no CA for Consul servers that use plain HTTP, and keeps their configured port", () => {
     expect(
       leaseSettings(
         withFallback(production, { enabled: true }, { address: "http://100.64.0.21:8599", servers: ["100.64.0.21"] }),
@@ -201,7 +201,7 @@ describe("Consul's servers", () => {
     ).toMatchObject({ servers: ["http://100.64.0.21:8599"] });
   });
 
-  test("are not used when the environment disables the fallback", () => {
+  test("the lease program uses only the local Consul agent when the environment disables the fallback to the servers", () => {
     const settings = leaseSettings(withFallback(production, { enabled: false, reason: "closed to the nodes" }));
     expect(settings.servers).toEqual([]);
     expect(settings.agents).toHaveLength(1);

@@ -43,7 +43,7 @@ async function smoke(outcomes: readonly CheckOutcome[], ...args: string[]) {
   return { status, out: out.join("\n"), sides };
 }
 
-test("the worst verdict sets the exit status, and a report accompanies the table", async () => {
+test("the smoke command exits with the status of its worst check verdict, and writes an HTML report and a JSON result", async () => {
   expect(await smoke([pass("ok")])).toMatchObject({
     status: 0,
     sides: ["nomad"],
@@ -71,7 +71,7 @@ test("a run without checks does not pass", async () => {
   expect(await smoke([])).toMatchObject({ status: 3 });
 });
 
-test("the page shows labelled figures and timelines, with each bound beside its value", () => {
+test("the text result shows a measurement beside its limit, and the HTML report escapes text, draws timelines and has no external URL", () => {
   const checks: CheckResult[] = [{ id: "a", title: "<b>checked</b>", outcome: fail("it & that", "mend") }];
   const result: AcceptanceResult = {
     version: 1,

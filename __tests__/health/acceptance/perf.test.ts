@@ -61,7 +61,7 @@ test("median, 95th percentile and rate exclude each client's first request; fail
   ).toMatchObject([{ failed: 6, p95: 0 }]);
 });
 
-describe("compared with a baseline", () => {
+describe("latency compared with a baseline", () => {
   const measured = [{ id: "read", p50: 10, p95: 30, perSecond: 50, failed: 0 }];
   const requested = [workload("read", () => 0, { time: 0 })];
 
@@ -89,7 +89,7 @@ describe("compared with a baseline", () => {
   });
 });
 
-test("a baseline recorded on one side is compared on the other; an invalid baseline file is refused", async () => {
+test("perf records a latency baseline on the legacy deployment, compares the Nomad deployment with it, and refuses an invalid baseline file", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-perf-"));
   const file = join(folder, "perf-baseline.json");
   const perf = (...args: string[]) =>

@@ -27,19 +27,19 @@ async function scene(title: string, ...args: readonly string[]): Promise<void> {
   expectTranscript("sections", args, said, [], title);
 }
 
-test("open market sections with the catalog's pairs pass, and closed sections pass with --expect closed", async () => {
+test("the sections check passes when the market pages serve the configured trading pairs, or are closed and --expect closed is given", async () => {
   await scene("");
   app.sections = "closed";
   await scene("closed as they must be", "--expect", "closed");
 });
 
-test("detects a section that is open while it must be closed, or closed while it must be open", async () => {
+test("the check fails if a market section is reachable when it should be closed, or closed when it should be reachable", async () => {
   await scene("open while they must be closed", "--expect", "closed");
   app.sections = "closed";
   await scene("closed while they must be open");
 });
 
-test("the app's own 404 does not count as a closed section; an interrupted run is inconclusive", async () => {
+test("a 404 from the app itself is not accepted as proof that a market section is closed; an interrupted check is inconclusive", async () => {
   app.sections = "absent";
   await scene("an app that has no such page", "--expect", "closed");
   const found = await runAcceptanceChecks(checks("open"), AbortSignal.abort());
@@ -50,13 +50,13 @@ test.each([
   ["a pair is missing", "BTC-USDT"],
   ["one is too many", "BTC-USDT", "ETH-USDT", "DOGE-USDT"],
   ["the order is another", "ETH-USDT", "BTC-USDT"],
-])("detects wrong pairs: %s", async (title, ...crypto) => {
+])("the check fails if the app's trading pairs differ from the market catalog: %s", async (title, ...crypto) => {
   app.pairs = { ...app.pairs, crypto };
   app.pagePairs = CATALOG;
   await scene(title);
 });
 
-test("detects a page of an image that was built with other pairs", async () => {
+test("a market section's route check fails if the frontend image was built with trading pairs that differ from the catalog", async () => {
   app.pagePairs = { ...CATALOG, gold: ["XAGUSDT"] };
   const checks = await sections();
   expect(failed(checks)).toEqual(["gold-route"]);
@@ -71,29 +71,32 @@ test.each([
   ["lacks a pair that the app's defaults have", { ...CATALOG, crypto: ["BTC-USDT"] }, ["crypto-route"]],
   ["has a crypto pair under gold", { ...CATALOG, gold: [...CATALOG.gold, "BTC-USDT"] }, ["gold-route"]],
   ["has the sections swapped", { gold: CATALOG.crypto, crypto: CATALOG.gold }, ["gold-route", "crypto-route"]],
-])("a route fails if the frontend's catalog %s", async (_, pagePairs, ids) => {
-  app.pagePairs = pagePairs;
-  expect(failed(await sections())).toEqual(ids);
-});
+])(
+  "a market section's route check fails if the list of trading pairs built into the frontend %s",
+  async (_, pagePairs, ids) => {
+    app.pagePairs = pagePairs;
+    expect(failed(await sections())).toEqual(ids);
+  },
+);
 
 test.each([
   ["is missing", { status: 404 }, "fail"],
   ["was built without a catalog", { body: 'f(p.env.NEXT_PUBLIC_MARKET_GOLD_PAIRS,["XAUTUSDT","PAXGUSDT"])' }, "fail"],
   ["only mentions the pairs", { body: 'let a=["XAUTUSDT","PAXGUSDT"]' }, "inconclusive"],
-])("the route does not pass if the page's script %s", async (_, script, verdict) => {
+])("a market section's route check does not pass if the page's JavaScript bundle %s", async (_, script, verdict) => {
   app.script = script;
   expect((await sections())[0]).toMatchObject({ id: "gold-route", outcome: { verdict } });
 });
 
 test.each([{ body: { data: [] } }, { body: { data: [{}] } }, { status: 502 }])(
-  "detects that the candles of the last pair answer %j",
+  "a market section's candle check fails if the candle request for its last trading pair gets the response %j",
   async (answer) => {
     app.candles = { "ETH-USDT": answer };
     expect(failed(await sections())).toEqual(["crypto-candles"]);
   },
 );
 
-test("a section without an ingested pair gets no candle check, which would pass vacuously", () => {
+test("a market section with no ingested trading pair gets no candle check, because that check would pass without testing anything", () => {
   const options = { frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG, ingested: ["BTC-USDT"] };
   const ids = marketSectionChecks({ ...options, expected: "open" }).map(({ id }) => id);
   expect(ids.filter((id) => id.endsWith("-candles"))).toEqual(["crypto-candles"]);

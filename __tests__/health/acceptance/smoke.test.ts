@@ -58,7 +58,7 @@ const wrong = (checks: readonly CheckResult[]) =>
       .map(({ id, outcome }) => [id, `${outcome.verdict}: ${outcome.detail}`]),
   );
 
-test("a working side passes, and is checked directly, wherever users are routed", async () => {
+test("a working deployment passes every smoke check, whichever deployment (legacy or Nomad) user traffic is routed to", async () => {
   const checks = await smoke();
   expect(wrong(checks)).toEqual({});
   expect(checks.map(({ id }) => id)).toEqual([
@@ -79,7 +79,7 @@ test("a working side passes, and is checked directly, wherever users are routed"
   expectTranscript("smoke", [], await saidBy(acceptanceCommands, ["smoke"], { smoke: smokeOf }));
 });
 
-test("a response from the wrong side fails the check", async () => {
+test("a smoke check of the Nomad deployment fails if the response came from the legacy deployment", async () => {
   app.heeds = false;
   expect(wrong(await smoke())).toMatchObject({
     "api-health": expect.stringMatching(/^fail: .*answered 200 by legacy, and not by nomad/),
@@ -110,7 +110,7 @@ test.each<[string, string, (double: AppDouble) => void, RegExp]>([
     /^fail: .*200 without a page/,
   ],
   ["frontend", "an error page", (it) => (it.page = { ...it.page, status: 500 }), /^fail: .*answered 500/],
-])("the check %s fails on %s", async (id, _what, plant, said) => {
+])("the smoke check %s fails when the response is %s", async (id, _what, plant, said) => {
   plant(app);
   expect(wrong(await smoke())).toEqual({
     [id]: expect.stringMatching(said),
@@ -124,7 +124,7 @@ test("an API that responds without a token fails; the check is skipped if the ap
   expect((await smoke({ token: undefined })).map(({ id }) => id)).not.toContain("api-token");
 });
 
-test("detects one path that needs no token, and an RL service without its models", async () => {
+test("the smoke test fails if a single API path responds without a token, or if the RL service's health endpoint returns 503", async () => {
   app.exempt = ["/ops/gaps/health"];
   expect(wrong(await smoke())).toEqual({
     "api-token": expect.stringContaining("/ops/gaps/health answered 200 without a token"),
@@ -141,12 +141,12 @@ test("detects one path that needs no token, and an RL service without its models
   }
 });
 
-test("an app without its store of agents cannot trade, and fails", async () => {
+test("the agents and risk limits checks fail if the app's storage for trading agents is unavailable", async () => {
   app.trades = false;
   expect(Object.keys(wrong(await smoke()))).toEqual(["api-agents", "api-risk-limits"]);
 });
 
-test("an interrupted run is inconclusive, not a failure of the side", async () => {
+test("the checks of an interrupted smoke test are inconclusive, and none fails", async () => {
   const found = await runAcceptanceChecks(smokeChecks(options()), AbortSignal.abort());
   const verdict = (id: string) => found.find((check) => check.id === id)!.outcome.verdict;
   expect(["api-health", "api-token", "rl-health", "frontend", "fresh"].map(verdict)).toEqual(
@@ -155,7 +155,7 @@ test("an interrupted run is inconclusive, not a failure of the side", async () =
   expect(found.some(({ outcome }) => outcome.verdict === "fail")).toBe(false);
 });
 
-test("a 200 with zeros is no evidence: stale rows fail, and are named", async () => {
+test("the smoke test fails and names the stale feeds when market data is 5 minutes old, even though the API responds with 200", async () => {
   rows.stoppedAt = rows.time - Duration.minutes(5).milliseconds;
   const found = wrong(await smoke());
   expect(found).toEqual({
@@ -166,14 +166,14 @@ test("a 200 with zeros is no evidence: stale rows fail, and are named", async ()
   });
 });
 
-test("detects one missing feed of one pair", async () => {
+test("the freshness check fails and names the feed if a single market data feed of one trading pair has no rows", async () => {
   rows.missing.add("ETH-USDT mark_index");
   expect(wrong(await smoke())).toEqual({
     fresh: `fail: 1 of ${LIVE} pairs and feeds are stale: ETH-USDT mark_index (older than 30s, or none)`,
   });
 });
 
-test("recent rows that stop growing fail while a worker runs, and are inconclusive while none does", async () => {
+test("if no new market data rows arrive, the smoke test fails when a worker is running and is inconclusive when none is", async () => {
   rows.stoppedAt = rows.time;
   expect(wrong(await smoke())).toEqual({ alive: expect.stringMatching(/^fail: .*although a worker runs/) });
   workerRuns = false;
@@ -219,7 +219,7 @@ test("if the exchange has an allowlist, the worker's address must be on it", asy
   expect(Object.keys(wrong(await smoke(from(null, null))))).toEqual(["public-address"]);
 });
 
-test("the checked public address is the running worker's, or the standby's before the handover", () => {
+test("the public IP address to check is that of the running worker, or of the standby worker if none is running yet", () => {
   const state = (childPid: number | null, address: string) => ({ childPid, publicAddress: { address } }) as never;
   const [standby, running] = [state(null, "198.51.100.7"), state(12, "198.51.100.8")];
   const selected = [[standby], [standby, running], []].map((states) => selectWorkerPublicAddress(states)?.address);
@@ -230,7 +230,7 @@ test("the freshness check is inconclusive if there is no pair or feed to check",
   expect(wrong(await smoke({ pairs: ["Gold-USDT"] }))).toEqual({ fresh: expect.stringMatching(/^inconclusive: /) });
 });
 
-test("a legacy host that cannot be checked may run a second worker", async () => {
+test("the single-worker check is inconclusive if the legacy host cannot be checked for a second worker", async () => {
   const judge = async (unleased: LeaseStatus["seen"]["unleased"]) =>
     wrong(
       await smoke({
@@ -248,7 +248,7 @@ test.each([
   ["an outage", { kind: "outage" }, "inconclusive"],
   ["our own error", { kind: "request" }, "fail"],
 ] as const)(
-  "when no pair has rows, %s makes the market data checks inconclusive only if it explains every missing pair",
+  "when no trading pair has data and the exchange fault is %s, the data checks are inconclusive only for an outage, and otherwise fail",
   async (_, fault, verdict) => {
     const data = Object.assign(new RowsDouble(), { times: async () => [], openTimes: async () => [] });
     const found = wrong(await smoke({ data, exchangeFaults: async () => [{ ...fault, message: "refused" }] }));

@@ -57,7 +57,7 @@ async function silence(line: string, scene?: string) {
   return result;
 }
 
-test("silences the conditions that the page has now, lists the silence, and ends it", async () => {
+test("alerts silence stores a silence for an open alert's current conditions, lists it, and removes it with --end", async () => {
   expect((await silence("positions:books --for 4h", "")).status).toBe(0);
   expect(stored()).toEqual([{ id: "positions:books", until: expect.any(String), conditions: CONDITIONS }]);
   expect((Date.parse(stored()[0].until) - Date.now()) / 3_600_000).toBeCloseTo(4, 1);
@@ -71,7 +71,7 @@ test.each([
   ["outage:node:server-2", "outage:node:server-2"],
   ["node:witness", "measured:NodeAway:witness"],
   ["vault", "outage:vault"],
-])("%s can be silenced before it pages", async (given, id) => {
+])("the alert %s can be silenced before it fires", async (given, id) => {
   expect(JSON.parse((await silence(`${given} --for 30m --json`)).written)).toMatchObject({ id, isConfirmed: true });
   expect(stored().map(({ conditions }) => Object.keys(conditions))).toEqual([[id]]);
 });
@@ -82,12 +82,12 @@ test.each([
   ["a duration of more than a week", "positions:books --for 200h"],
   ["a duration without an id", "--for 1h"],
   ["the end of no silence", "positions:books --end"],
-])("%s is refused, and changes nothing", async (scene, line) => {
+])("alerts silence refuses %s, prints a fix and stores nothing", async (scene, line) => {
   expect(await silence(line, scene)).toEqual({ status: 1, written: expect.stringContaining("\nFix: ") });
   expect(variable).toBeUndefined();
 });
 
-test("keeps a concurrent command's silence, and deletes the expired ones", async () => {
+test("adding a silence keeps one that another command wrote concurrently, and deletes expired silences", async () => {
   const other = { id: "late:backup", until: "2100-01-01T00:00:00Z", conditions: {} };
   beforeWrite = () => (variable ? undefined : store([other, { ...other, id: "old", until: "2020-01-01T00:00:00Z" }]));
   await silence("positions:books --for 1h");
@@ -95,7 +95,7 @@ test("keeps a concurrent command's silence, and deletes the expired ones", async
 });
 
 test.each(["deaf", "down"] as const)(
-  "a silence that a guardian which is %s does not confirm is inconclusive",
+  "if the guardian is %s and does not confirm a silence, the silence is stored and the command exits with 3 (inconclusive)",
   async (state) => {
     guardian = state;
     expect((await silence("node:server-1 --for 1h", state === "deaf" ? "unconfirmed" : undefined)).status).toBe(3);
@@ -111,6 +111,9 @@ test("a token without write permission fails with a message that names the opera
   });
 });
 
-test.each(["{", "{}", '[null, {"id": "a"}]'])("the damaged variable %s silences nothing", (silences) => {
-  expect(parseSilences({ silences })).toEqual([]);
-});
+test.each(["{", "{}", '[null, {"id": "a"}]'])(
+  "a silences variable with the malformed content %s is parsed as no silences",
+  (silences) => {
+    expect(parseSilences({ silences })).toEqual([]);
+  },
+);

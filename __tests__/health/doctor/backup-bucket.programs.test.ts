@@ -52,18 +52,21 @@ describeUnless(
       ["lock-only", allowDeletes, "mc retention set --default compliance 1d offsite/lock-only", "can delete versions"],
       ["overwritable", allowOverwrites, "", "can overwrite versions"],
       ["purgeable", omitLock, "", "can purge versions"],
-    ])("the bucket %s warns unless its history is safe, and keeps its objects", async (bucket, edit, then, cause) => {
-      const key = await followOffSiteGuide(minio, bucket, edit);
-      await runAsAdministrator(minio, `${then}\necho kept >config; mc cp config offsite/${bucket}/production/`);
-      const list = () => runAsAdministrator(minio, `mc ls --recursive offsite/${bucket}`);
-      const before = await list();
-      expect(await check(`s3:${minio.url}/${bucket}/production`, key)).toEqual({
-        verdict: "pass",
-        detail: expect.stringContaining(cause ?? "cannot delete its versions"),
-        ...(cause && { warning: true, fix: expect.stringContaining("#protect-the-off-site-backup") }),
-      });
-      expect(await list()).toBe(before);
-    });
+    ])(
+      'checking the bucket "%s" warns unless its object versions are protected from deletion and overwriting, and changes no object',
+      async (bucket, edit, then, cause) => {
+        const key = await followOffSiteGuide(minio, bucket, edit);
+        await runAsAdministrator(minio, `${then}\necho kept >config; mc cp config offsite/${bucket}/production/`);
+        const list = () => runAsAdministrator(minio, `mc ls --recursive offsite/${bucket}`);
+        const before = await list();
+        expect(await check(`s3:${minio.url}/${bucket}/production`, key)).toEqual({
+          verdict: "pass",
+          detail: expect.stringContaining(cause ?? "cannot delete its versions"),
+          ...(cause && { warning: true, fix: expect.stringContaining("#protect-the-off-site-backup") }),
+        });
+        expect(await list()).toBe(before);
+      },
+    );
 
     test.each([
       ["absent", ROOT, "has no bucket absent"],
@@ -88,17 +91,20 @@ test.each([
   ["does not understand the request", [400, 400, 400, 204, 204], "inconclusive"],
   ["drops a connection", [403, 403, 400, 0, 204], "inconclusive"],
   ["refuses every signature", [403, 403, 403, 403, 403], "inconclusive"],
-])("gives the expected verdict for a versioned bucket double that %s", async (_name, attempts, verdict) => {
-  const answers = [200, 200, 204, ...attempts].map((status, index): Answer | undefined =>
-    status ? { status, headers: { "X-Amz-Version-Id": `v+${index}/'` } } : undefined,
-  );
-  const server = await double(() => answers.shift());
-  const outcome = await check(`s3:${server.url}/backups`, WRITER).finally(() => server.close());
-  expect([outcome.verdict, "warning" in outcome]).toEqual([verdict, false]);
-  expect(server.requests[3].query.get("versionId")).toBe("v+1/'");
-  const written = new Set(server.requests.filter(({ method }) => method !== "GET").map(({ path }) => path));
-  expect([...written]).toEqual([expect.stringMatching(/^\/backups\/gvfx-doctor-[\w-]{36}$/)]);
-});
+])(
+  "the backup bucket check passes or is inconclusive, without a warning, against a fake versioned S3 bucket that %s",
+  async (_name, attempts, verdict) => {
+    const answers = [200, 200, 204, ...attempts].map((status, index): Answer | undefined =>
+      status ? { status, headers: { "X-Amz-Version-Id": `v+${index}/'` } } : undefined,
+    );
+    const server = await double(() => answers.shift());
+    const outcome = await check(`s3:${server.url}/backups`, WRITER).finally(() => server.close());
+    expect([outcome.verdict, "warning" in outcome]).toEqual([verdict, false]);
+    expect(server.requests[3].query.get("versionId")).toBe("v+1/'");
+    const written = new Set(server.requests.filter(({ method }) => method !== "GET").map(({ path }) => path));
+    expect([...written]).toEqual([expect.stringMatching(/^\/backups\/gvfx-doctor-[\w-]{36}$/)]);
+  },
+);
 
 test("an endpoint that does not respond fails", async () => {
   expect(await check("s3:http://127.0.0.1:1/backups", WRITER)).toMatchObject({
@@ -110,18 +116,21 @@ test("an endpoint that does not respond fails", async () => {
 test.each([
   [{}, 0],
   [{ BACKUP_S3_KEY_ID: "id", BACKUP_S3_SECRET_KEY: "key" }, 1],
-])("with the stored fields %j, doctor has %i bucket checks, and otherwise says why not", async (fields, count) => {
-  const env = existing(
-    (input) => void (input.dataPlane.backup.s3 = { repository: "s3:http://127.0.0.1:1/b-1", region: "x" }),
-  );
-  const connectionDouble = { env, secrets: () => ({ read: async () => ({ fields }) }) } as unknown as Connection;
-  const { checks, skipped } = await createBackupBucketCheckOrSkip(connectionDouble);
-  expect([checks.length, skipped.length]).toEqual([count, 1 - count]);
-});
+])(
+  "with the stored S3 credentials %j, doctor runs %i backup bucket checks; without credentials it lists the check as skipped",
+  async (fields, count) => {
+    const env = existing(
+      (input) => void (input.dataPlane.backup.s3 = { repository: "s3:http://127.0.0.1:1/b-1", region: "x" }),
+    );
+    const connectionDouble = { env, secrets: () => ({ read: async () => ({ fields }) }) } as unknown as Connection;
+    const { checks, skipped } = await createBackupBucketCheckOrSkip(connectionDouble);
+    expect([checks.length, skipped.length]).toEqual([count, 1 - count]);
+  },
+);
 
-describeUnless(missingProgram("restic"), "restic requests the same bucket and folder", () => {
+describeUnless(missingProgram("restic"), "doctor and restic parse an S3 repository URL alike", () => {
   test.each(["Gold-Backups/a/b/", "gold_backups", "a.b/c"])(
-    "as doctor parses from the repository path %s",
+    "restic requests the bucket and prefix that doctor parses from the path %s",
     async (path) => {
       const server = await double(() => ({ status: 403 }));
       const stop = new AbortController();

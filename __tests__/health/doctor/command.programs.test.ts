@@ -185,7 +185,7 @@ const PLANTED = [
   "c2VjcmV0",
 ];
 
-test("lists the worked example's values, and contacts none of its addresses", async () => {
+test("doctor fails and lists the placeholder values left from the example environment, without contacting any address", async () => {
   const before = doubles.map(({ requests }) => requests.length);
   const report = await json({
     toFillIn: () => [{ path: "nodes[0].tailnetName", value: "server-1.example-tailnet.ts.net" }],
@@ -220,7 +220,7 @@ describe("when everything matches the environment", () => {
     expect(execFileSync("find", [files, "-name", ".gvfx-doctor*"], { encoding: "utf8" })).toBe("");
   });
 
-  test("the text has a line for each check below its target, and says what is not checked", async () => {
+  test("the text report has a line for each check under the name of the checked system, and says what doctor does not check", async () => {
     nodes();
     const { text, status } = await run();
     const lines = text.split("\n");
@@ -279,7 +279,7 @@ describe("no secret is printed", () => {
   });
 });
 
-test("status 3 without credentials: checks that need them are inconclusive and name the variable", async () => {
+test("without credentials, doctor exits with 3, and the checks that need them are inconclusive and name the variable to export", async () => {
   nodes();
   const { CONSUL_CACERT, VAULT_CACERT, REGISTRY_CACERT } = credentials();
   const report = await json({ variables: { CONSUL_CACERT, VAULT_CACERT, REGISTRY_CACERT } });
@@ -294,7 +294,7 @@ test("status 3 without credentials: checks that need them are inconclusive and n
   for (const check of unseen) expect(check.fix).toMatch(/export [A-Z_]+=/);
 });
 
-test("OpenTofu and a docker login are sufficient", async () => {
+test("doctor passes with OpenTofu instead of Terraform, and with a docker login instead of the registry credential variables", async () => {
   nodes();
   const auth = Buffer.from(`${REGISTRY_USER}:${SECRETS.registry}`).toString("base64");
   place("/docker/config.json", JSON.stringify({ auths: { [env.images.registry.host]: { auth } } }), 0o600);
@@ -324,7 +324,7 @@ describe("nodes that cannot be logged in to", () => {
     expect(report.status).toBe(1);
   });
 
-  test("the text prints a shared fix once for adjacent checks", async () => {
+  test("the text report prints a fix only once when consecutive checks share it", async () => {
     nodes((state, number) => number === 1 && notLoggedIn(state));
     const { text, status } = await run();
     expectTranscript("doctor", [], { written: text, status }, [
@@ -339,7 +339,7 @@ describe("nodes that cannot be logged in to", () => {
     ]);
   });
 
-  test("ending the run leaves unfinished checks inconclusive, and closes the SSH sessions", async () => {
+  test("when doctor reaches its time limit, the checks that still wait for SSH are inconclusive and the exit status is 3", async () => {
     nodes((state) => {
       state.sshDelaySeconds = 30;
     });

@@ -29,7 +29,7 @@ test.each(ALL)("%s passes against a Consul that matches the environment", async 
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
-test("a server that is healthy but has no vote yet is not counted", async () => {
+test("the Consul servers check fails if a server is healthy but not yet a Raft voter", async () => {
   state.servers[2].Voter = false;
   expect(await check("servers")).toMatchObject({ verdict: "fail" });
 });
@@ -214,7 +214,7 @@ test.each([
   },
 );
 
-test("a token that expires in 61 min outlives a deploy", async () => {
+test("the Consul token check passes for a token that expires in 61 min, which is long enough for a deploy", async () => {
   state.tokenExpires = new Date(Date.now() + 61 * 60_000).toISOString();
   expect(await check("token")).toMatchObject({ verdict: "pass" });
 });
@@ -257,7 +257,7 @@ test.each([
   expect(checkConsulVersionSkew(agents, [server("100.64.0.21", version)])).toMatchObject({ verdict });
 });
 
-test("ignores a server that the environment does not list", () => {
+test("the Consul server health check ignores a server that the environment does not list; the version check is inconclusive with no server", () => {
   const env = productionEnvironment();
   const listed = env.consul.servers.map((address) => server(address, "1.21.4"));
   expect(checkConsulServerHealth(env, [...listed, server("100.64.0.29", "1.21.4")])).toMatchObject({ verdict: "pass" });
@@ -278,7 +278,7 @@ describe("TLS", () => {
     expect(await requested(secure.url, certificates.ca)).toMatchObject({ verdict: "pass" });
   });
 
-  test("a CA unknown to this machine is inconclusive; one that differs from the configured CA fails", async () => {
+  test("an untrusted certificate makes the check inconclusive if no CA is configured, and fails it if CONSUL_CACERT names another CA", async () => {
     expect(await requested(secure.url)).toMatchObject({
       verdict: "inconclusive",
       fix: expect.stringContaining("export CONSUL_CACERT="),
@@ -304,7 +304,7 @@ describe("TLS", () => {
   });
 });
 
-test("with no server, the first check fails and the others are skipped", async () => {
+test("if Consul refuses the connection, the reachability check fails and a check that depends on it is inconclusive", async () => {
   const gone = await startDouble(() => ({}));
   await gone.close();
   const env = doubledEnvironment({ consul: gone.url });
@@ -318,7 +318,7 @@ test("with no server, the first check fails and the others are skipped", async (
   });
 });
 
-test("another service at the address is inconclusive", async () => {
+test("the Consul reachability check is inconclusive if something other than Consul responds at the address", async () => {
   const other = await startDouble(() => ({ body: "<html>It works!</html>" }));
   expect(await runCheck(doubledEnvironment({ consul: other.url }), "consul.answers")).toMatchObject({
     verdict: "inconclusive",

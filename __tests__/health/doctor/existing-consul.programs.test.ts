@@ -114,7 +114,7 @@ describeUnless(missing, "an existing Consul server", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("fails with its defaults, and passes after the printed commands, with its data kept", async () => {
+  test("fails doctor's checks with default settings, passes after the fix commands that doctor prints, and keeps its KV data", async () => {
     await restart();
     await shell("consul kv put theirs kept");
     const first = await doctor();

@@ -90,7 +90,7 @@ test.each<[string, Partial<ConsulAgentRuntimeConfig>, ConsulAgentSettings]>([
   expect(findMissingConsulAgentSettings(env, node, agent(config))).toEqual(settings);
 });
 
-test("a longer lease tolerates a slower election", () => {
+test("a Consul agent with a 5 s Raft heartbeat timeout needs no change if the worker lease's terminateAfter is raised to 18 s", () => {
   const patient = { ...env, lease: { ...env.lease, terminateAfter: Duration.seconds(18) } };
   expect(findMissingConsulAgentSettings(patient, node, agent({ ConsulRaftHeartbeatTimeout: "5s" }))).toEqual({});
 });
@@ -126,7 +126,7 @@ test.each<[Partial<ConsulAgentRuntimeConfig>, RegExp]>([
   expect(consulSettingsOutcome(env, node, agent(config))).toMatchObject({ fix: expect.stringMatching(fix) });
 });
 
-test("only the missing token is created", () => {
+test("if a Consul agent has its agent token but no DNS token, the fix sets only the DNS token", () => {
   const outcome = consulTokensOutcome(node, { ...agent(), storedTokens: ["agent"] });
   expect(JSON.stringify(outcome).match(/set-agent-token \w+/g)).toEqual(["set-agent-token dns"]);
 });

@@ -20,12 +20,15 @@ test.each<[string, number, string, Environment, string]>([
   ["nomad", 4646, "no adoption", notAdopting, "fail"],
   ["dnsmasq", 53, "its own agent", env, "fail"],
   ["docker-proxy", env.ports.postgres, "adoption", env, "fail"],
-])("the port check judges %s on port %d with %s (case %#)", (program, port, _layout, environment, verdict) => {
-  const listeners: ListeningSocket[] = [{ protocol: "tcp", address: "*", port, program }];
-  expect(checkRequiredPortsFree(environment, dataNode, facts({ listeners })).verdict).toBe(verdict);
-});
+])(
+  "the port check accepts %s on port %d only if it is an existing agent that the platform reuses (setup: %s, case %#)",
+  (program, port, _layout, environment, verdict) => {
+    const listeners: ListeningSocket[] = [{ protocol: "tcp", address: "*", port, program }];
+    expect(checkRequiredPortsFree(environment, dataNode, facts({ listeners })).verdict).toBe(verdict);
+  },
+);
 
-test("the probe looks for no Vault, gossip key or CA, and leaves the operator's agents out of its findings", () => {
+test("on existing machines, the node probe looks for no Vault, gossip key or Consul CA, and treats the existing Nomad and Consul as expected", () => {
   const { files, endpoints, gossipKeyFile, ownership } = buildProbePlan(env, dataNode);
   expect(files.filter((path) => /consul|vault/.test(path))).toEqual([]);
   expect(endpoints.map(({ port }) => port)).not.toContain(8200);
@@ -33,19 +36,19 @@ test("the probe looks for no Vault, gossip key or CA, and leaves the operator's 
   expect(ownership).toMatchObject({ adopt: "yes", existing_consul: "yes" });
 });
 
-test("a witness that Vultr creates needs the gossip key from one of the nodes", () => {
+test("when the witness node is created on Vultr, exactly one existing node must hold the Consul files (gossip key) for it", () => {
   const withNewWitness = { ...env, vultr: separate.vultr };
   expect([dataNode, otherNode].map((node) => needsConsulFiles(withNewWitness, node))).toEqual([true, false]);
 });
 
-test("the fix for a foreign Nomad names nomad.adopt", () => {
+test("a Nomad agent that the platform does not manage fails the check, and the fix suggests the nomad.adopt setting", () => {
   expect(checkNoUnmanagedNomadOrConsul(facts({ foreign: ["a running nomad agent (pid 7)"] }))).toMatchObject({
     verdict: "fail",
     fix: expect.stringContaining("nomad.adopt"),
   });
 });
 
-test("the Nomad adoption check lists the existing jobs, and fails with the blocker if there is one", () => {
+test("the check for adopting an existing Nomad cluster lists its jobs, and fails with the cause and fix if a node reports a problem", () => {
   const survey = ["agent\t2.0.5\tnomad.service\tserver-1", "job\tdefault/reports"];
   expect(checkNomadAdoptionPlan(parseNomadSurveys(env, { "server-1": survey }))).toMatchObject({
     verdict: "pass",

@@ -53,7 +53,7 @@ const TAILSCALE = `:ts-input - [0:0]
 -A ts-input -s 100.64.0.0/10 ! -i tailscale0 -j DROP
 -A ts-input -i tailscale0 -j ACCEPT`;
 
-test("tailscaled's own chain opens iptables for the tailnet, but not for containers or another table", () => {
+test("tailscaled's iptables chain lets tailnet traffic pass a DROP policy, but the check still fails for blocked containers or firewalld rules", () => {
   const rules = iptables(`:INPUT DROP [0:0]\n${TAILSCALE}`);
   expect(check(rules, witnessNode).verdict).toBe("pass");
   expect(check(rules).detail).toMatch(
@@ -72,12 +72,12 @@ test.each([
   ["a match that is not understood", "-A INPUT -m set --match-set banned src -j DROP", "inconclusive"],
   ["such a match that changes nothing", "-A INPUT -m set --match-set friends src -j ACCEPT", "pass"],
   ["a drop before Docker's own chains", "-A DOCKER-USER -i tailscale0 -j DROP", "fail"],
-])("evaluates iptables with %s", (_what, rule, verdict) => {
+])("the firewall check gives the expected verdict for iptables rules with %s", (_what, rule, verdict) => {
   const docker = ":FORWARD DROP [0:0]\n:DOCKER-USER - [0:0]\n-A FORWARD -j DOCKER-USER\n-A FORWARD -j DOCKER-FORWARD";
   expect(check(iptables(`:INPUT ACCEPT [0:0]\n${docker}\n${rule}`)).verdict).toBe(verdict);
 });
 
-test("rules that could not be read are never a pass", () => {
+test("the firewall check is inconclusive if the node's firewall rules are missing from the probe output or cannot be parsed", () => {
   expect(
     checkFirewallAllowsPlatformPorts(
       env,
@@ -91,7 +91,7 @@ test("rules that could not be read are never a pass", () => {
 describe("with an exit node", () => {
   const commands = (outcome: CheckOutcome): string[] => ("fix" in outcome ? outcome.fix.split("\n").slice(1) : []);
 
-  test("ufw must open the egress bridge, before it exists", () => {
+  test("the ufw fix allows traffic from the Docker bridge for exchange egress, even before that bridge exists", () => {
     expect(commands(check(recorded("ufw"), dataNode, withExitNode))).toEqual([
       "sudo ufw prepend allow in on tailscale0",
       "sudo ufw prepend allow in on docker0 to 100.64.0.11",
@@ -116,7 +116,7 @@ describe("with an exit node", () => {
     );
   });
 
-  test("firewalld puts the bridge in Docker's zone, because Docker fails if it is in another", () => {
+  test("the firewalld fix puts the egress bridge in the docker zone, because Docker fails if the bridge is in another zone", () => {
     const fix = commands(check(recorded("firewalld"), dataNode, withExitNode)).filter((c) =>
       c.includes("gvfx-exchange"),
     );
@@ -134,7 +134,7 @@ describe("with an exit node", () => {
     expect(check(iptables(DOCKER_20), dataNode, withExitNode).verdict).toBe("pass");
   });
 
-  test("the witness must forward to the internet, which tailscaled's own chain allows and Docker's does not", () => {
+  test("the witness node passes only if it forwards traffic to the internet, which tailscaled's iptables chain allows and Docker's rules do not", () => {
     const tailscaled = `:ts-forward - [0:0]
 -A FORWARD -j ts-forward
 -A ts-forward -i tailscale0 -j MARK --set-xmark 0x40000/0xff0000

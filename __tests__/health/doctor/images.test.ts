@@ -53,7 +53,7 @@ test.each<[string, string, Respond]>([
   expect(await check(respond)).toBe(verdict),
 );
 
-test("an unpinned image passes only when the registry has the tag that the deploy pins", async () => {
+test("an image without a pinned digest passes only if the registry has an amd64 image under its configured tag", async () => {
   const tagged: Respond = (request) =>
     request.path.endsWith("/manifests/lts") ? index("amd64")(request) : { status: 404 };
   expect(await check(tagged, null)).toBe("pass");

@@ -24,7 +24,7 @@ test.each([
   },
 );
 
-test("a warning prints its fix and leaves the verdict a pass", () => {
+test("a warning about low memory limits is printed with its fix, and doctor's overall verdict is still pass", () => {
   const results = [{ check: memoryCheck(env), outcome: checkMemorySufficient(env, [32_000, 64_000]) }];
   expect(JSON.parse(formatJsonReport(env.name, results, []))).toMatchObject({
     verdict: "pass",

@@ -80,7 +80,7 @@ describe("synchronous writes", () => {
     expect(verdict(checkDiskSyncWriteLatency(dataNode, timed(seconds)))).toBe(expected);
   });
 
-  test("the environment can accept a slower disk, up to its own limit", () => {
+  test("a write latency limit of 20 ms in the environment lets a disk pass at 20 ms and fail at 21 ms", () => {
     const verdicts = [0.02, 0.021].map((seconds) =>
       verdict(checkDiskSyncWriteLatency(dataNode, timed(Array<number>(100).fill(seconds)), Duration.ms(20))),
     );
@@ -96,7 +96,7 @@ describe("disk space", () => {
   const needed = requiredFreeSpace(env, dataNode, "/var/lib/docker");
   const gib = (path: string): number => (needed.get(path)?.bytes ?? 0) / 2 ** 30;
 
-  test("needs the node's reserve plus Nomad's own space, and room on both app nodes for the data and its backups", () => {
+  test("each app node needs free space for Nomad, Consul, Docker's images, and the data volumes or their backups", () => {
     expect(Object.fromEntries([...needed].map(([path, size]) => [path, `${size}`]))).toEqual({
       "/var/lib/nomad": "15GiB",
       "/var/lib/consul": "1GiB",
@@ -108,7 +108,7 @@ describe("disk space", () => {
     ).toEqual({ "/var/lib/nomad": "15GiB", "/var/lib/consul": "1GiB", "/srv/gvfx": "40GiB" });
   });
 
-  test("the containerd store needs room for the compressed layers too", () => {
+  test("Docker with the containerd image store needs 30 GiB free, because it also keeps the compressed image layers", () => {
     const docker = { state: "answers", version: "29.7.2", insecureRegistries: [], usesContainerdStore: true } as const;
     const withFree = (free: number) => {
       const disks = [...goodFacts.disks, disk("/var/lib/containerd", free)];
@@ -117,7 +117,7 @@ describe("disk space", () => {
     expect([withFree(29), withFree(30)]).toEqual(["fail", "pass"]);
   });
 
-  test("the lab's requirements follow from its own data and images", () => {
+  test("the lab environment requires only 1 to 3 GiB per folder, in line with its smaller data and images", () => {
     const mib = [...requiredFreeSpace(loadEnvironment("lab"), otherNode, "/var/lib/docker").values()].map(
       (size) => size.mib,
     );
@@ -150,7 +150,7 @@ describe("disk space", () => {
     ["dataNode", dataNode],
     ["backupNode", otherNode],
   ] as const)(
-    "%s warns if free space is below the forecast; once deployed, used space counts toward the forecast",
+    "the %s gets a warning if its free space is below the forecast disk usage; after a deploy, space already used counts as available",
     (role, node) => {
       const forecast = 36 + forecastDisk(5 * 2 ** 30, env.dataPlane.backup)[role].total / 2 ** 30;
       const outcome = (free: number, marked: boolean) => {
@@ -211,15 +211,18 @@ describe("the host key that Terraform compares", () => {
     ["ssh-rsa AAAA", ["rsa", "ed25519"], "pass"],
     // If sshd keeps its keys elsewhere, there is nothing to compare.
     ["ssh-ed25519 AAAA", [], "pass"],
-  ])("pinning %s on a node with the key types %p gives the verdict %s", (hostKey, types, expected) => {
-    const outcome = hostKeyOutcome(pinning(hostKey), has(...types));
-    expect(verdict(outcome)).toBe(expected);
-    if (expected === "fail")
-      expect(outcome).toMatchObject({
-        detail: expect.stringMatching(/^ed25519 .*\/etc\/ssh\/ssh_host_/),
-        fix: expect.stringMatching(/ssh 100\.64\.0\.11 cat \/etc\/ssh\/ssh_host_/),
-      });
-  });
+  ])(
+    "pinning the SSH host key %s on a node that has the key types %p gives the verdict %s",
+    (hostKey, types, expected) => {
+      const outcome = hostKeyOutcome(pinning(hostKey), has(...types));
+      expect(verdict(outcome)).toBe(expected);
+      if (expected === "fail")
+        expect(outcome).toMatchObject({
+          detail: expect.stringMatching(/^ed25519 .*\/etc\/ssh\/ssh_host_/),
+          fix: expect.stringMatching(/ssh 100\.64\.0\.11 cat \/etc\/ssh\/ssh_host_/),
+        });
+    },
+  );
 });
 
 describe("files that the operator places", () => {
@@ -343,7 +346,7 @@ describe("platform and programs", () => {
     ["27.3.1", true, [], "fail"],
     ["27.3.1", true, ["registry.example.com"], "pass"],
   ])(
-    "Docker %s, with a plain HTTP registry: %p and the insecure registries %p, gives the verdict %s",
+    "Docker %s (registry uses plain HTTP: %p, insecure-registries: %p) gives the verdict %s",
     (version, plainHttp, insecureRegistries, expected) => {
       expect(
         verdict(
@@ -353,7 +356,7 @@ describe("platform and programs", () => {
     },
   );
 
-  test("an address range that contains the registry counts; another range does not", () => {
+  test("a plain HTTP registry passes the Docker check if a CIDR range in insecure-registries contains its address, and fails otherwise", () => {
     const at = (host: string, insecureRegistries: readonly string[]) =>
       verdict(
         checkDockerDaemon(
@@ -369,7 +372,7 @@ describe("platform and programs", () => {
     ]).toEqual(["pass", "fail", "fail"]);
   });
 
-  test("Docker from a snap is refused by name", () => {
+  test("Docker installed as a snap fails the check, and the fix says to remove the snap", () => {
     const docker = { state: "answers", version: "28.4.0", insecureRegistries: [], isSnap: true } as const;
     const outcome = checkDockerDaemon(env, facts({ docker }), false);
     expect([verdict(outcome), fix(outcome)]).toEqual(["fail", expect.stringContaining("snap remove docker")]);
@@ -391,7 +394,7 @@ describe("platform and programs", () => {
     ).toBe("inconclusive");
   });
 
-  test("the login must be able to become root, or the deploy would stop", () => {
+  test("the SSH user must be able to become root; if it cannot, the fix gives the sudoers line", () => {
     expect(verdict(checkLoginHasRootAccess(dataNode, goodFacts))).toBe("pass");
     expect(fix(checkLoginHasRootAccess(dataNode, facts({ root: false })))).toContain("deploy ALL=(ALL) NOPASSWD: ALL");
   });

@@ -77,6 +77,12 @@ test.each<[string, string | Buffer]>([
   ["a cut file", good.slice(0, -4)],
   ["a bare password", SECRET],
   ["nothing", ""],
-])("a file with %s fails, as it does for Nomad", (_what, content) => {
-  expect(check("r.test", content)).toMatchObject({ verdict: "fail", detail: expect.stringContaining("not a Docker") });
-});
+])(
+  "a Docker config file with %s fails the registry credentials check, because Nomad cannot parse it either",
+  (_what, content) => {
+    expect(check("r.test", content)).toMatchObject({
+      verdict: "fail",
+      detail: expect.stringContaining("not a Docker"),
+    });
+  },
+);

@@ -26,9 +26,12 @@ test.each([
   [[], "pass"],
   [["/var/lib/consul/raft"], "fail"],
   [undefined, "inconclusive"],
-])("the check for foreign agents, with the findings %j, gives the verdict %s", (foreign, verdict) => {
-  expect(checkNoUnmanagedNomadOrConsul(facts({ foreign })).verdict).toBe(verdict);
-});
+])(
+  "the check for Nomad or Consul installations that the platform does not manage, given the findings %j, has the verdict %s",
+  (foreign, verdict) => {
+    expect(checkNoUnmanagedNomadOrConsul(facts({ foreign })).verdict).toBe(verdict);
+  },
+);
 
 describe("ports", () => {
   const listening = (...listeners: ListeningSocket[]) => facts({ listeners, marked: true });
@@ -40,7 +43,7 @@ describe("ports", () => {
   ): ListeningSocket => ({ protocol, address, port, program });
 
   test.each([{ marked: false }, { marked: true, foreign: ["a running nomad agent (pid 7)"] }])(
-    "a port held by a foreign Nomad agent fails the check: %j",
+    "the port check fails if port 4646 is held by a Nomad agent that the platform does not manage: %j",
     (ownership) => {
       expect(
         checkRequiredPortsFree(env, dataNode, facts({ listeners: [on(4646, "*", "nomad")], ...ownership })).verdict,
@@ -48,7 +51,7 @@ describe("ports", () => {
     },
   );
 
-  test("checks every agent, gateway and data port, the data ports only on the data node", () => {
+  test("the required ports are those of Nomad, Consul and the gateway, plus the data plane's ports on the data node only", () => {
     expect(requiredPorts(env, dataNode).map((use) => `${use.protocol} ${use.port}`)).toEqual([
       "tcp 4646",
       "tcp 4647",
@@ -72,7 +75,7 @@ describe("ports", () => {
   });
 
   test.each(requiredPorts(env, dataNode).map((use) => [`${use.protocol} ${use.port}`, use] as const))(
-    "%s bound on all addresses fails, and names the process",
+    "the check fails and names the process if another program listens on the required port %s on all addresses",
     (_name, use) => {
       expect(
         checkRequiredPortsFree(env, dataNode, listening(on(use.port, "*", "python3", use.protocol))),
@@ -101,7 +104,7 @@ describe("ports", () => {
     expect(verdict(checkRequiredPortsFree(env, dataNode, listening(listener)))).toBe(expected);
   });
 
-  test("a container's port is the platform's own where Nomad runs", () => {
+  test("a required port held by docker-proxy passes the check on a node where the platform's Nomad agent runs", () => {
     expect(
       checkRequiredPortsFree(
         env,
@@ -127,7 +130,7 @@ describe("ports", () => {
   });
 });
 
-describe("legacy on a node", () => {
+describe("the port conflict check for a legacy deployment that shares a node with the platform", () => {
   const here = (ports: Partial<typeof env.legacy.ports> = {}, rest: Partial<typeof env.legacy> = {}) => ({
     ...env,
     legacy: {
@@ -139,7 +142,7 @@ describe("legacy on a node", () => {
   });
   const moved = { frontend: 13000, api: 18787, rlService: 19101 } as unknown as typeof env.legacy.ports;
 
-  test("fails until legacy is moved off the gateway's ports", () => {
+  test("fails while the legacy deployment uses the gateway's ports, and passes once it uses other ports", () => {
     expect(legacyPortConflictOutcome(here(), dataNode)).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3000 .*frontend.* 8787 /),
@@ -160,7 +163,7 @@ describe("legacy on a node", () => {
     ).toBe("pass");
   });
 
-  test("is not checked when legacy is elsewhere or retired", () => {
+  test("is omitted when the legacy deployment runs on another machine or is retired", () => {
     expect(legacyPortConflictOutcome(env, dataNode)).toBeUndefined();
     expect(legacyPortConflictOutcome(here(), otherNode)).toBeUndefined();
     expect(legacyPortConflictOutcome(here({}, { retired: true }), dataNode)).toBeUndefined();
@@ -182,7 +185,7 @@ describe("network", () => {
     ).toBe("fail");
   });
 
-  test("an expiring key fails once foundation is deployed, however distant the expiry", () => {
+  test("a node's Tailscale key that has an expiry date fails the check once the foundation stack is deployed, however distant the date", () => {
     const self = goodFacts.tailscale?.self;
     const ending = facts({
       tailscale: { version: "1.90.6", self: self && { ...self, keyExpiry: new Date("2099-01-01T00:00:00Z") } },
@@ -222,7 +225,7 @@ describe("network", () => {
     expect(verdict(checkNodeReachesEndpoints(env, dataNode, reaching(at, state)))).toBe(expected);
   });
 
-  test("without a tailnet there is no policy to wait for", () => {
+  test("without a tailnet, a connection that gets no response fails the check, since no pending tailnet policy can explain it", () => {
     const lab = { ...env, tailnet: { enabled: false as const, reason: "a container network" } };
     expect(verdict(checkNodeReachesEndpoints(lab, dataNode, reaching("100.64.0.21:8300", "silent")))).toBe("fail");
     expect(verdict(checkNodeReachesEndpoints(env, dataNode, facts({ reach: undefined })))).toBe("inconclusive");
@@ -267,7 +270,7 @@ test.each<[SshFailureReason, string, RegExp]>([
   ["no-ssh", "inconclusive", /openssh-client/],
   ["interrupted", "inconclusive", /gvfx doctor/],
   ["other", "fail", /ssh -p 22 deploy@100\.64\.0\.11/],
-])("ssh that fails with %s is %s, with a fix", (reason, expected, way) => {
+])('the SSH failure reason "%s" gives the verdict %s and a matching fix', (reason, expected, way) => {
   const outcome = sshFailureOutcome(dataNode, new SshFailure(reason, "what ssh said"));
   expect(verdict(outcome)).toBe(expected);
   expect(fix(outcome)).toMatch(way);

@@ -46,20 +46,20 @@ function probe(
   return probeNode(node, { ...quiet, ...plan }, { variables: { PATH: network.path } });
 }
 
-test("is a script that sh and bash can read", () => {
+test("the node probe script is valid syntax for both sh and bash", () => {
   for (const shell of ["sh", "bash"])
     execFileSync(shell, ["-n"], { input: buildProbeScript(buildProbePlan(env, node)) });
   expect(PROBE_SCRIPT_BODY).not.toContain("${");
 });
 
-test("quotes every value of an environment", async () => {
+test("the probe script quotes configured values, so shell substitutions in a file name are not executed", async () => {
   const name = `${files}/it's $(touch ${files}/planted) \`touch ${files}/planted\``;
   const facts = await probe(undefined, { files: [name] });
   expect(facts.files.get(name)).toEqual({ state: "absent" });
   expect(readdirSync(files)).not.toContain("planted");
 });
 
-test("reports the node's facts", async () => {
+test("the probe reports a node's OS, memory, login user, program versions, addresses, Tailscale state and listening sockets", async () => {
   const facts = await probe((state) => {
     state.nomad = "2.0.5";
     state.consul = "1.21.4";
@@ -96,7 +96,7 @@ test("reports no clock synchronization for a container, which has no clock of it
   expect(synchronized).toBeUndefined();
 });
 
-test("reports the node's problems", async () => {
+test("the probe reports missing root access, an unsynchronized clock, an unresponsive Docker daemon and an expiring Tailscale key", async () => {
   const facts = await probe((state) =>
     Object.assign(state, {
       root: false,
@@ -125,7 +125,7 @@ test.each([0, 800, -3_000])("reads a clock offset of %d ms, corrected for latenc
   expect(clock?.uncertainty).toBeLessThan(400);
 });
 
-test("subtracts half the round trip, and widens the uncertainty for whole seconds", () => {
+test("the node's clock offset is corrected by half the round trip, and is less certain if the node reports only whole seconds", () => {
   expect(estimateNodeClockOffset("1795543741123456789", 1_795_543_741_000, 1_795_543_741_100)).toEqual({
     milliseconds: expect.closeTo(73.46, 1),
     uncertainty: 50,
@@ -137,7 +137,7 @@ test("subtracts half the round trip, and widens the uncertainty for whole second
   expect(estimateNodeClockOffset("", 0, 0)).toBeUndefined();
 });
 
-test("times each of a hundred synchronous writes, in the nearest folder that exists, and removes what it wrote", async () => {
+test("the probe times up to 100 synchronous writes in the nearest existing parent folder, and removes its test file", async () => {
   const facts = await probe(
     (state) => {
       state.writes = undefined;
@@ -152,7 +152,7 @@ test("times each of a hundred synchronous writes, in the nearest folder that exi
   expect(readdirSync(files).filter((name) => name.includes("doctor"))).toEqual([]);
 });
 
-test("times a disk once for all folders on it", async () => {
+test("the probe measures write latency only once for folders that are on the same disk", async () => {
   const facts = await probe(
     (state) => {
       state.writes = [0.002, 0.03];
@@ -165,7 +165,7 @@ test("times a disk once for all folders on it", async () => {
   );
 });
 
-test("measures disks, Docker's own among them", async () => {
+test("the probe reports the free space and inodes for each data folder, including Docker's root folder", async () => {
   const { disks } = await probe((state) => {
     state.freeGiB = 12;
   });
@@ -185,13 +185,16 @@ test.each([
   ['version = 2\nroot = "/srv/images"\n  root = ""', "/srv/images"],
   ["version = 3\nroot = '/srv/images'", "/srv/images"],
   ["", "/var/lib/containerd"],
-])("with the containerd store, measures containerd's folder: %j", async (config, path) => {
-  const { disks, docker } = await probe((state) => void (state.containerdConfig = config));
-  expect(disks.at(-1)).toMatchObject({ path });
-  expect(docker).toMatchObject({ usesContainerdStore: true });
-});
+])(
+  "with Docker's containerd image store, the probe measures the disk of containerd's root folder, given the config %j",
+  async (config, path) => {
+    const { disks, docker } = await probe((state) => void (state.containerdConfig = config));
+    expect(disks.at(-1)).toMatchObject({ path });
+    expect(docker).toMatchObject({ usesContainerdStore: true });
+  },
+);
 
-test("the running containerd's folder overrides its configuration file", async () => {
+test("the probe prefers the root folder of the running containerd to the one that its configuration file implies", async () => {
   const { dockerRoot } = await probe((state) =>
     Object.assign(state, { containerdConfig: "", containerdRoot: "/mnt/c" }),
   );
@@ -265,7 +268,7 @@ test("distinguishes an open port, a closed port and an unknown name, and queries
   expect(facts.recursors?.get("100.64.0.23")?.[3]).toBe(0x82);
 });
 
-test("facts are read only between the probe's first and last line", () => {
+test("the probe's output is parsed only between its begin and end markers, and a missing marker is an error", () => {
   expect(
     parseProbedNodeFacts(
       ["Welcome!", "system=Fake", PROBE_BEGIN_MARKER, "system=Linux", PROBE_END_MARKER, "bye"],
@@ -292,7 +295,7 @@ test.each([
 });
 
 describe("ssh", () => {
-  test("pins the key by the node's name, and shares no connection that was checked otherwise", () => {
+  test("the ssh arguments pin the host key under the node's name, and disable connection sharing", () => {
     const args = sshArguments(node, "/tmp/known");
     expect(args).toEqual(
       expect.arrayContaining([
@@ -312,7 +315,7 @@ describe("ssh", () => {
     expect(args.slice(-3, -1)).toEqual(["--", "server-1"]);
   });
 
-  test("leaves no file behind, whether the login works or not", async () => {
+  test("the temporary known_hosts file is removed whether or not the login succeeds", async () => {
     const knownHosts = (): string => readFileSync(join(network.folder, "known"), "utf8");
     network.node("server-1", { ...fakeNodeState(1), hostKey: OTHER_HOST_KEY });
     const failure = await runScript(node, "echo ran", { variables: { PATH: network.path } }).catch(
@@ -361,7 +364,7 @@ describe("ssh", () => {
       },
     );
 
-    test("a file that exits the shell causes an error, not an empty result", async () => {
+    test("a startup file that exits the shell causes an error, not an empty result", async () => {
       startWith("exit 0");
       await expect(runScript(node, "true", { variables })).rejects.toThrow("exited without running the command");
     });
@@ -378,12 +381,12 @@ describe("ssh", () => {
     });
   });
 
-  test("reports a machine without ssh", async () => {
+  test("running a script fails with the reason no-ssh if the local machine has no ssh program", async () => {
     await expect(runScript(node, "true", { variables: { PATH: files } })).rejects.toMatchObject({ reason: "no-ssh" });
   });
 });
 
-test("the witness is probed if it exists, and only for what applies to it", () => {
+test("the witness node is probed only once it has an address and host key, and without the Docker and registry checks", () => {
   const production = productionEnvironment();
   expect(listNodesToProbe(production).map((n) => n.name)).toEqual(["server-1", "server-2"]);
   const existing = {

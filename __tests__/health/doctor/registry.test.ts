@@ -30,14 +30,17 @@ beforeEach(() => {
 });
 afterAll(() => Promise.all([secure.close(), plain.close()]));
 
-test.each(["bearer", "basic", "both"] as const)("images may be pulled by a challenge of type %s", async (scheme) => {
-  state.scheme = scheme;
-  expect(await check("answers")).toMatchObject({ verdict: "pass", detail: expect.stringContaining("TLS") });
-  expect(await check("pull")).toMatchObject({
-    verdict: "pass",
-    detail: "tv-goldviewfx-backend, tv-goldviewfx-frontend, tv-goldviewfx-rl-service",
-  });
-});
+test.each(["bearer", "basic", "both"] as const)(
+  "the image pull check passes against a registry whose authentication scheme is %s",
+  async (scheme) => {
+    state.scheme = scheme;
+    expect(await check("answers")).toMatchObject({ verdict: "pass", detail: expect.stringContaining("TLS") });
+    expect(await check("pull")).toMatchObject({
+      verdict: "pass",
+      detail: "tv-goldviewfx-backend, tv-goldviewfx-frontend, tv-goldviewfx-rl-service",
+    });
+  },
+);
 
 test("requests the pull scope for each repository", async () => {
   await check("pull");
@@ -75,7 +78,7 @@ test("a repository without images is inconclusive", async () => {
   });
 });
 
-test("the password is not sent to a token service without TLS that a challenge names", async () => {
+test("the registry password is not sent to a token service that uses plain HTTP, and the pull check is inconclusive", async () => {
   state.realm = `${plain.url}/token`;
   plain.requests.length = 0;
   expect(await check("pull")).toMatchObject({
@@ -85,7 +88,7 @@ test("the password is not sent to a token service without TLS that a challenge n
   expect(plain.requests).toEqual([]);
 });
 
-test("plain HTTP fails where a password is sent, and passes where the environment says that none is needed", async () => {
+test("a plain HTTP registry fails the check if it needs a password, and passes if the environment says that it needs none", async () => {
   const env = doubledEnvironment({ registry: host(plain) });
   expect(await runCheck(env, "registry.answers", CREDENTIALS)).toMatchObject({
     verdict: "fail",
@@ -99,7 +102,7 @@ test("plain HTTP fails where a password is sent, and passes where the environmen
   expect(await runCheck(open(env), "registry.pull")).toMatchObject({ verdict: "pass" });
 });
 
-test("a registry configured as open fails if it requires credentials", async () => {
+test("the pull check fails if the environment says that the registry needs no credentials but the registry requires them", async () => {
   expect(
     await runCheck(open(doubledEnvironment({ registry: host(secure) })), "registry.pull", {
       registryCa: certificates.ca,
@@ -107,7 +110,7 @@ test("a registry configured as open fails if it requires credentials", async () 
   ).toMatchObject({ verdict: "fail", fix: expect.stringContaining("images.registry.credentials") });
 });
 
-test("a CA unknown to this machine is inconclusive", async () => {
+test("the registry checks are inconclusive if the local machine does not trust the registry's CA", async () => {
   expect(await check("answers", {})).toMatchObject({
     verdict: "inconclusive",
     fix: expect.stringContaining("export REGISTRY_CACERT="),
@@ -118,7 +121,7 @@ test("a CA unknown to this machine is inconclusive", async () => {
   });
 });
 
-test("checks only the repositories on this registry", () => {
+test("the pull check covers only the app's repositories on the configured registry, and fails if one of them denies access", () => {
   const env = productionEnvironment();
   expect(appRepositories(env)).toEqual(["tv-goldviewfx-backend", "tv-goldviewfx-frontend", "tv-goldviewfx-rl-service"]);
   expect(appRepositories({ images: { ...env.images, backend: "ghcr.io/example/backend" } })).toHaveLength(2);

@@ -10,7 +10,7 @@ import { environment } from "../../jobs/support/example-environment";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 
 describeUnless(spawnSync("which", ["ssh-agent"]).status ? "ssh-agent not found" : undefined, "the SSH agent", () => {
-  test("fails without an agent and with an empty one, although a key file exists", async () => {
+  test("doctor's check fails if no SSH agent runs or it holds no key, even though a key file exists, and passes once the key is added", async () => {
     const folder = mkdtempSync(join(tmpdir(), "gvfx-agent-"));
     const variables = { PATH: process.env.PATH, SSH_AUTH_SOCK: join(folder, "socket") };
     const check = localMachineChecks(environment, { forDeploy: true }).find(({ id }) => id === "here.ssh-agent")!;

@@ -44,12 +44,12 @@ afterAll(() => double.close());
 
 const ids = listDoctorChecks(env, { forDeploy: true }).map(({ id }) => id);
 
-test("doctor has no checks for Vault, a gossip key or Consul's CA", () => {
+test("for an environment on existing machines, doctor has no checks for Vault, a gossip key or Consul's CA", () => {
   expect(ids.filter((id) => /vault|gossip|consul-authority|tailnet\.consul/.test(id))).toEqual([]);
 });
 
 test.each(ids.flatMap((id) => /^tailnet\.(?!ssh)(.+)/.exec(id)?.[1] ?? []))(
-  "%s passes with untagged devices whose keys expire",
+  "the tailnet check %s passes when the existing devices have no tags and their keys have an expiry date",
   async (id) => expect(await check(id)).toMatchObject({ verdict: "pass" }),
 );
 
@@ -66,12 +66,12 @@ test.each<[string, string, (s: TailscaleState) => unknown, RegExp]>([
   ["a laptop whose key expires soon", "legacy.key", (s) => (s.devices[3].expires = inDays(3)), /expires/],
   ["a node whose key has expired", "witness.key", (s) => (s.devices[2].expires = inDays(-1)), /expires/],
   ["the default policy", "policy", (s) => (s.policy = { ACLs: [{ Src: ["*"], Dst: ["*:*"] }] }), /every device/],
-])("%s fails", async (_what, id, plant, detail) => {
+])("doctor's tailnet checks fail on %s", async (_what, id, plant, detail) => {
   plant(state);
   expect(await check(id)).toMatchObject({ verdict: "fail", detail: expect.stringMatching(detail) });
 });
 
-test("headscale's policy is read as HuJSON, and its zero time as no expiry", async () => {
+test("a headscale policy is parsed as HuJSON, and headscale's key expiry of 0001-01-01 means that the key does not expire", async () => {
   state.policy =
     '{ // "grants"\r\n "note": "a, } // b", /* c, */ "acls": [{ "src": ["*"], "dst": ["*:*"], }, // d\n ], }';
   expect(await check("policy")).toMatchObject({ verdict: "fail", detail: expect.stringContaining("has a rule") });
@@ -79,11 +79,11 @@ test("headscale's policy is read as HuJSON, and its zero time as no expiry", asy
   expect(await check("legacy.key")).toEqual({ verdict: "pass", detail: "does not expire" });
 });
 
-test("an OAuth client needs its tag in the environment file", async () => {
+test("the client-tag check fails if a Tailscale OAuth client is used and the environment does not set oauthClientTag", async () => {
   expect(await check("client-tag", withTailnet({ oauthClientTag: undefined }))).toMatchObject({ verdict: "fail" });
 });
 
-test("a witness that foundation does not tag needs its tags, and the scope for an auth key", async () => {
+test("without witness.tailnetName, the witness node must already be tagged, and the OAuth client needs the auth_keys scope", async () => {
   const unnamed = { ...env, witness: { ...env.witness, tailnetName: undefined } };
   expect(await check("witness.tag", unnamed)).toMatchObject({ fix: expect.stringContaining("witness.tailnetName") });
   expect(await check("scopes", unnamed)).toMatchObject({
@@ -92,7 +92,7 @@ test("a witness that foundation does not tag needs its tags, and the scope for a
   });
 });
 
-test("a legacy host needs its tag once the policy defines it", async () => {
+test("an untagged legacy host passes the tag check until the tailnet policy defines tag:gvfx-legacy, and then fails it", async () => {
   const tagged = withTailnet({ legacyIdentity: "tag" });
   expect(await check("legacy.tag", tagged)).toMatchObject({ verdict: "pass" });
   state.policy = { grants: [], tagOwners: { "tag:gvfx-legacy": [] } };
@@ -103,6 +103,9 @@ test.each([
   [[], "autogroup:self", "pass"],
   [["server-1"], "autogroup:self", "fail"],
   [["server-1"], "tag:nomad-server", "pass"],
-])("Tailscale SSH on %j with a rule for %s gives the lockout check the verdict %s", (serving, dst, verdict) => {
-  expect(sshLockoutOutcome(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
-});
+])(
+  "with Tailscale SSH enabled on the nodes %j and an SSH rule for %s, the check against locking the operator out has the verdict %s",
+  (serving, dst, verdict) => {
+    expect(sshLockoutOutcome(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
+  },
+);

@@ -264,12 +264,12 @@ test.each<[string, (s: TailscaleState) => void, string]>([
     },
     "split-dns",
   ],
-])("%s passes", async (_what, change, id) => {
+])("doctor's tailnet check passes with %s", async (_what, change, id) => {
   change(state);
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
-test("unknown credentials are inconclusive, and are not echoed", async () => {
+test("credentials that Tailscale rejects make the check inconclusive, and do not appear in its result", async () => {
   const outcome = await check("server-1.device", { clientId: "client", clientSecret: "tskey-client-wrong" });
   expect(outcome).toMatchObject({ verdict: "inconclusive", fix: expect.stringContaining("TAILSCALE_API_KEY=") });
   expect(JSON.stringify(outcome)).not.toContain("tskey-client-wrong");
@@ -299,12 +299,12 @@ test("the checks only read, except to request an OAuth token and to validate a p
   expect([...new Set(posts)].sort()).toEqual(["/api/v2/oauth/token", "/api/v2/tailnet/example.com/acl/validate"]);
 });
 
-test("an environment without a tailnet has none of these checks", () => {
+test("an environment without a tailnet has no tailnet or key expiry checks", () => {
   const lab = { ...env, tailnet: { enabled: false as const, reason: "a container network" } };
   expect(listDoctorChecks(lab).filter((c) => c.target === "Tailnet" || c.id.endsWith("key-expiry"))).toEqual([]);
 });
 
-test("Tailscale validates the live policy merged with the platform's", async () => {
+test("the policy check sends Tailscale the current tailnet policy merged with the platform's rules for validation", async () => {
   const live = { Groups: { "group:family": ["a@example.com"] }, grants: [] };
   state.policy = live;
   await check("policy");
@@ -312,7 +312,7 @@ test("Tailscale validates the live policy merged with the platform's", async () 
   expect(JSON.parse(posted?.body ?? "")).toEqual(JSON.parse(JSON.stringify(candidatePolicy(tailnetEnv, live))));
 });
 
-test("split DNS is not queried on headscale, which has it in its configuration", () => {
+test("with a headscale control server, the split DNS check is omitted, because headscale sets split DNS in its configuration file", () => {
   const own = { ...tailnetEnv, tailnet: { ...tailnetEnv.tailnet, controlServer: "https://headscale.example.com" } };
   const ids = (env: typeof tailnetEnv) => tailnetChecks(env).map(({ id }) => id);
   expect(ids(tailnetEnv).filter((id) => !ids(own).includes(id))).toEqual(["tailnet.split-dns"]);

@@ -215,7 +215,7 @@ test.each<[string, (s: VaultState) => void, string]>([
     },
     "127.0.0.1.clock",
   ],
-])("%s passes", async (_what, change, id) => {
+])("doctor's Vault check passes with %s", async (_what, change, id) => {
   change(state);
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
@@ -250,7 +250,7 @@ test("a standby counts as a working server", () => {
   ).toMatchObject({ verdict: "pass", detail: expect.stringContaining("standby") });
 });
 
-test("mounts and logins that cannot be listed are inconclusive", () => {
+test("the checks of Vault's secrets mount and auth method are inconclusive if these cannot be listed", () => {
   expect(checkVaultSecretsMount(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
   expect(checkVaultAuthMethodConflict(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
 });
@@ -262,7 +262,7 @@ test("a server's health is checked without the token", async () => {
   ]);
 });
 
-test("each server is queried at its own address, with the name in its certificate", async () => {
+test("each Vault server is queried at its IP address, and its certificate is verified against the configured Vault host name", async () => {
   const certificates = makeCertificates();
   const secure = await startDouble((request) => vault(state)(request), certificates);
   const env = doubledEnvironment({ vault: secure.url.replace("127.0.0.1", "consul.test") });
@@ -279,7 +279,7 @@ test("each server is queried at its own address, with the name in its certificat
   await secure.close();
 });
 
-test("with no server, each one's first check fails and the others are skipped", async () => {
+test("if Vault refuses connections, the reachability and unsealed checks fail, and the dependent clock check is inconclusive", async () => {
   const gone = await startDouble(() => ({}));
   await gone.close();
   const env = doubledEnvironment({ vault: gone.url });

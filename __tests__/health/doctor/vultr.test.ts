@@ -21,9 +21,12 @@ beforeEach(() => {
 });
 afterAll(() => double.close());
 
-test.each(["plan", "os", "key"])("%s passes", async (id) => {
-  expect(await check(id)).toMatchObject({ verdict: "pass" });
-});
+test.each(["plan", "os", "key"])(
+  'the Vultr check "%s" passes when the Vultr API matches the environment',
+  async (id) => {
+    expect(await check(id)).toMatchObject({ verdict: "pass" });
+  },
+);
 
 test.each<[string, (s: VultrState) => void, string, RegExp]>([
   [
@@ -58,7 +61,7 @@ test.each<[string, (s: VultrState) => void, string, RegExp]>([
     "key",
     /Access Control/,
   ],
-])("%s fails", async (_defect, plant, id, fix) => {
+])("doctor's Vultr check fails, with a fix, on %s", async (_defect, plant, id, fix) => {
   plant(state);
   expect(await check(id)).toMatchObject({ verdict: "fail", fix: expect.stringMatching(fix) });
 });
@@ -71,21 +74,21 @@ test("an unknown region fails, and the fix lists the valid ones", async () => {
   });
 });
 
-test("the key is sent only where one is needed", async () => {
+test("the Vultr plan and operating system checks do not send the API key", async () => {
   await check("plan");
   await check("os");
   expect(double.requests.length).toBeGreaterThan(3);
   expect(double.requests.some(({ headers }) => headers.authorization !== undefined)).toBe(false);
 });
 
-test("without a key, its check is inconclusive", async () => {
+test("the Vultr API key check is inconclusive if VULTR_API_KEY is not set", async () => {
   expect(await runCheck(env, "vultr.key", {})).toMatchObject({
     verdict: "inconclusive",
     fix: expect.stringContaining("export VULTR_API_KEY="),
   });
 });
 
-test("no check fails because this machine lacks internet access", async () => {
+test("the Vultr plan check is inconclusive, not failed, if the Vultr API is unreachable", async () => {
   expect(
     await runCheck(env, "vultr.plan", {}, { apis: { vultr: "http://127.0.0.1:1", tailscale: "http://127.0.0.1:1" } }),
   ).toMatchObject({ verdict: "inconclusive", fix: expect.stringContaining("curl https://api.vultr.com/") });

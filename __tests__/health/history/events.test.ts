@@ -38,7 +38,7 @@ const QUIET: NomadHistory = {
 };
 const seen = (past: Partial<NomadHistory>) => listEvents({ ...QUIET, ...past }, EVENING, MORNING);
 
-test("a quiet night has no events", () => {
+test("the history has no events for a period without failures or deploys", () => {
   expect(seen({})).toEqual([]);
   expect(formatEventHistory(environment, [], new Date(EVENING), new Date(MORNING))).toMatch(/nothing was deployed\.$/);
 });
@@ -100,7 +100,7 @@ test("a finished prestart task does not count as a stopped replica", () => {
   );
 });
 
-test("groups the jobs of one deploy, gives a failed deploy's reason, and omits older ones", () => {
+test("the history merges the jobs of one deploy into one event, gives a failed deployment's reason, and omits deployments before the period", () => {
   const deployment = (job: string, seconds: number, status = "successful", why = "") => {
     return { job, version: 3, status, why, at: at(seconds) };
   };
@@ -119,7 +119,7 @@ test("groups the jobs of one deploy, gives a failed deploy's reason, and omits o
   ]);
 });
 
-test("shows ten lines, and counts the rest", () => {
+test("the history prints the latest ten events, and the number of earlier ones", () => {
   const many = Array.from({ length: 14 }, (_, i) => ({ at: at(i), who: "gvfx-api", what: "deployed" as const }));
   const text = formatEventHistory(environment, many, new Date(EVENING), new Date(MORNING)).split("\n");
   expect(text).toHaveLength(12);

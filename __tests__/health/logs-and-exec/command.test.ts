@@ -59,7 +59,7 @@ test("a node's logs come from a systemd unit", async () => {
   ]);
 });
 
-test("the latest failure comes first, and an unreachable node does not block the other nodes' logs", async () => {
+test("gvfx logs prints the latest failed allocation first, and still prints the other nodes' logs when one node is unreachable", async () => {
   const failed: NomadAllocation = {
     ...allocation("cccc", "server-2"),
     status: "failed",
@@ -80,7 +80,7 @@ test("the latest failure comes first, and an unreachable node does not block the
   expectTranscript("logs", args, { written: lines.join("\n"), status: process.exitCode });
 });
 
-test("a remote command ends when the connection closes, and otherwise with its own status", async () => {
+test("a remote command is killed when the SSH connection closes; if it ends by itself, its exit status is returned", async () => {
   const shell = (command: readonly string[]) => {
     const child = spawn("sh", ["-s"], { stdio: ["pipe", "pipe", "inherit"] });
     child.stdin.write(killOnDisconnectScript(command));
@@ -96,7 +96,7 @@ test("a remote command ends when the connection closes, and otherwise with its o
   expect(() => process.kill(Number(pid), 0)).toThrow("ESRCH");
 });
 
-test("exec goes into a container through its node, and ends with the command's status", async () => {
+test("gvfx exec runs a command in a job's container or directly on a node, and exits with the command's status", async () => {
   expect(await run(["exec", "gvfx-api", "--node", "server-2", "--", "ls", "-l"])).toEqual([
     "server-2: docker exec -i api-bbbb ls -l",
   ]);
@@ -104,7 +104,7 @@ test("exec goes into a container through its node, and ends with the command's s
   expect(await run(["exec", "server-1", "--", "uptime"])).toEqual(["server-1: uptime"]);
 });
 
-test("an unknown name is reported with the valid ones", async () => {
+test("logs and exec report an unknown job, node or task with the valid names, and exec reports a job that is not running", async () => {
   for (const [scene, command, ...args] of [
     ["neither a job nor a node", "logs", "nobody"],
     ["nothing of the job runs", "exec", "gvfx-worker", "--", "ls"],

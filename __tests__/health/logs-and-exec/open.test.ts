@@ -8,11 +8,11 @@ const opened = (...args: string[]): string => {
   return lines.join("\n");
 };
 
-test("lists each page and where its token is, and prints no token", () => {
+test("gvfx open lists each web UI and where to find its token, and prints no token", () => {
   expectTranscript("open", [], { written: opened(), status: process.exitCode });
 });
 
-test("prints the exports that nomad, consul and vault need", () => {
+test("gvfx open --env prints the export statements that the nomad, consul and vault CLIs need", () => {
   expect(opened("--env").split("\n")).toEqual([
     "export NOMAD_ADDR='https://100.64.0.11:4646'",
     "export NOMAD_NAMESPACE='gvfx'",

@@ -55,18 +55,21 @@ describeUnless(hasNomad ? undefined : "nomad is not on PATH", "searching Nomad's
   }, 120_000);
   afterAll(() => agent.stop());
 
-  test.each(["operator", "cutover"])("merges replaced and running replicas, with the %s's token", async (role) => {
-    const { lines, texts, status } = await logs(role, "api", "--grep", "tick", "--since", "1h");
-    expect(status).toBe(0);
-    expect(lines.filter((line) => line.includes("(complete "))).toHaveLength(10);
-    expect(lines.slice(-2)).toEqual(Array(2).fill(expect.stringMatching(/\(running \w{8}\) \| .* tick new$/)));
-    const timed = texts.filter((text) => text.includes("tick")).map((text) => text.split(" ")[0]);
-    expect(timed).toEqual([...timed].sort());
-    const beforeFrames = texts.filter((_, index) => texts[index + 1] === "    at old.ts:1");
-    expect(beforeFrames).toEqual(Array(2).fill(expect.stringContaining("tick failed")));
-  });
+  test.each(["operator", "cutover"])(
+    "merges the logs of replaced and running allocations in time order, with the token of the %s role",
+    async (role) => {
+      const { lines, texts, status } = await logs(role, "api", "--grep", "tick", "--since", "1h");
+      expect(status).toBe(0);
+      expect(lines.filter((line) => line.includes("(complete "))).toHaveLength(10);
+      expect(lines.slice(-2)).toEqual(Array(2).fill(expect.stringMatching(/\(running \w{8}\) \| .* tick new$/)));
+      const timed = texts.filter((text) => text.includes("tick")).map((text) => text.split(" ")[0]);
+      expect(timed).toEqual([...timed].sort());
+      const beforeFrames = texts.filter((_, index) => texts[index + 1] === "    at old.ts:1");
+      expect(beforeFrames).toEqual(Array(2).fill(expect.stringContaining("tick failed")));
+    },
+  );
 
-  test("the reader's token may not read logs, which is reported for each allocation", async () => {
+  test("with the reader role's token, prints no lines and reports for each allocation that the token may not read logs", async () => {
     const { lines, notes, status } = await logs("reader", "api", "--since", "1h");
     expect([lines, status]).toEqual([[], 1]);
     expect(notes.filter((note) => note.includes("may not read logs"))).toHaveLength(4);
@@ -93,15 +96,18 @@ describeUnless(hasNomad ? undefined : "nomad is not on PATH", "searching Nomad's
     }
   });
 
-  test.each(["operator", "cutover"])("names a garbage-collected allocation, with the %s's token", async (role) => {
-    const [{ allocation }] = await client(role).tasks("gvfx-api");
-    await agent.call("GET", `client/allocation/${allocation}/gc`).catch(() => undefined);
-    const { texts, notes, status } = await logs(role, "api", "--grep", "tick 1");
-    expect(notes).toContainEqual(expect.stringMatching(`${allocation.slice(0, 8)}.*garbage-collected`));
-    expect([texts.length, status]).toEqual([1, 0]);
-  });
+  test.each(["operator", "cutover"])(
+    "reports that an allocation's logs were garbage-collected, with the token of the %s role",
+    async (role) => {
+      const [{ allocation }] = await client(role).tasks("gvfx-api");
+      await agent.call("GET", `client/allocation/${allocation}/gc`).catch(() => undefined);
+      const { texts, notes, status } = await logs(role, "api", "--grep", "tick 1");
+      expect(notes).toContainEqual(expect.stringMatching(`${allocation.slice(0, 8)}.*garbage-collected`));
+      expect([texts.length, status]).toEqual([1, 0]);
+    },
+  );
 
-  test("names an allocation whose node is down", async () => {
+  test("reports the missing logs of an allocation whose node is down, and exits with 1", async () => {
     const [http, unused] = await freePorts(2);
     const { config } = await agent.call<{ config: { Ports: { RPC: number } } }>("GET", "agent/self");
     const file = join(agent.folder, "second.hcl");

@@ -72,7 +72,7 @@ test("a line without a time is dropped only when it is known to be older than --
   expect(selection.lines.map(({ text }) => text)).toEqual(["of unknown age", "new"]);
 });
 
-test("merges Docker's exact times with a replaced allocation, and names what is missing or uncertain", async () => {
+test("a log search merges Docker's timestamped lines with a replaced allocation's log files, and notes missing logs and uncertain times", async () => {
   const args = ["api", "--since", "1h", "--grep", "order"];
   const { lines, notes, status } = await runLogs(
     args,
@@ -97,7 +97,7 @@ test("uses Nomad's files for a running task only when Docker's log does not reac
   expect((await runLogs(["api", "--since", "30m"], doubles)).texts).toEqual(["two"]);
 });
 
-test("a token that may not read logs gets Docker's lines, and fails if there may be earlier ones", async () => {
+test("with a token that may not read Nomad's logs, the search prints Docker's log, and exits with 1 if that starts later than --since", async () => {
   const stored = new LogsUnavailable("denied", "");
   const doubles = createDoubles([task("aaaa", "server-1", { stored, docker: [stamped("11:30", "two")] })]);
   expect(await runLogs(["api", "--since", "30m"], doubles)).toMatchObject({ texts: ["two"], notes: [], status: 0 });
@@ -113,7 +113,7 @@ test("--tail counts the matching lines, and a note says that there are more", as
   });
 });
 
-test("--follow repeats no line, and continues with the allocation of a release", async () => {
+test("--follow prints no line twice, and switches to the new allocation when the followed one is replaced", async () => {
   const history = [stamped("11:00", "order 1")];
   const tasks = [task("aaaa", "server-1", { docker: history })];
   const { texts, notes, status } = await runLogs(["api", "--grep", "order", "-f"], {
@@ -153,7 +153,7 @@ test("an invalid duration or pattern is refused with a fix", () => {
   expect(() => parsePattern("order(")).toThrow(/Unterminated group[^]*Fix:/);
 });
 
-test("without a search, a failed allocation's missing log is reported", async () => {
+test("gvfx logs without search options says so when Nomad returns no log for a failed allocation", async () => {
   const tasks = [{ name: "api", state: "dead", failed: true, restarts: 0, lastEvent: "Terminated" }] as const;
   const failed = { id: "cccc", jobId: "gvfx-api", group: "api", version: 0, node: "server-1", desired: "run" };
   const allocations = async () => [{ ...failed, status: "failed", createdAt: 1, tasks }];
@@ -171,10 +171,13 @@ const TRACEBACK = [
 test.each<[string, Partial<TaskDouble>]>([
   ["Docker's log", { docker: [...TRACEBACK, "next"].map((line) => stamped("11:00", line)) }],
   ["Nomad's files", { stored: [...TRACEBACK, "next"].join("\n") }],
-])("a Python traceback in %s ends with its exception", async (_, log) => {
-  const { texts } = await runLogs(["api", "--grep", "Traceback"], createDoubles([task("aaaa", "server-1", log)]));
-  expect(texts).toEqual(TRACEBACK);
-});
+])(
+  "a --grep match on a Python traceback in %s prints the traceback through its exception line, and nothing after it",
+  async (_, log) => {
+    const { texts } = await runLogs(["api", "--grep", "Traceback"], createDoubles([task("aaaa", "server-1", log)]));
+    expect(texts).toEqual(TRACEBACK);
+  },
+);
 
 test("a line over 16 KiB that Docker split is reassembled, and --grep matches across the parts", async () => {
   const parts = ["a".repeat(16_384), "b".repeat(16_384), "c"];

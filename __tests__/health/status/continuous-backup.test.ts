@@ -32,7 +32,7 @@ function assess(stream: StreamStatus, { runs = RUNS, deployed = NaN, down = "" }
 }
 const withoutBase = (seconds: number): StreamStatus => ({ ...STREAM, stream: begun(seconds), base: undefined });
 
-test("a healthy stream has a range, and the lag at the time of its report", () => {
+test("a healthy continuous backup reports its recoverable time range, and its lag as of its latest report", () => {
   expect(assess({ ...STREAM, brokenAt: ago(90_001), broken: "long ago" })).toEqual({
     state: "streaming",
     range: { from: new Date(ago(89_000)), until: new Date(ago(10)) },
@@ -62,7 +62,7 @@ test.each<[string, ContinuousBackupStatus, RegExp, number]>([
     /broke .*the slot is lost/,
     400,
   ],
-])("%s is unhealthy", (_, found, what, lagSeconds) => {
+])("the continuous backup is reported as unhealthy when it has %s", (_, found, what, lagSeconds) => {
   expect(found).toMatchObject({ state: "unhealthy", problem: { what: expect.stringMatching(what) }, lagSeconds });
 });
 
@@ -71,11 +71,14 @@ test.each<[string, ContinuousBackupStatus]>([
   ["before its first mark", assess({ ...withoutBase(5), until: undefined })],
   ["during its base backup", assess(withoutBase(300))],
   ["after a restore, with an earlier break on record", assess({ ...withoutBase(20), brokenAt: ago(90_001) })],
-])("a new stream, %s, is no problem, and does not count as a recovery point", (_, found) => {
-  expect(found).toEqual({ state: "starting", lagSeconds: 400 });
-});
+])(
+  'a new backup stream (%s) has the state "starting", reports no problem, and is not yet used to compute the backup lag',
+  (_, found) => {
+    expect(found).toEqual({ state: "starting", lagSeconds: 400 });
+  },
+);
 
-test("a future time is in neither the range nor the lag, but a few seconds of clock skew are tolerated", () => {
+test("a recovery point in the future is left out of the recovery range and the backup lag, but a few seconds of clock skew are tolerated", () => {
   const { range, lagSeconds } = assess(
     { ...STREAM, until: ago(-600) },
     { runs: { ...RUNS, recoveryPoint: ago(-600) } },
@@ -87,11 +90,11 @@ test("a future time is in neither the range nor the lag, but a few seconds of cl
   });
 });
 
-test("no recovery range is shown if the range and the latest report belong to different streams", () => {
+test("no recoverable time range is shown if the stored range is from a different backup stream than the latest report", () => {
   expect(assess({ ...STREAM, stream: begun(100) }).range).toBeUndefined();
 });
 
-test("says when only the data node is left", () => {
+test('the continuous backup status says "one app node left" when the backup node is down and only the data node runs', () => {
   const stale = { ...STREAM, reportedAt: ago(900), until: ago(902) };
   const found = assess(stale, { down: "server-2" });
   expect(found).toMatchObject({ state: "unhealthy", lagSeconds: 400, singleNode: { node: "server-1" } });
@@ -99,7 +102,7 @@ test("says when only the data node is left", () => {
   expect(assess(stale, { down: "server-1" }).singleNode).toBeUndefined();
 });
 
-test("an off-site backlog is shown with its size", () => {
+test("the status shows the size of the backup data that still awaits its off-site upload", () => {
   const status = assess(STREAM, { runs: { ...RUNS, backlogBytes: String(230 * 2 ** 20) } });
   expect(formatContinuousBackupRows(status)).toContainEqual(["off-site backlog", "about 230 MiB"]);
 });

@@ -13,18 +13,21 @@ test.each([
   ["a rejected address", REJECTED, 1, 0],
   ["an unread exchange", reading(books(), [], { exchange: { error: "timeout" } }), 0, 1],
   ["unread books", reading(books(), [], { app: { error: "timeout" } }), 0, 1],
-])("status reports the expected problems and unchecked items for %s", (_, seen, problems, unchecked) => {
-  const result = status({}, { positions: comparePositions(seen) });
-  expect([result.problems.length, result.unchecked.length]).toEqual([problems, unchecked]);
-  expect(formatPlatformStatus(result).includes("Healthy.")).toBe(problems + unchecked === 0);
-});
+])(
+  "when the app's positions are compared with the exchange's, status reports the expected problems and unchecked items for %s",
+  (_, seen, problems, unchecked) => {
+    const result = status({}, { positions: comparePositions(seen) });
+    expect([result.problems.length, result.unchecked.length]).toEqual([problems, unchecked]);
+    expect(formatPlatformStatus(result).includes("Healthy.")).toBe(problems + unchecked === 0);
+  },
+);
 
-test("no response from the API is listed as not checked, but a disabled comparison is not", () => {
+test("status lists the positions comparison as not checked if the API times out, but not if the comparison is disabled", () => {
   expect(status({}, { positions: { error: "timeout" } }).unchecked).toHaveLength(1);
   expect(status({}, { positions: { skipped: "positions.compare is false" } }).unchecked).toEqual([]);
 });
 
-test("an open positions page is listed exactly once, whether or not the current reading shows its cause", () => {
+test("an open alert about trading positions is listed as exactly one problem, whether or not status finds the same problem itself", () => {
   const pages = {
     value: [{ id: "positions:address", severity: "critical", summary: "Rejected on server-2", conditions: {} }],
   };

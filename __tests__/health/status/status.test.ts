@@ -40,12 +40,12 @@ test.each([
   [STALE_FEEDS.summary, "gvfx data coverage"],
   ["It broke. Fix: mend it. See: the manual", "mend it. See: the manual"],
   ["An alert of a later version", help.log("gvfx-guardian")],
-])("any open page is a problem: %s", (summary, advice) => {
+])("status lists any open alert as a problem, with advice: %s", (summary, advice) => {
   const pages = { value: [page("unknown", summary)] };
   expect(status({}, { pages })).toMatchObject({ pages, problems: [{ help: advice }] });
 });
 
-test("an open page is listed as a problem only if status does not detect the same condition itself", () => {
+test("an open alert is listed as a separate problem only if status does not detect the same condition itself", () => {
   const report = withReport({ missing: ["listCandles in candles.ts"] });
   const late = { value: [{ ...backup, since: before(Duration.hours(3)) }] };
   const pages = {
@@ -76,7 +76,7 @@ test.each<[string, Partial<MarketDataReport>, string, number, number]>([
   expect([found.problems.length, found.unchecked.length]).toEqual([problems, unchecked]);
 });
 
-test("a trading halt is shown first with its time and reason, and is a problem only while incomplete, as without the kill switch", () => {
+test("status shows a trading halt first, with its time and reason, and counts it as a problem only if the halt is incomplete (kill switch not set)", () => {
   const [complete, partial] = [HALTED, WITHOUT_KILL_SWITCH].map((trading) => status({}, { trading }));
   expect(formatPlatformStatus(complete).split("\n")[0]).toBe(
     "TRADING IS HALTED since 2026-11-26 03:00:00 UTC: bad fills",
@@ -134,7 +134,7 @@ test.each<[string, PlatformStatus, RegExp, string]>([
   expect(problems).toContainEqual({ what: expect.stringMatching(what), help: command });
 });
 
-test("an out-of-memory kill of a task that runs again is shown with the field to raise", () => {
+test("when a task was killed for lack of memory and has restarted, status names the memory setting to raise", () => {
   const field = "resources.api.memoryMax";
   const kill = { job: "gvfx-api", task: "api", allocation: "a", node: "server-1", at: NOW.getTime(), field };
   const allocation = { id: "a", jobId: kill.job, group: "api", version: 0, node: kill.node, createdAt: 0, tasks: [] };
@@ -144,7 +144,7 @@ test("an out-of-memory kill of a task that runs again is shown with the field to
   expect(formatPlatformStatus({ ...status(), nomad: { value: { servers: [], nodes: [], jobs } } })).toContain(field);
 });
 
-test("a first backup is no problem until it is due", () => {
+test("having no backup yet is a problem only once the first backup is due", () => {
   const problems = (firstDue: Date) =>
     status({}, { backup: { value: [{ ...backup, since: undefined, firstDue }] } }).problems;
   expect(problems(new Date(NOW.getTime() + 1))).toEqual([]);
@@ -178,7 +178,7 @@ describe("on three existing machines", () => {
     );
   });
 
-  test("another client is a problem only in a cluster that was not adopted", () => {
+  test("a Nomad client that the environment does not list is a problem, unless the platform was installed into an existing cluster", () => {
     const known = "value" in platform.nomad ? platform.nomad.value : undefined!;
     const nomad = { value: { ...known, nodes: [...known.nodes, { ...known.nodes[0], name: "laptop" }] } };
     const { otherClients } = sources.expected;
@@ -187,7 +187,7 @@ describe("on three existing machines", () => {
   });
 });
 
-test("jobs that one deploy would create are one problem, and an undeployed gateway is not reported as down", () => {
+test("jobs that are not deployed yet are reported as a single problem, and an undeployed gateway is not also reported as down", () => {
   const jobs = ["gvfx-gateway", "gvfx-api"].map((id) => ({ id, job: undefined, allocations: [] }));
   const nomad = { value: { ...("value" in platform.nomad ? platform.nomad.value : undefined!), jobs } };
   const gateways = [{ node: "server-1", problem: "connection refused" }];
@@ -196,7 +196,7 @@ test("jobs that one deploy would create are one problem, and an undeployed gatew
   ]);
 });
 
-test("the backup stream is a system job for one of the two app nodes", () => {
+test("status accepts the backup stream system job running on only one app node, and reports a problem if it runs on none", () => {
   const id = "gvfx-backup-stream";
   const job = {
     id,
@@ -231,7 +231,7 @@ test("the backup stream is a system job for one of the two app nodes", () => {
   expect(hints([], "down")).toEqual([help.job(id)]);
 });
 
-test("a missing credential is neither a platform problem nor proof of health", () => {
+test("a missing credential is listed as not checked, and not as a platform problem", () => {
   const error = { error: "NOMAD_TOKEN is not set", unchecked: true } as const;
   expect(status({ nomad: error }, { backup: error })).toMatchObject({
     problems: [],
@@ -239,7 +239,7 @@ test("a missing credential is neither a platform problem nor proof of health", (
   });
 });
 
-test("without credentials it still queries what needs none, and names the variables for the rest", async () => {
+test("without credentials, status can still query the Consul servers, and marks Nomad as not checked, naming the missing variable", async () => {
   const connection = createPlatformStatusClients(connect(environment, {}, () => ""));
   expect(() => connection.nomad()).toThrow(/^NOMAD_TOKEN /);
   expect(() => connection.lease()).toThrow(MissingCredential);
@@ -252,7 +252,7 @@ test("without credentials it still queries what needs none, and names the variab
   expect(unchecked).toMatchObject({ unchecked: true });
 });
 
-test("an unresponsive system is included in the result", async () => {
+test("if Nomad, Consul or Vault refuses the connection, the status holds the error for each instead of throwing", async () => {
   const gone = (): never => {
     throw new Error("connection refused");
   };
@@ -281,7 +281,7 @@ describe("the command", () => {
     return { written: lines.join("\n"), status: process.exitCode };
   };
 
-  test("fits one screen, and exits with 0 when healthy and 1 otherwise", async () => {
+  test("prints the status summary, and exits with 0 when the platform is healthy and with 1 when the backup is late", async () => {
     const api = { id: "gvfx-api", version: 3 };
     const jobs: readonly ObservedJob[] = [
       {
@@ -302,14 +302,14 @@ describe("the command", () => {
     expectTranscript("status", [], await run(status({ nomad }, { backup: late })));
   });
 
-  test("exits with 1 and the fix, or with 3 when something was not checked", async () => {
+  test("exits with 1 and prints the fix when Vault is sealed, and exits with 3 when something could not be checked", async () => {
     const sealed = status({ vault: { value: { initialized: true, sealed: true } } });
     expectTranscript("status", [], await run(sealed), [], "sealed");
     const part = status({ lease: { error: "CONSUL_HTTP_TOKEN is not set", unchecked: true } });
     expectTranscript("status", [], await run(part), [], "something was not asked");
   });
 
-  test("shows an open page, the market data comparison and the progress of the market data repair", async () => {
+  test("shows an open alert, the result of comparing market data with the exchange, and the progress of the market data repair", async () => {
     const unserved = [{ pair: "BTC-USDT", interval: "1m", from: 0, to: Date.UTC(2026, 2, 1), rows: 5200 }];
     const report = withReport({ repair: { percent: 41.7, repairedRows: 1800, unserved, holes: [] } });
     expect((await run(status({}, report))).status).toBe(0);
@@ -322,7 +322,7 @@ describe("the command", () => {
     );
   });
 
-  test("shows silences and undelivered alerts, and stays unhealthy", async () => {
+  test("shows silenced and undelivered alerts, and still counts a silenced alert as a problem", async () => {
     const until = "2026-11-26T16:00:00.000Z";
     const found = status(
       {},
@@ -379,7 +379,7 @@ describe("the command", () => {
     expect(await run(found)).toMatchObject({ status: code, written: expect.not.stringContaining("Healthy.") });
   });
 
-  test("reads claims from a Consul double: half-done or unreadable ones are never healthy", async () => {
+  test("does not report healthy if the claim (lock) in Consul belongs to a half-done operation or cannot be read", async () => {
     const operator = await new Operator().start();
     const read = async (variables = operator.variables) =>
       status({}, await readClaims(connect(operator.env, variables, () => "ca")));
@@ -400,7 +400,7 @@ describe("the command", () => {
     }
   });
 
-  test("reads the release history from a Consul double: an unreadable one is never healthy", async () => {
+  test("exits with 3 and prints a fix if the release history in Consul cannot be parsed", async () => {
     const operator = await new Operator().start();
     const read = async () => {
       const { appImagesError, ...observed } = await readReleaseStatus({
@@ -432,7 +432,7 @@ describe("the command", () => {
     });
   });
 
-  test("shows a running claim and its downtime, which is no problem", async () => {
+  test("shows who holds the claim (lock) of a running deploy and its planned downtime, and exits with 0", async () => {
     const downtime = { step: "deploy gvfx-worker", until: "2026-12-22T03:02:00.000Z" };
     const claim = {
       kind: "deploy",
@@ -449,7 +449,7 @@ describe("the command", () => {
     });
   });
 
-  test("shows the history instead of the current state", async () => {
+  test("with --since, shows past deploys and alerts instead of the current state", async () => {
     const lines: string[] = [];
     const at = Date.now() - 60_000;
     const deployment = { job: "gvfx-api", version: 3, status: "successful", why: "", at };

@@ -76,21 +76,27 @@ test.each<[string, Parameters<typeof collect>[0], RegExp, number]>([
   ],
   ["S3 no longer configured", { results: { s3LastFailure: ago(1) }, s3: false }, /not yet\n +Postgres/, 0],
   ["the backup node down", { results: { localLastSuccess: ago(40) }, node: "down" }, /Fix: .*server-2 is up/, 1],
-])("reports the rehearsal status with %s", async (_, given, text, problems) => {
-  const status = await collect(given);
-  expect(formatPlatformStatus(status)).toMatch(text);
-  expect(status.problems).toHaveLength(problems);
-});
+])(
+  "status shows the state of the backup restore rehearsals, and any problem, given %s",
+  async (_, given, text, problems) => {
+    const status = await collect(given);
+    expect(formatPlatformStatus(status)).toMatch(text);
+    expect(status.problems).toHaveLength(problems);
+  },
+);
 
 test.each([
   ["the copy failed", ["the backup is incomplete: the copy failed"]],
   ["the run was on the data node, because server-2 is unavailable", []],
   ["the run was on the data node, because server-2 is unavailable; no copy", ["the backup is incomplete: no copy"]],
-])("the backup job's own warning is a problem: %s", async (warning, expected) => {
-  expect((await collect({ runs: { warning } })).problems.map(({ what }) => what)).toEqual(expected);
-});
+])(
+  "status reports the backup job's warning as a problem, except for the part that says it ran on the data node: %s",
+  async (warning, expected) => {
+    expect((await collect({ runs: { warning } })).problems.map(({ what }) => what)).toEqual(expected);
+  },
+);
 
-test("a filling disk and a failed rehearsal are problems for status, but not for a deploy", async () => {
+test("status reports a disk that will soon be full and a failed restore rehearsal as problems, but the deploy's health check ignores them", async () => {
   const status = await collect({ results: FAILED, disks: { data: simulateDisk("server-1", 10, (day) => 70 + day) } });
   expect(status.storage).toMatchObject({ value: { disks: [{ daysUntilFull: 14 }, { state: "steady" }] } });
   expect(status.problems[1]).toEqual({

@@ -91,7 +91,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     await new NomadVariablesClient(as("management").nomad("management")).create(LEDGER_ENTRY, { entry: "finished" });
   });
 
-  test("restores into an empty cluster, and leaves trading disabled", async () => {
+  test('restores secrets and cutover records into an empty cluster, and sets worker-owner to "nobody" so that no worker trades', async () => {
     await gvfxSecrets(env, ["put", "BACKUP_KEY", "--file", "-", "--overwrite"], {
       variables: variablesOf("operator"),
       readInput: () => "the next backup key",
@@ -128,7 +128,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect(values.map(({ Value }) => Value)).toEqual(["nobody", "nomad"]);
   });
 
-  test("becomes stale when states, secrets or the ledger change", async () => {
+  test("is reported as stale when the Terraform state, the secrets or the cutover ledger change after its creation", async () => {
     const status = (role = "operator") => readKitStatus(as(role));
     expect(await status()).toMatchObject({ state: "missing", fix: expect.stringContaining("kit create") });
     await create();
@@ -173,7 +173,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect([existsSync("../kit.age"), (await readKitStatus(as("operator"))).state]).toEqual([false, "missing"]);
   });
 
-  test("no kit is written during a deploy, or over a file", async () => {
+  test("no kit is written while a deploy is running, or if the output file already exists", async () => {
     const deploy = await openStoredClaims(as("operator")).takeForDeploy(["foundation"]);
     const refused = await create().finally(() => deploy.release());
     expect([refused.status, refused.errorOutput]).toEqual([1, expect.stringContaining("a deploy")]);
@@ -181,7 +181,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect([(await create()).status, readFileSync("../kit.age", "utf8")]).toEqual([1, "an earlier kit"]);
   });
 
-  describeUnless(withoutAge, "without this project", () =>
+  describeUnless(withoutAge, "without the gvfx CLI", () =>
     test("the age and unzip programs can open the kit", async () => {
       await create();
       execFileSync("age", ["--decrypt", "--identity", "../key.txt", "--output", "kit.zip", "../kit.age"]);

@@ -46,7 +46,7 @@ beforeEach(async () => {
 });
 
 describe("files", () => {
-  test("are restored into a fresh clone without an environment, with mode 0600, and a second restore changes nothing", async () => {
+  test("kit restore works in a fresh clone without an environment file, writes files with mode 0600, and changes nothing the second time", async () => {
     put(FOUNDATION, "");
     expectTranscript("kit restore", OPEN, await restore());
     for (const [path, content] of KIT.files)
@@ -75,7 +75,7 @@ describe("files", () => {
     },
   );
 
-  test("a checkout with CRLF is no conflict", async () => {
+  test("an existing file that differs from the kit's only by a BOM and CRLF line endings is not a conflict", async () => {
     put("gvfx.production.ts", "\uFEFFexport default {\r\n};\r\n");
     expect((await restore()).status).toBe(0);
   });
@@ -93,12 +93,12 @@ describe("files", () => {
     expect(readFileSync(FOUNDATION, "utf8")).toBe(stateText(7));
   });
 
-  test("a state whose folder has changed is named with its new path", () => {
+  test("if the environment now keeps Terraform state in another folder, the output names the restored state file's new path", () => {
     const lines = restoreFiles(KIT, "refuse", () => ({ ...env, backend: { kind: "local", folder: "states" } }), NOW);
     expect(lines).toContainEqual(expect.stringMatching(`${FOUNDATION}.* states/foundation.tfstate`));
   });
 
-  test("a path outside the folder is written only where the environment names it", () => {
+  test("a file outside the project folder is restored only if the environment configures that location", () => {
     const path = resolve("../states/foundation.tfstate");
     const kit = { ...KIT, files: new Map([[path, Buffer.from(stateText(1))]]) };
     for (const environment of [noEnvironment, () => env])
@@ -112,7 +112,7 @@ describe("files", () => {
 describe("bad input", () => {
   const open = (content: Buffer, key = identity) => decryptWithAge("kit", content, async () => ({ identities: [key] }));
 
-  test("a kit that is cut off anywhere, or has a flipped bit, does not open", async () => {
+  test("a kit that is truncated at any point, or has a flipped bit, cannot be decrypted", async () => {
     const whole = readFileSync("../kit.age");
     for (let length = 0; length < whole.length; length += 23)
       await expect(open(whole.subarray(0, length))).rejects.toMatchObject({
@@ -122,7 +122,7 @@ describe("bad input", () => {
     await expect(open(whole)).rejects.toEqual(problem("kit-damaged"));
   });
 
-  test("a wrong identity does not open the kit", async () => {
+  test("a kit cannot be decrypted with the wrong age identity, and no file is written", async () => {
     put("../key.txt", await (await import("age-encryption")).generateIdentity());
     expectTranscript("kit restore", OPEN, await restore(), [], "another identity");
     expect(readdirSync(".")).toEqual([]);
@@ -135,7 +135,7 @@ describe("bad input", () => {
   });
 
   test.each(["utf8", "utf16le"] as const)(
-    "an armored kit and a key file in %s with BOM and CRLF open",
+    "an ASCII-armored kit and its key file are accepted when saved as %s with a BOM and CRLF line endings",
     async (encoding) => {
       const saved = (text: string): Buffer => Buffer.from(`\uFEFF${text.replaceAll("\n", "\r\n")}`, encoding);
       put("../kit.age", saved((await import("age-encryption")).armor.encode(readFileSync("../kit.age"))));
@@ -144,11 +144,14 @@ describe("bad input", () => {
     },
   );
 
-  test.each(["  \n", "\n    ", "\r", "\n\n"])("an armored kit whose lines end with %j opens", async (ending) => {
-    const armored = (await import("age-encryption")).armor.encode(readFileSync("../kit.age"));
-    put("../kit.age", armored.replaceAll("\n", ending));
-    expect((await restore()).status).toBe(0);
-  });
+  test.each(["  \n", "\n    ", "\r", "\n\n"])(
+    "an ASCII-armored kit whose lines end with %j can be restored",
+    async (ending) => {
+      const armored = (await import("age-encryption")).armor.encode(readFileSync("../kit.age"));
+      put("../kit.age", armored.replaceAll("\n", ending));
+      expect((await restore()).status).toBe(0);
+    },
+  );
 
   async function archive(manifest: object): Promise<Buffer> {
     const zip = new ZipFile();
@@ -159,14 +162,14 @@ describe("bad input", () => {
   }
 
   test.each(["../x", "a/../../x", ".git/config", ".GIT/config", "node_modules/x", "a\\b", "a/", "."])(
-    "the path %s is refused",
+    "a kit whose manifest lists the unsafe file path %s is refused",
     async (path) =>
       expect(unpackKit("kit", await archive({ files: [path] }))).rejects.toEqual(
         problem("kit-invalid", { why: `it names the path ${JSON.stringify(path)}` }),
       ),
   );
 
-  test("a later format, a missing entry and other content are refused", async () => {
+  test("a kit is refused if it has a newer format version, lacks a file that its manifest lists, or is not a ZIP archive", async () => {
     for (const content of [await archive({ version: 2 }), await archive({ files: ["x"] }), Buffer.from("a letter")]) {
       const { sealed, key } = await encryptWithAge(content, { recipients: [] });
       const plain = await decryptWithAge("kit", Buffer.from(sealed), async () => key);
@@ -176,7 +179,7 @@ describe("bad input", () => {
 });
 
 describe("secrets", () => {
-  test("an empty store gets every field and every empty path, once", async () => {
+  test("an empty secret store receives every secret path in the kit, including paths without fields, and a second restore writes nothing", async () => {
     const { store, writes } = new KeyValueDouble();
     for (let round = 0; round < 2; round++) await restoreSecrets(env, store, KIT.secrets, "refuse");
     expect([(await readSecrets(env, store)).secrets, writes.length]).toEqual([KIT.secrets, 3]);
@@ -213,17 +216,20 @@ describe("secrets", () => {
     });
   });
 
-  test.each(["read", "write"])("a path that fails to %s is named, and not reported as written", async (operation) => {
-    const vault = new KeyValueDouble();
-    if (operation === "read") vault.unreadable.add("app/trading");
-    else vault.racedAt = "app/trading";
-    const { lines, failures } = await restoreSecrets(env, vault.store, KIT.secrets, "refuse");
-    expect([vault.writes, failures]).toEqual([
-      ["ops/backup", "ops/alert"],
-      [expect.stringMatching(/^BINGX_API_KEY: /)],
-    ]);
-    expect(lines.join()).not.toContain("BINGX_API_KEY");
-  });
+  test.each(["read", "write"])(
+    "a secret whose path the secret store fails to %s is reported as failed, and the other secrets are restored",
+    async (operation) => {
+      const vault = new KeyValueDouble();
+      if (operation === "read") vault.unreadable.add("app/trading");
+      else vault.racedAt = "app/trading";
+      const { lines, failures } = await restoreSecrets(env, vault.store, KIT.secrets, "refuse");
+      expect([vault.writes, failures]).toEqual([
+        ["ops/backup", "ops/alert"],
+        [expect.stringMatching(/^BINGX_API_KEY: /)],
+      ]);
+      expect(lines.join()).not.toContain("BINGX_API_KEY");
+    },
+  );
 
   test("the kit of another environment is refused", async () => {
     const { status, errorOutput } = await gvfxKit(

@@ -64,7 +64,7 @@ const stepsOf = (key: "authority" | "gossipKey") =>
   deployer.applies.map(({ rotation }) => [rotation[key].accepted.join("+"), rotation[key].used]);
 
 describe("CA and gossip key", () => {
-  test("takes three deploys (accept, use, remove the old), which rotate both keys together", async () => {
+  test("rotating both together takes three deploys: accept the new keys, use them, then remove the old ones", async () => {
     await scene("", "ca", "gossip-key", ...CONFIRMED);
     for (const key of ["authority", "gossipKey"] as const)
       expect(stepsOf(key)).toEqual([
@@ -75,7 +75,7 @@ describe("CA and gossip key", () => {
     expect(file.rotation).toEqual({ ...FIRST_GENERATIONS, authority: second, gossipKey: second });
   });
 
-  test("rotating one leaves the other unchanged", async () => {
+  test("rotating only the gossip key leaves the CA unchanged", async () => {
     await rotate("gossip-key", ...CONFIRMED);
     expect(file.rotation).toEqual({ ...FIRST_GENERATIONS, gossipKey: second });
   });
@@ -98,27 +98,27 @@ describe("CA and gossip key", () => {
     ]);
   });
 
-  test("a second rotation begins where the first ended", async () => {
+  test("a second CA rotation advances from the second generation of the CA to the third", async () => {
     await rotate("ca", ...CONFIRMED);
     // The released name.
     await rotate("authority", ...CONFIRMED);
     expect(file.rotation.authority).toEqual(third);
   });
 
-  test("other changes to foundation are not deployed with it", async () => {
+  test("the rotation deploys nothing if the foundation stack has unrelated pending changes", async () => {
     deployer.pending = true;
     await scene("other changes of foundation", "ca", ...CONFIRMED);
     expect([deployer.applies, file.rotation]).toEqual([[], FIRST_GENERATIONS]);
   });
 
-  test("another rotation in progress must be finished first", async () => {
+  test("a gossip key rotation is refused while a CA rotation is unfinished", async () => {
     deployer.failAt = 1;
     expect(await rotate("ca", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
     await scene("another rotation that is under way", "gossip-key", ...CONFIRMED);
     await scene("which are in use");
   });
 
-  test("--write-only records a step in the file, and deploys nothing", async () => {
+  test("--write-only records the next rotation step in the rotation file, and deploys nothing", async () => {
     await scene("a step in the file", "ca", "--write-only");
     await rotate("ca", "--write-only");
     await rotate("ca", "--write-only");
@@ -128,7 +128,7 @@ describe("CA and gossip key", () => {
 });
 
 describe("the management token", () => {
-  test("the new token is registered before the rest is planned with it, and the old one is revoked", async () => {
+  test("a targeted apply registers the new Nomad token, a full apply follows, and the old token is revoked", async () => {
     await scene("the management token", "management-token", ...CONFIRMED);
     expect(deployer.applies.map(({ options }) => options.targets?.length ?? 0)).toEqual([2, 0]);
     // The first "close" cleans up after a run that may have been killed.
@@ -143,7 +143,7 @@ describe("the management token", () => {
     ["its first deploy broken off", 0],
     ["its second deploy broken off", 1],
   ])(
-    "after a rotation with %s, the same command resumes, and Nomad's ACL bootstrap is not left open",
+    "after a rotation with %s, the same command completes it, and Nomad's ACL bootstrap is not left enabled",
     async (title, failAt) => {
       deployer.failAt = failAt;
       expect(await rotate("management-token", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
@@ -178,7 +178,7 @@ test("an interrupt stops a rotation between two steps, and the same command resu
   expect(file.rotation.authority).toEqual(second);
 });
 
-test("with pull requests, a stale CA file blocks the step that would use the next CA", async () => {
+test("with --write-only, the rotation does not switch to the new CA while the CA certificate file is out of date", async () => {
   await rotate("ca", "--write-only");
   isCaStale = true;
   await scene("a stale CA file", "ca", "--write-only");
@@ -215,13 +215,16 @@ describe("certificates and tokens", () => {
     ["a due renewal and a new policy", 0, [certificate(), replaced("nomad_acl_policy.a", {})]],
     ["certificates from another CA", 0, [certificate({ ca_cert_pem: "next" }), delivery("old")]],
     ["a bundle alone", 0, [delivery("old")]],
-  ])("certificates: with %s pending, the rotation runs %i applies", async (_, applies, changes) => {
-    deployer.planned = changes;
-    await rotate("certificates", ...CONFIRMED);
-    expect(deployer.applies).toHaveLength(applies);
-  });
+  ])(
+    "when the plan already contains %s, rotate certificates runs %i applies; only a pending renewal may be deployed with it",
+    async (_, applies, changes) => {
+      deployer.planned = changes;
+      await rotate("certificates", ...CONFIRMED);
+      expect(deployer.applies).toHaveLength(applies);
+    },
+  );
 
-  test("expired certificates are replaced without a plan of anything in Nomad", async () => {
+  test("expired certificates are replaced by a targeted apply, without the full plan that would fail on the expired certificate", async () => {
     expiry = new Date("2020-01-01");
     deployer.plan = () => Promise.reject(new Error("x509: certificate has expired"));
     await scene("expired certificates", "certificates", ...CONFIRMED);
@@ -244,7 +247,7 @@ describe("certificates and tokens", () => {
     expect(deployer.applies).toMatchObject([{ stack, options: { replace } }]);
   });
 
-  test("the claim is released although the rotation revokes the token that took it", async () => {
+  test("the rotation releases its claim (lock) in Consul even though it revokes the token that acquired the claim", async () => {
     const consul = await new ConsulDouble().start();
     variables.CONSUL_HTTP_ADDR = consul.url;
     deployer.apply = async () => {
@@ -260,25 +263,25 @@ describe("certificates and tokens", () => {
     }
   });
 
-  test("legacy's lease token is not rotated while legacy holds the lease", async () => {
+  test("the legacy worker's Consul token is not rotated while that worker holds the lease", async () => {
     legacyHolds = true;
     await scene("the lease that legacy holds", "legacy-lease", ...CONFIRMED);
     expect(deployer.applies).toEqual([]);
   });
 
-  test("other changes to the stack are not deployed with it", async () => {
+  test("a token rotation deploys nothing if the token's stack has unrelated pending changes", async () => {
     deployer.pending = true;
     await scene("other changes of the stack", "deployer", ...CONFIRMED);
     expect(deployer.applies).toEqual([]);
   });
 });
 
-test("outside a lab, the environment's name must be confirmed", async () => {
+test("outside a lab, rotate deploys nothing unless --confirm gives the environment's name", async () => {
   await scene("unconfirmed", "certificates");
   await scene("another environment's name", "certificates", "--confirm", "staging");
   expect(deployer.applies).toEqual([]);
 });
 
-test("an unknown key is reported with the valid ones", async () => {
+test("rotate with an unknown key name fails and lists the keys that can be rotated", async () => {
   await expect(rotate("vault")).rejects.toThrow("certificates, ca, gossip-key, management-token, deployer");
 });

@@ -64,7 +64,7 @@ test("init without a terminal generates what it can, and lists the secrets that 
   expect(vault.paths.get("app/worker")).toEqual({ fields: {}, version: 1 });
 });
 
-test("derived secrets are built from their sources", async () => {
+test("init derives the database URL from the database password, and the Convex admin key from the instance secret", async () => {
   await gvfxSecrets(["init"]);
   expect(vault.field("TIMESCALE_URL")).toBe(
     `postgres://gvfx:${vault.field("APP_DB_PASSWORD")}@gvfx-postgres.service.consul:5432/gvfx`,
@@ -103,7 +103,7 @@ test("init keeps existing values, and every other field of a path", async () => 
   expect(vault.field("TIMESCALE_URL")).toContain("also-kept-by-init");
 });
 
-test("init writes nothing while a path is soft-deleted, check advises undelete, and put replaces it", async () => {
+test("while a Vault path is soft-deleted, init writes nothing, check suggests undelete, and put can store a new value", async () => {
   await gvfxSecrets(["init"], { prompt: async () => "given-value" });
   vault.paths.set("ops/backup", { fields: {}, version: 4, deleted: true });
   vault.writes.length = 0;
@@ -116,7 +116,7 @@ test("init writes nothing while a path is soft-deleted, check advises undelete, 
   expect(vault.field("BACKUP_KEY")).toBe("own-key");
 });
 
-test("a destroyed secret is regenerated, and so is a path without required fields", async () => {
+test("init regenerates a secret that was destroyed in Vault, and recreates a destroyed path that has only optional fields as empty", async () => {
   const deleted = { fields: {}, version: 4, deleted: true, destroyed: true };
   for (const path of ["data/postgres", "app/worker"]) vault.paths.set(path, deleted);
   await gvfxSecrets(["init"]);
@@ -131,7 +131,7 @@ test("a password that an operator chose is encoded inside a URL", async () => {
 });
 
 test.each(["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD"])(
-  "%s with a space, which its URL would alter, is refused",
+  "put refuses a value of %s that contains a space, which would not survive encoding in the database URL",
   async (field) => {
     const { status, errorOutput } = await gvfxSecrets(["put", field, "--file", "-"], { readInput: () => "two words" });
     expect([status, vault.writes]).toEqual([2, []]);
@@ -144,7 +144,7 @@ test("a password that goes into no URL may contain a space", async () => {
   expect(vault.field("POSTGRES_PASSWORD")).toBe("two words");
 });
 
-test("check passes without the registry's credentials, which nothing reads from the store", async () => {
+test("secrets check passes without the image registry's credentials, because no job reads them from the secret store", async () => {
   await gvfxSecrets(["init"], { prompt: async () => "given-value" });
   expect(vault.paths.has("ops/registry")).toBe(false);
   expect((await gvfxSecrets(["check"])).status).toBe(0);
@@ -159,7 +159,7 @@ test("a value derived from a changed secret is stale, and init regenerates it", 
   expect(vault.field("TIMESCALE_URL")).toContain("changed-by-hand");
 });
 
-test("init imports the app's and the operator-supplied secrets from legacy's .env; it keeps existing ones, and ignores legacy's data plane", async () => {
+test("init --dotenv imports app and operator secrets from the legacy .env file, keeps existing values, and skips its database credentials", async () => {
   await gvfxSecrets(["put", "BINGX_API_KEY", "--file", "-"], { readInput: () => "in-vault-before" });
   const legacy = [
     "API_TOKEN=of-legacys-callers",
@@ -222,7 +222,7 @@ describe("put", () => {
     expect(vault.field("BINGX_SECRET_KEY")).toBeUndefined();
   });
 
-  test("also writes the derived secrets", async () => {
+  test("also writes the secrets derived from the given one, such as the database URL from its password", async () => {
     await scene("", ["put", "APP_DB_PASSWORD", "--file", "-"], { readInput: () => "of-the-app" });
     expect(vault.field("TIMESCALE_URL")).toContain("of-the-app");
   });
@@ -236,11 +236,11 @@ describe("put", () => {
     ["another Vault without a place in it", "ALERT_TOKEN", "--from-vault", "https://a"],
     ["a place that is none", "ALERT_TOKEN", "--from-vault", "https://a", "--from", "b"],
     ["another Vault without its token", "ALERT_TOKEN", "--from-vault", "https://a", "--from", "b/c"],
-  ])("%s: refused, and nothing is written", async (title, ...args) => {
+  ])("secrets put refuses an invalid invocation and writes nothing: %s", async (title, ...args) => {
     expect([await scene(title, ["put", ...args], { readInput: () => "\n" }), vault.writes]).toEqual([2, []]);
   });
 
-  test("replaces an existing value only on request", async () => {
+  test("replaces an existing value only with --overwrite", async () => {
     vault.paths.set("ops/alert", { fields: { ALERT_TOKEN: "the-one-before" }, version: 1 });
     const status = await scene("a value that is there", ["put", "ALERT_TOKEN"], {
       prompt: async () => "the-one-after",
@@ -251,7 +251,7 @@ describe("put", () => {
   });
 });
 
-test("a path that another client changes meanwhile is left alone", async () => {
+test("put fails and writes nothing if another client changes the same Vault path concurrently", async () => {
   vault.racedAt = "ops/alert";
   const status = await scene("a path that somebody else changes", ["put", "ALERT_TOKEN"], {
     prompt: async () => "late",
@@ -259,7 +259,7 @@ test("a path that another client changes meanwhile is left alone", async () => {
   expect([status, vault.field("ALERT_TOKEN")]).toEqual([2, undefined]);
 });
 
-test("a put that fails between two paths has stored the source, from which init derives the rest", async () => {
+test("if put stores a password but fails to write the URL derived from it, a later init writes that URL", async () => {
   await gvfxSecrets(["init"]);
   vault.racedAt = "app/trading";
   const args = ["put", "APP_DB_PASSWORD", "--overwrite", "--file", "-"];

@@ -76,15 +76,18 @@ describeUnless(
       { name: "__Host-a", secure: true, domain: ".tradingview.com" },
       { partitionKey: { topLevelSite: site } },
       { value: "a;b" },
-    ])("an unconverted value with %j is rejected, and reported", async (fields) => {
-      const cookie = { name: "a", value: "b", domain: "tradingview.com", path: "/" };
-      expect(findStoredCookiesProblem(JSON.stringify([cookie]))).toBeUndefined();
-      const stored = JSON.stringify([{ ...cookie, ...fields }]);
-      await expect(load(stored)).rejects.toThrow();
-      expect(findStoredCookiesProblem(stored)).toBeDefined();
-    });
+    ])(
+      "a cookie stored without conversion that has %j is rejected by the browser, and reported by the stored cookies check",
+      async (fields) => {
+        const cookie = { name: "a", value: "b", domain: "tradingview.com", path: "/" };
+        expect(findStoredCookiesProblem(JSON.stringify([cookie]))).toBeUndefined();
+        const stored = JSON.stringify([{ ...cookie, ...fields }]);
+        await expect(load(stored)).rejects.toThrow();
+        expect(findStoredCookiesProblem(stored)).toBeDefined();
+      },
+    );
 
-    test("every combination of fields that is stored comes back, and storing it again changes nothing", async () => {
+    test("cookies with sampled combinations of fields all load after conversion, and converting them again changes nothing", async () => {
       const flag = fc.constantFrom(true, false, "TRUE", "false", null, undefined);
       const fields = fc.record({
         name: fc.constantFrom("a", "a b", "é", "__Secure-a", "__host-a", "__Http-a", "__Host-Http-a"),

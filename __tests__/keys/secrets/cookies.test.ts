@@ -35,7 +35,7 @@ async function gvfxSecrets(vault: KeyValueDouble, args: string, text = ""): Prom
 }
 
 test.each([`put ${FIELD} --file f`, "init --dotenv f", `rotate ${FIELD} --file f`, `rotate ${FIELD} --dotenv f`])(
-  "secrets %s refuses an expired login, and converts an export",
+  "`secrets %s` refuses cookies whose login has expired, and converts a browser extension's cookie export before storing it",
   async (args) => {
     const vault = new KeyValueDouble();
     if (args.startsWith("rotate")) await gvfxSecrets(vault, `put ${FIELD} --file f`, "[]");
@@ -57,12 +57,12 @@ test.each<[string, string[] | undefined]>([
   [extensionExport({ session: false, expirationDate: "01/02/2100" }), ["cookie 2: invalid expirationDate"]],
   [extensionExport({ domain: undefined }), ["cookie 2: no domain"]],
   [extensionExport({ value: "a".repeat(4096) }), ["cookie 2: longer than 4096 bytes"]],
-])("invalid file %# is refused without showing a value", (text, problems) => {
+])("an invalid cookies file is refused with an error that shows no cookie value (case %#)", (text, problems) => {
   expect(() => convertCookiesFile(text)).toThrow(problem("cookies-invalid", problems ? { problems } : {}));
   expect(() => convertCookiesFile(text)).not.toThrow(LOGIN);
 });
 
-test("secrets check reports an export that was stored unconverted, until it is replaced", async () => {
+test("secrets check reports a browser's cookie export that was stored without conversion, until secrets rotate replaces it", async () => {
   const vault = new KeyValueDouble();
   vault.paths.set("app/trading", { fields: { [FIELD]: extensionExport() }, version: 1 });
   const fix = `rotate ${FIELD} --file FILE`;
@@ -72,7 +72,7 @@ test("secrets check reports an export that was stored unconverted, until it is r
   expect(await gvfxSecrets(vault, "check")).not.toContain(fix);
 });
 
-test("a stored login is reported once it has expired", () => {
+test("stored cookies are reported as a problem once their login cookie has expired", () => {
   const stored = convertCookiesFile(extensionExport());
   expect(findStoredCookiesProblem(stored, (FUTURE - 1) * 1000)).toBeUndefined();
   expect(findStoredCookiesProblem(stored, (FUTURE + 1) * 1000)).toContain("expired");
@@ -81,6 +81,6 @@ test("a stored login is reported once it has expired", () => {
 test.each([
   [join(__dirname, "missing.env"), "ENOENT"],
   [tmpdir(), "EISDIR"],
-])("input file %# that cannot be read is refused with its cause", (path, code) => {
+])("an unreadable input file is refused with its path and error code (case %#)", (path, code) => {
   expect(() => new SecretValueSource({}, {}).readText(path)).toThrow(problem("file-unreadable", { path, code }));
 });

@@ -90,7 +90,7 @@ test.each<[string, string | Buffer]>([
   // No token is generated if the malformed line may contain it.
   ["a line that cannot be read", "the token: is legacy-token-1\nBINGX_API_KEY=bingx-1\n"],
   ["another spelling", "BINGX_API_KEY=bingx-1\nApi-Token=legacy-token-1\n"],
-])("%s is refused, and nothing is written", async (scene, content) => {
+])("secrets init --dotenv refuses a file with %s, and writes nothing", async (scene, content) => {
   expect(await init(content, scene)).toMatchObject({ writes: 0 });
 });
 
@@ -98,6 +98,6 @@ test("reports the secrets imported from the file, and generates a missing token"
   expect((await init("BINGX_API_KEY=bingx-1\n", "a file that lacks the token")).token).toMatch(/^\w{20,}/);
 });
 
-test("the last of two assignments wins, as it does for the processes, and the duplicate is reported", async () => {
+test("if a .env file assigns a variable twice, the last value is imported and the duplicate is reported", async () => {
   expect((await init("API_TOKEN=one\nAPI_TOKEN=other\n", "a value that is set twice")).token).toBe("other");
 });

@@ -100,7 +100,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect((await secrets(["check"])).status).toBe(0);
   });
 
-  test("a second init changes nothing, and the advised command prints the backups' key", async () => {
+  test("a second init changes nothing, and the suggested command for reading BACKUP_KEY prints its value", async () => {
     const before = await get("vars");
     expect((await secrets(["init"])).status).toBe(0);
     expect(await get("vars")).toEqual(before);
@@ -109,7 +109,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect(execFileSync(program, args, { env: variables, encoding: "utf8" }).trim()).toBe(await value("BACKUP_KEY"));
   });
 
-  test("a rotation that fails after its write has the new value stored, and the old one in the history", async () => {
+  test("a secret rotation whose job restart fails leaves the new value stored, and the old value under secret-history/", async () => {
     const old = await value("APP_DB_PASSWORD");
     const restarter = new JobsDouble({ [JOBS.postgres]: 1 });
     restarter.broken = JOBS.postgres;
@@ -133,7 +133,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect(await value("ALERT_TOKEN")).toBe("first");
   });
 
-  test("put keeps any text, and refuses what exceeds a variable", async () => {
+  test("put stores text with special characters unchanged, and refuses a value that exceeds the size limit of a Nomad variable", async () => {
     const text = ' "quoted" $x\n{{ second line }} é';
     const args = ["put", "ALERT_TOKEN", "--overwrite", "--file", "-"];
     expect((await secrets(args, text)).status).toBe(0);
@@ -148,7 +148,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect(await value("ALERT_TOKEN")).toBe(text);
   });
 
-  test("check names undeclared secrets, or says that it may not list them, and its commands remove them", async () => {
+  test("check lists undeclared secrets with commands that remove them, or says that the token may not list secrets", async () => {
     const check = async (role: string): Promise<UndeclaredSecrets> =>
       JSON.parse((await secrets(["check", "--json"], "", { NOMAD_TOKEN: tokens[role] })).output) as UndeclaredSecrets;
     await put("var/secrets/app/declared/OLD", { Items: { OLD: "first-value" } });
@@ -170,14 +170,17 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     await expect(store.read("ops/alert")).rejects.toThrow(RejectedToken);
   });
 
-  test.each(["reader", "deployer", "guardian"])("the %s's token reads, lists and changes no secret", async (role) => {
-    const token = tokens[`gvfx-${role}`];
-    for (const method of ["GET", "PUT", "DELETE"] as const) expect(await allowed(token, method)).toEqual([]);
-    expect(await listed("secret", token)).toEqual([]);
-    expect((await secrets(["check"], "", { NOMAD_TOKEN: token })).status).toBe(2);
-  });
+  test.each(["reader", "deployer", "guardian"])(
+    "the token of the %s role cannot read, list or change any secret",
+    async (role) => {
+      const token = tokens[`gvfx-${role}`];
+      for (const method of ["GET", "PUT", "DELETE"] as const) expect(await allowed(token, method)).toEqual([]);
+      expect(await listed("secret", token)).toEqual([]);
+      expect((await secrets(["check"], "", { NOMAD_TOKEN: token })).status).toBe(2);
+    },
+  );
 
-  test("the operator's token writes every secret, and removes only history", async () => {
+  test("the operator's token can write every secret, but can delete only the old values under secret-history/", async () => {
     expect(await allowed(tokens["gvfx-operator"], "PUT")).toEqual(await listed("secret"));
     expect(await allowed(tokens["gvfx-operator"], "DELETE")).toEqual(await listed("secret-history/"));
   });
@@ -200,7 +203,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect(jobsWithSecrets()).toContain(JOBS.worker);
   });
 
-  test("a running task reads only its own secrets, and the reader's token gets none out of it", async () => {
+  test("a running task can read only its own secrets, and the reader role's token cannot get them through the task's files, logs or exec", async () => {
     const out = join(server.folder, "out");
     const task = {
       Name: "main",

@@ -71,7 +71,7 @@ async function scene(title: string, args: readonly string[], io?: SecretsDepende
 const order = (): string[] => [...new Set(jobs.stopped.map((id) => id.replace(/-\d+$/, "")))];
 
 test.each(ROTATABLE_SECRETS.map(({ field }) => field))(
-  "%s gets a new value, and exactly its readers are restarted",
+  "rotating %s stores a new value and restarts exactly the jobs that read it, or is refused if the secret has no value yet",
   async (field) => {
     const before = new Map(SECRETS.map((secret) => [secret.field, vault.field(secret.field)]));
     const said = await gvfxSecrets(["rotate", field], { prompt: async () => "a new value" });
@@ -88,7 +88,7 @@ test.each(ROTATABLE_SECRETS.map(({ field }) => field))(
   },
 );
 
-test("restarts one replica at a time, a password's server before its clients, and the worker last", async () => {
+test("rotating the database password restarts Postgres, then the API one replica at a time, and the worker last", async () => {
   await scene("", ["rotate", "APP_DB_PASSWORD"]);
   expect(order()).toEqual(["gvfx-postgres", "gvfx-api", "gvfx-worker"]);
   expect(jobs.fewest.get(JOBS.api)).toBe(1);
@@ -106,7 +106,7 @@ test("jobs that share a secret restart alternately, one replica each", async () 
   ]);
 });
 
-test("several secrets are written, and their readers restarted, only once", async () => {
+test("rotating several secrets in one command stores them all, and restarts each replica that reads them only once", async () => {
   await gvfxSecrets(["rotate", "BINGX_API_KEY", "BINGX_SECRET_KEY"], { prompt: async (message) => `new ${message}` });
   expect(jobs.stopped).toHaveLength(3);
   expect([vault.field("BINGX_API_KEY"), vault.field("BINGX_SECRET_KEY")]).toEqual([
@@ -115,7 +115,7 @@ test("several secrets are written, and their readers restarted, only once", asyn
   ]);
 });
 
-test("reads several secrets from one file with comments and quotes, including one that could be generated", async () => {
+test("rotate --dotenv reads several new values from one file with comments and quotes, even for a secret that it could generate", async () => {
   const file =
     "# of the exchange\nBINGX_API_KEY=from-file-1\nexport BINGX_SECRET_KEY='from file 2'\nAPI_TOKEN=from-file-3\nPORT=8787\n";
   expect(
@@ -138,7 +138,7 @@ test("reads several secrets from one file with comments and quotes, including on
 test.each([
   ["a file that lacks one", "BINGX_API_KEY", "ALERT_TOKEN", "BINGX_SECRET_KEY"],
   ["a file that comes with --file", "BINGX_API_KEY", "--file", "-"],
-])("%s is refused before anything is done", async (title, ...args) => {
+])("rotate --dotenv refuses %s, and neither writes a secret nor restarts a job", async (title, ...args) => {
   const before = vault.values();
   const readInput = () => "BINGX_API_KEY=other\nBINGX_SECRET_KEY=\n";
   const status = await scene(title, ["rotate", ...args, "--dotenv", "-"], { readInput });
@@ -152,7 +152,7 @@ test("derived secrets are regenerated with their source", async () => {
   ).toBe(environment.dataPlane.convexInstance);
 });
 
-test("the backup key: the previous one is kept, and a backup with the new one runs immediately", async () => {
+test("rotating the backup key keeps up to five previous keys, and immediately starts a backup with the new one", async () => {
   const before = vault.field("BACKUP_KEY")!;
   await scene("the backups' key", ["rotate", "BACKUP_KEY"]);
   const second = vault.field("BACKUP_KEY")!;
@@ -183,7 +183,7 @@ test("a replica that stays unhealthy stops the remaining restarts, which are lis
   await scene("", ["restart", "gvfx-api", "gvfx-frontend", "gvfx-guardian"]);
 });
 
-test("an interrupt lets the current restart finish, starts no other, and lists the rest with the command that resumes", async () => {
+test("an interrupted rotation finishes the current restart, starts no other, and prints the command that restarts the remaining jobs", async () => {
   const stop = jobs.stop.bind(jobs);
   jobs.stop = async (id) => {
     await stop(id);
@@ -194,7 +194,7 @@ test("an interrupt lets the current restart finish, starts no other, and lists t
   expect((await gvfxSecrets(["restart", "gvfx-api", "gvfx-frontend", "gvfx-guardian"])).status).toBe(0);
 });
 
-test("an interrupt during the checks writes nothing", async () => {
+test("a rotation that is interrupted during its initial health checks writes no secret and restarts nothing", async () => {
   const before = vault.values();
   const copies = jobs.listReplicas.bind(jobs);
   jobs.listReplicas = (job) => {
@@ -205,7 +205,7 @@ test("an interrupt during the checks writes nothing", async () => {
   expect([status, vault.values(), jobs.stopped]).toEqual([130, before, []]);
 });
 
-test("an interrupt during the last restart leaves the backup key unchanged", async () => {
+test("a rotation of API_TOKEN and BACKUP_KEY that is interrupted during the last restart exits with 130 and starts no backup", async () => {
   jobs.copiesOf.delete(JOBS.frontend);
   jobs.copiesOf.delete(JOBS.guardian);
   jobs.copiesOf.set(JOBS.api, [{ id: "gvfx-api-80", healthyAt: 0 }]);
@@ -225,14 +225,17 @@ test.each<[string, readonly string[], string]>([
     "BACKUP_KEY=kept-in-a-safe\nBINGX_API_KEY=x\n",
   ],
   ["a value of the data plane's in a file", ["rotate", "APP_DB_PASSWORD", "--file", "-"], "p@ss/1"],
-])("%s is refused, not skipped", async (title, args, input) => {
-  const before = vault.values();
-  const status = await scene(title, args, { readInput: () => input });
-  expect([status, vault.values(), jobs.stopped]).toEqual([2, before, []]);
-});
+])(
+  "rotate refuses a supplied value for a secret that it must generate itself, and changes nothing: %s",
+  async (title, args, input) => {
+    const before = vault.values();
+    const status = await scene(title, args, { readInput: () => input });
+    expect([status, vault.values(), jobs.stopped]).toEqual([2, before, []]);
+  },
+);
 
 test.each(["abc#def", "a$b", "'it'\\''s'", '"a\\"b"', "two words", "'a'# no comment", '"unclosed'])(
-  "a line that programs read differently is refused: %s",
+  "rotate --dotenv refuses a value that .env parsers interpret differently, and changes nothing: %s",
   async (value) => {
     const before = vault.values();
     const args = ["rotate", "BINGX_API_KEY", "BINGX_SECRET_KEY", "--dotenv", "-"];
@@ -258,7 +261,7 @@ test("a replica that is unplaced or not running counts as unhealthy", async () =
   expect(jobs.stopped).toEqual([]);
 });
 
-test("readers of derived secrets are checked too", async () => {
+test("a rotation is refused if a job that reads only a derived secret, such as the database URL, is unhealthy", async () => {
   jobs.copiesOf.get(JOBS.worker)![0].healthyAt = Infinity;
   const before = vault.field("APP_DB_PASSWORD");
   await scene("readers of what follows from a secret", ["rotate", "APP_DB_PASSWORD"]);
@@ -271,7 +274,7 @@ test("the backup key is not rotated while a backup runs", async () => {
   expect(vault.paths.get("ops/backup")!.fields.BACKUP_KEY_BEFORE).toBeUndefined();
 });
 
-test("a lease that no worker acquires does not count as a handover", async () => {
+test("secrets restart reports a failure if no worker acquires the lease after the worker is restarted", async () => {
   jobs.stop = async (id) => {
     jobs.stopped.push(id);
     jobs.copiesOf.set(JOBS.worker, [{ id: "gvfx-worker-99", healthyAt: 0 }]);
@@ -280,13 +283,13 @@ test("a lease that no worker acquires does not count as a handover", async () =>
   await scene("the lease that nobody takes", ["restart", JOBS.worker]);
 });
 
-test("while legacy has the lease, Nomad's standby worker is still restarted", async () => {
+test("secrets restart restarts the standby worker in Nomad even while the legacy deployment has the worker lease", async () => {
   jobs.holder = undefined;
   expect((await gvfxSecrets(["restart", JOBS.worker])).status).toBe(0);
   expect(order()).toEqual([JOBS.worker]);
 });
 
-test("reports all secrets that cannot be rotated at once, and changes nothing", async () => {
+test("rotate reports every secret that it cannot rotate in one error, restart refuses an unknown job, and nothing is restarted", async () => {
   await scene("what cannot be rotated", ["rotate", "TIMESCALE_URL", "AWS_ACCESS_KEY_ID", "NO_SUCH_THING"]);
   await scene("no such job", ["restart", "gvfx-nothing"]);
   expect(jobs.stopped).toEqual([]);

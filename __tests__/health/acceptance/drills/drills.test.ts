@@ -29,7 +29,7 @@ async function scene(title: string, name: string): Promise<void> {
 }
 
 describe("failover", () => {
-  test("drains the spare node, then the worker's; everything moves to the other node and returns, and users notice nothing", async () => {
+  test("drains the node without the worker, then the worker's node, and passes when replicas move and no request fails", async () => {
     const outcome = await runFailoverDrill(cluster, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.checks.map(({ id }) => id)).toEqual([
@@ -96,7 +96,7 @@ describe("data-plane", () => {
     expect(cluster.content.size).toBe(0);
   });
 
-  test("declares a downtime around each restart", async () => {
+  test("announces the start of planned downtime before each job restart, and its end afterwards", async () => {
     await runDataPlaneDrill(cluster, "artefact", silent, never, {
       beginDowntime: async () => void cluster.said.push("begin"),
       endDowntime: async () => void cluster.said.push("end"),
@@ -115,7 +115,7 @@ describe("data-plane", () => {
 });
 
 describe("inference", () => {
-  test("the lost node's training fails visibly, the other finishes, inference continues, and the replica returns", async () => {
+  test("passes when the killed node's training returns an error, the other training finishes, inference continues and the replica returns", async () => {
     const outcome = await runInferenceDrill(cluster, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.figures).toEqual([
@@ -125,7 +125,7 @@ describe("inference", () => {
     expect([...cluster.dead]).toEqual([]);
   });
 
-  test("detects replicas that all return to one node", async () => {
+  test("fails if all replicas run on one node after the killed node is back", async () => {
     // Nomad reschedules the lost replica on the data node, and nothing moves it back.
     cluster.heal = async (node) => {
       if (cluster.dead.delete(node)) await cluster.drain(node);

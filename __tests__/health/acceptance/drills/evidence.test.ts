@@ -37,7 +37,7 @@ describe("data-plane", () => {
   test.each([
     ["load that the restart does not affect", loadThatFails(() => false)],
     ["no load", async () => []],
-  ])("%s is inconclusive", async (_title, load) => {
+  ])("with %s, the drill's check of the API's recovery is inconclusive", async (_title, load) => {
     cluster.apiLoad = load;
     expect(await run()).toEqual({ api: "inconclusive" });
   });
@@ -47,7 +47,7 @@ describe("data-plane", () => {
     expect([await run(), restarts(), cluster.content.size]).toEqual([{ before: "fail" }, 0, 0]);
   });
 
-  test("a job that does not recover fails, ends the restarts, and is waited for with progress", async () => {
+  test("if a restarted job does not recover, the drill prints progress while it waits, then fails and restarts no further job", async () => {
     cluster.planted.neverBack = true;
     const times = [0];
     const outcome = await runDataPlaneDrill(cluster, "artefact", () => void times.push(cluster.time), never);
@@ -59,7 +59,7 @@ describe("data-plane", () => {
     expect(Math.max(...times.map((time, index) => (times[index + 1] ?? cluster.time) - time))).toBeLessThan(30_000);
   });
 
-  test("files that cannot be removed are reported with the other results", async () => {
+  test("if the drill cannot remove its test files, only its cleanup check fails", async () => {
     cluster.files.remove = () => Promise.reject(new Error("answered 500"));
     expect(await run()).toEqual({ cleanup: "fail" });
   });
@@ -102,7 +102,7 @@ describe("failover", () => {
     expect(await run()).toEqual({ served: "inconclusive" });
   });
 
-  test("without a lease holder, no other node is drained in place of the worker's", async () => {
+  test("if no worker holds the lease when the worker's node is to be drained, the drill fails and drains no second node", async () => {
     const { open } = cluster;
     cluster.open = (node) => {
       cluster.worker = undefined;
@@ -112,7 +112,7 @@ describe("failover", () => {
     expect([notPassed(outcome), outcome.lanes[0].stretches.length]).toEqual([{ "worker-node": "fail" }, 1]);
   });
 
-  test("a short window without any row gives no ingestion gap measurement, and fails the drill", async () => {
+  test("if no market data row was written during a short drill, the ingestion gap cannot be measured and the drill fails", async () => {
     // The operator's clock is ahead of the store's, so the drill seems to have begun two seconds ago.
     const gap = await longestIngestionGap({ now: async () => 12_000, times: async () => [] }, ["BTC-USDT"], 10_000);
     expect(gap).toBeUndefined();

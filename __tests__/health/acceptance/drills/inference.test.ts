@@ -36,21 +36,24 @@ test.each([
   ["never ends", { errorAfterMs: Infinity }, /^fail: a training got no response/],
   ["ends by the drill's own timeout", { trainingError: new Unreachable("timeout", "20m") }, /^fail: .* no response/],
   ["fails after 31 s", { errorAfterMs: 31_000 }, /^fail: .* after 31(\.\d)? s.*30 s are allowed/],
-])("the drill fails if the lost training %s", async (_title, planted, detail) => {
+])("the drill fails if the training on the killed node %s", async (_title, planted, detail) => {
   Object.assign(cluster.planted, planted);
   expect(await findProblems()).toEqual({ training: expect.stringMatching(detail) });
   expect(cluster.time).toBeLessThan(90_000);
   expect([...cluster.dead]).toEqual([]);
 });
 
-test.each([0.01, 10])("the trainings outlast the kill at %d ms a step, with progress meanwhile", async (msPerStep) => {
-  cluster.planted.msPerStep = msPerStep;
-  expect(await findProblems()).toEqual({});
-  const times = [...progress.map(({ at }) => at), cluster.time];
-  expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThan(20_000);
-});
+test.each([0.01, 10])(
+  "when a training step takes %d ms, the drill's trainings still run when the node is killed, and progress is printed at least every 20 s",
+  async (msPerStep) => {
+    cluster.planted.msPerStep = msPerStep;
+    expect(await findProblems()).toEqual({});
+    const times = [...progress.map(({ at }) => at), cluster.time];
+    expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThan(20_000);
+  },
+);
 
-test("detects inference that fails, or is never answered, once it is measured", async () => {
+test("the drill fails if inference requests go unanswered for too long, or if all of them fail during the measurement", async () => {
   cluster.planted.rlStays = true;
   cluster.heal = async (node) => void (await cluster.clock.wait(1_000), cluster.dead.delete(node));
   expect(await findProblems()).toEqual({ inference: expect.stringMatching(/^fail: \d+ ms without a response/) });
@@ -79,7 +82,7 @@ test.each([
   },
 );
 
-test("the drill releases its claim before it waits for recovery, because the guardian moves no replica during a claim", async () => {
+test("the drill releases its claim (lock) before it waits for recovery, because the guardian rebalances no replica while a claim is held", async () => {
   const { healthyAllocations } = cluster;
   let isClaimed = false;
   cluster.healthyAllocations = async () =>
@@ -107,13 +110,13 @@ describe("outside a lab", () => {
     });
   });
 
-  test("a cut after the trainings have finished is inconclusive", async () => {
+  test("the training check is inconclusive if the operator cuts the node's power only after a training has finished", async () => {
     expect(await findProblems({ instruct: operate(120_000) })).toEqual({
       training: expect.stringMatching(/^inconclusive: a training had finished/),
     });
   });
 
-  test("a node that keeps answering ends the drill with an error", async () => {
+  test("the drill ends with an error if the node still responds 300 s after the operator was told to cut its power", async () => {
     await expect(findProblems({ instruct: () => undefined })).rejects.toThrow("server-2 still answers after 300 s");
   });
 

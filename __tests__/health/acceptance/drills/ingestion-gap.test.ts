@@ -26,6 +26,9 @@ test.each<[string, (second: number) => boolean, number | undefined]>([
 test.each<[string, (second: number) => boolean, number]>([
   ["a gap that spans the start counts from its last row", (second) => second <= 8 || second >= 15, 7_000],
   ["a gap that ended before the start does not count", (second) => second <= 2 || second >= 9, 1_000],
-])("with rows from before the drill's start, %s", async (_title, runs, expected) => {
-  expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 10_000)).toBe(expected);
-});
+])(
+  "when the longest ingestion gap is measured with market data rows from before the drill, %s",
+  async (_title, runs, expected) => {
+    expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 10_000)).toBe(expected);
+  },
+);
