@@ -7,7 +7,7 @@ describeWithEngine("a container that crashes in a loop", ["registry:3"], () => {
   const name = `gvfx-crash-test-${process.pid}`;
   afterAll(() => run("docker", ["rm", "--force", "--volumes", name]));
 
-  test("is named, with its log", async () => {
+  test("makes the crash-loop check fail with an error that has the container's name and its log output", async () => {
     await expect(requireNoCrashLoopingContainer(name)).resolves.toBeUndefined();
     const options = ["--detach", "--name", name, "--network=none", "--restart=always", "--entrypoint=sh"];
     await run("docker", ["run", ...options, "registry:3", "-c", "echo bad setting >&2; exit 1"]);

@@ -31,7 +31,7 @@ const engine = ({ info = {}, Host = SOCKET, TLSMaterial = {}, version = "Server:
 });
 
 test.each([{}, { Host: "tcp://127.0.0.1:2375" }, { platform: "linux/arm64/v8" }])(
-  "an engine with the settings %j is supported",
+  "a Docker Desktop engine with the setting overrides %j passes the lab's check for a supported engine",
   async (given) => {
     await expect(requireSupportedEngine(engine(given))).resolves.toBeUndefined();
   },
@@ -50,15 +50,18 @@ test.each([
   ["no-memory-cgroup", "Docker Desktop", { info: { MemoryLimit: false } }],
   ["memory", "1.9 GiB", { info: { MemTotal: 1.9 * 2 ** 30 } }],
   ["emulated", "linux/amd64", { platform: "linux/amd64" }],
-])("an engine is refused as %s, and the message names %s", async (reason, name, given) => {
-  await expect(requireSupportedEngine(engine(given))).rejects.toMatchObject({
-    id: "unsupported-engine",
-    data: { reason },
-    message: expect.stringContaining(name),
-  });
-});
+])(
+  "an unsupported Docker engine is refused with the reason %s, and the error message mentions %s",
+  async (reason, name, given) => {
+    await expect(requireSupportedEngine(engine(given))).rejects.toMatchObject({
+      id: "unsupported-engine",
+      data: { reason },
+      message: expect.stringContaining(name),
+    });
+  },
+);
 
-test("the current context replaces inherited Docker variables", () => {
+test("the current Docker context sets DOCKER_HOST and DOCKER_CERT_PATH, and clears inherited Docker environment variables", () => {
   const inherited = { DOCKER_CONTEXT: "desktop-linux", DOCKER_CERT_PATH: "/another" };
   expect({ ...inherited, ...readDockerContextVariables(engine({})) }).toEqual({ DOCKER_HOST: SOCKET });
   expect(readDockerContextVariables(engine({ TLSMaterial: { docker: ["ca.pem"] } }))).toMatchObject({

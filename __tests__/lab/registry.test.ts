@@ -81,7 +81,7 @@ test("an image is pushed again only if the registry lost it or it was rebuilt", 
   );
 });
 
-test("an image that was not built is named, and the lock file stays as it was", async () => {
+test("pushing fails with the name and build command of an image that was never built, and the image lock file is unchanged", async () => {
   const before = readFileSync(environment.images.lockFile, "utf8");
   await expect(
     registry({ ...lab.sources, backend: "gvfx-lab/missing:lab" }).distribute(() => undefined),
@@ -97,7 +97,7 @@ test("missing official images are listed all at once, with how to obtain them", 
   ).rejects.toThrow(/^2 .*: postgres:missing, haproxy:missing\n.*docker load/);
 });
 
-test("an environment without its own lock file is refused, because the committed one would be overwritten", () => {
+test("the lab registry refuses an environment without images.lockFile, because a push would overwrite the committed image lock file", () => {
   expect(() => new LabRegistry({ ...base, images: { ...base.images, lockFile: undefined } }, lab)).toThrow(
     /images\.lockFile/,
   );

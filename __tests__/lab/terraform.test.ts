@@ -28,7 +28,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-test("every apply has its own process group, which the terminal's signals do not reach", async () => {
+test("every terraform apply runs in its own process group, so that Ctrl-C in the terminal does not reach it", async () => {
   const terraform = new Terraform(loadEnvironment("lab"));
   await terraform.apply("lab");
   await terraform.apply("lab", { replace: ["nomad_job.one"] });

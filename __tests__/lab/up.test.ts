@@ -16,7 +16,7 @@ import { environment as production } from "../jobs/support/example-environment";
 const environment = loadEnvironment("lab");
 const lab = environment.lab!;
 
-describe("steps", () => {
+describe("the steps of lab up", () => {
   const plain = (steps: ProcedureStepSequence) => {
     const lines: string[] = [];
     return { lines, done: runProcedure({ steps }, { reporter: createLogReporter((line) => void lines.push(line)) }) };
@@ -31,7 +31,7 @@ describe("steps", () => {
     },
   });
 
-  test("run in sequence, groups run concurrently, and each is timed", async () => {
+  test("steps run in order, the branches of a parallel group run concurrently, and each step's duration is logged", async () => {
     const order: string[] = [];
     const later = () => new Promise<void>((done) => setTimeout(done, 20));
     const { lines, done } = plain([
@@ -44,7 +44,7 @@ describe("steps", () => {
     expect(lines.at(-1)).toMatch(/^\[ +0 s\] d: 3 things \(0\.0 s\)$/);
   });
 
-  test("stop after an error once the concurrent steps have ended, and no later step begins", async () => {
+  test("when a step fails, the steps running in parallel finish, no later step starts, and the error is rethrown", async () => {
     const order: string[] = [];
     const fails = async () => {
       throw new Error("broken");
@@ -65,8 +65,8 @@ describe("steps", () => {
   });
 });
 
-describe("a program that fails", () => {
-  test("is reported with its exit status and the end of its output", async () => {
+describe("running an external program", () => {
+  test("a program that fails is reported with its exit status and the end of its output, unless that status is listed as accepted", async () => {
     await expect(run("sh", ["-c", "echo one; echo two >&2; exit 3"])).rejects.toThrow(
       /\(3\):\n( {2}one\n {2}two| {2}two\n {2}one)/,
     );
@@ -74,7 +74,7 @@ describe("a program that fails", () => {
     await expect(run("sh", ["-c", "exit 2"], { accept: [0, 2] })).resolves.toMatchObject({ status: 2 });
   });
 
-  test("has its own process group if an interrupt must not reach it", async () => {
+  test("the program gets its own process group only with the ownGroup option, which shields it from Ctrl-C", async () => {
     const leads = async (ownGroup: boolean) => {
       const [pid, group] = (await run("sh", ["-c", "echo $$; ps -o pgid= -p $$"], { ownGroup })).output
         .trim()
@@ -84,7 +84,7 @@ describe("a program that fails", () => {
     expect([await leads(true), await leads(false)]).toEqual([true, false]);
   });
 
-  test("because it is missing is named in the error", async () => {
+  test("a program that is not in PATH fails with an error that names it", async () => {
     await expect(run("gvfx-no-such-program", [])).rejects.toThrow(/^gvfx-no-such-program .* PATH/);
   });
 });
@@ -114,7 +114,7 @@ describe("secrets of the lab", () => {
   });
 });
 
-test("the operator pushes to the registry's port on loopback, and nodes pull by its address", () => {
+test("images are pushed to the lab registry's published port on 127.0.0.1, and an error names lab.published if there is none", () => {
   expect(toLoopbackRepository(environment.images.backend, environment.images.registry, lab)).toBe(
     "127.0.0.1:15000/tv-goldviewfx-backend",
   );
@@ -123,8 +123,8 @@ test("the operator pushes to the registry's port on loopback, and nodes pull by 
   );
 });
 
-describe("the real app", () => {
-  test("replaces the named doubles, or all three", () => {
+describe("running the real app in the lab, from the checkout in GVFX_APP_SOURCE", () => {
+  test("images built from the checkout replace the doubles that GVFX_APP_IMAGES lists, or all of the app's doubles if it is unset", () => {
     expect(readAppCheckoutSettings({})).toBeUndefined();
     expect(
       selectLocalImagesToPush(
@@ -147,7 +147,7 @@ describe("the real app", () => {
     );
   });
 
-  test("the real Convex runs the functions of a checkout", () => {
+  test("GVFX_LAB_CONVEX=official selects the real Convex image, and is refused without an app checkout to supply its functions", () => {
     expect(() => readAppCheckoutSettings({ GVFX_LAB_CONVEX: "official" })).toThrow(problem("convex-without-app"));
     const source = readAppCheckoutSettings({
       GVFX_APP_SOURCE: "/src/app",
@@ -161,7 +161,7 @@ describe("the real app", () => {
     expect(formatLabComponentsTable(lab, source)).toMatch(/Convex +real .*\/src\/app$/m);
   });
 
-  test("the parts table lists exactly the parts built from source as real", () => {
+  test("the printed table of lab components marks the services built from the checkout as real, and the others as doubles", () => {
     const said = formatLabComponentsTable(
       lab,
       readAppCheckoutSettings({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }),
@@ -176,7 +176,7 @@ test("requireLab refuses an environment that is not a lab, such as production", 
   expect(() => requireLab(production)).toThrow(/"production"/);
 });
 
-test("timings are a Markdown table", () => {
+test("the durations of the lab up steps are formatted as a Markdown table", () => {
   expect(formatStepTimingsTable([{ title: "lab", seconds: 12.34 }])).toBe(
     "| step | seconds |\n|---|---|\n| lab | 12.3 |",
   );

@@ -7,7 +7,7 @@ test.each([
   expect(() => prepareSecretValue("KEY", value)).toThrow(expect.objectContaining({ id: "secret-not-deliverable" }));
 });
 
-test("stores any other value unchanged", () => {
+test("a secret value with quotes, a newline and 60,000 characters is stored unchanged", () => {
   const value = ` "\${a}"\n${"x".repeat(60_000)}`;
   expect(prepareSecretValue("KEY", value)).toBe(value);
 });

@@ -66,7 +66,7 @@ describeUnless(missingProgram("vault"), "declared secrets in Vault", () => {
   });
   afterAll(() => server.stop());
 
-  test("an optional secret blocks neither a deploy nor its template, unless it is soft-deleted", async () => {
+  test("an optional secret that was never set blocks neither a deploy nor the job's template; a soft-deleted one is reported as missing", async () => {
     expect([await lacked(), render()]).toEqual([[], ""]);
     await secrets(["put", "HOOK_KEY", "--file", "-"]);
     expect([await lacked(), render()]).toEqual([[], 'HOOK_KEY="a stored value"']);
@@ -74,7 +74,7 @@ describeUnless(missingProgram("vault"), "declared secrets in Vault", () => {
     expect(await lacked()).toEqual(["gvfx-api lacks HOOK_KEY"]);
   });
 
-  test("the operator's token finds undeclared paths and fields, and the printed commands remove them", async () => {
+  test("secrets check finds undeclared Vault paths and fields with the operator's token, and the commands that it prints remove them", async () => {
     vault("kv", "put", "gvfx/app/declared/OLD", "OLD=first-value");
     vault("kv", "put", "gvfx/with space", "A=second-value");
     vault("kv", "patch", "gvfx/ops/backup", "STRAY=third-value", "BACKUP_KEY_BEFORE=fourth-value");
@@ -100,7 +100,7 @@ describeUnless(missingProgram("vault"), "declared secrets in Vault", () => {
     ]);
   });
 
-  test("a failure is shown with Vault's reason", async () => {
+  test("when Vault is sealed, secrets check exits 2 and shows Vault's error message", async () => {
     vault("operator", "seal");
     expect(await secrets(["check"])).toEqual({ status: 2, output: expect.stringContaining("Vault is sealed") });
   });

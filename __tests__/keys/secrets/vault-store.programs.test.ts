@@ -51,7 +51,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     },
   );
 
-  test("foundation's operator policy suffices, with ~/.vault-token, VAULT_CAPATH and a trailing slash", async () => {
+  test("secrets put works with only the operator policy, a token in ~/.vault-token, VAULT_CAPATH, and an address with trailing slashes", async () => {
     const { policy } = all(resource, "vault_policy").find(({ name }) => String(name).endsWith("operator"))!;
     vault(["policy", "write", "operator", "-"], String(policy));
     const home = join(server.folder, "home");
@@ -63,7 +63,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     expect(await value(env, "ALERT_TOKEN")).toBe("by-login");
   });
 
-  test("an expired token is reported once, and blocks only the deploy of foundation", async () => {
+  test("an expired Vault token gives one short error in secrets check, and fails the pre-deploy check of only the foundation stack", async () => {
     const VAULT_TOKEN = vault(["token", "create", "-ttl=1s", "-field=token"]);
     await pause(1_500);
     const { status, output } = await secrets(using("gvfx"), ["check"], { VAULT_TOKEN });
@@ -83,7 +83,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     expect(await value(using("team/kv"), "BINGX_API_KEY")).toBe(expected);
   });
 
-  test("nothing is written to a version 1 mount", async () => {
+  test("writing a secret to a KV version 1 mount is refused, and the mount is unchanged", async () => {
     const store = connect(using("old"), server.variables).secrets("write");
     await expect(store.write("app/api", { A: "b" }, undefined)).rejects.toThrow(
       problem("vault-mount", { mount: "old" }),
@@ -92,7 +92,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     expect(JSON.parse(vault(["kv", "list", "-format=json", "old"]))).toEqual(["bingx"]);
   });
 
-  test("a write over a newer version is refused", async () => {
+  test("a write that expects a new secret is refused as a conflict if the secret already exists", async () => {
     const store = connect(using("gvfx"), server.variables).secrets("write");
     await store.write("app/api", { A: "first" }, undefined);
     const conflict = problem("secret-conflict", { path: "gvfx/app/api" });
@@ -110,7 +110,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     ["a path below a mount", "secret/gvfx", { existingKvMount: true }, true],
     ["an existing login", "gvfx", { authPath: "theirs" }, true],
   ])(
-    "the check before foundation's deploy refuses only conflicting Vault paths: %s",
+    "before the foundation stack is deployed, its Vault mount and auth paths are refused only if they conflict with existing ones (case: %s)",
     async (_, kvMount, more, refused) => {
       const outcome = await refuseVaultConflicts(connect(using(kvMount, more), server.variables)).catch(
         (error) => error,

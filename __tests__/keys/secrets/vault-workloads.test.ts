@@ -24,7 +24,7 @@ test("declares one KV version 2 mount, with prevent_destroy in a protected envir
   ).toEqual({ prevent_destroy: false });
 });
 
-test("the login fetches keys through the DNS name of the healthy servers, trusts Nomad's CA, and has no default role", () => {
+test("Vault's JWT auth method fetches its JWKS from the Nomad servers' Consul DNS name, trusts Nomad's CA, and has no default role", () => {
   const login = named(resource, "vault_jwt_auth_backend", "jwt-nomad", "path");
   expect(login).toMatchObject({
     type: "jwt",
@@ -67,14 +67,17 @@ test.each(jobsWithSecrets())("the role of %s is bound to that job, and reads onl
   );
 });
 
-test.each(JOB_KEYS)("the tasks of %s name the role of their own job, and read what it grants", (key) => {
-  const job = renderJob(JOB_BUILDERS[key](production, pinned));
-  const roles = job.TaskGroups[0].Tasks.flatMap((task) => (task.Vault ? [task.Vault.Role] : []));
-  expect(new Set(roles)).toEqual(new Set(roles.length > 0 ? [vaultRole("gvfx", JOBS[key])] : []));
-  const read = [...JSON.stringify(job).matchAll(/with secret \\+"([^"\\]+)\\+"/g)].map(([, path]) => path);
-  expect(read.length > 0).toBe(jobsWithSecrets().includes(JOBS[key]));
-  expect(secretPathsFor(JOBS[key]).map((path) => `gvfx/data/${path}`)).toEqual(expect.arrayContaining(read));
-});
+test.each(JOB_KEYS)(
+  "the tasks of the job %s use only that job's Vault role, and read only secret paths that the role grants",
+  (key) => {
+    const job = renderJob(JOB_BUILDERS[key](production, pinned));
+    const roles = job.TaskGroups[0].Tasks.flatMap((task) => (task.Vault ? [task.Vault.Role] : []));
+    expect(new Set(roles)).toEqual(new Set(roles.length > 0 ? [vaultRole("gvfx", JOBS[key])] : []));
+    const read = [...JSON.stringify(job).matchAll(/with secret \\+"([^"\\]+)\\+"/g)].map(([, path]) => path);
+    expect(read.length > 0).toBe(jobsWithSecrets().includes(JOBS[key]));
+    expect(secretPathsFor(JOBS[key]).map((path) => `gvfx/data/${path}`)).toEqual(expect.arrayContaining(read));
+  },
+);
 
 describe("the check that Vault grants nothing beyond the secret catalog", () => {
   test("passes for the unmodified production and staging environments", () => {
@@ -133,14 +136,14 @@ describe("the check that Vault grants nothing beyond the secret catalog", () => 
       (r) => delete (role(r, JOBS.api).bound_claims as Record<string, string>).nomad_namespace,
       /not bound to namespace/,
     ],
-  ])("detects %s", (_, plant, breach) => {
+  ])("reports a violation when a Vault role or policy is modified to have this defect: %s", (_, plant, breach) => {
     const planted = structuredClone(resource);
     plant(planted);
     expect(vaultBreaches(planted, EXPECTED).join("\n")).toMatch(breach);
   });
 });
 
-test("the operator's policy writes every secret of the catalog by its exact path, deletes none, and is bound to nothing", () => {
+test("the operator's Vault policy can write each catalog secret by exact path, can delete none, and is attached to no job's role", () => {
   const policy = labelled(
     readPolicy(named(resource, "vault_policy", "gvfx-secrets-operator").policy as string),
     "path",
@@ -155,7 +158,7 @@ test("the operator's policy writes every secret of the catalog by its exact path
   expect(JSON.stringify(resource.vault_jwt_auth_backend_role)).not.toContain(operatorReference(resource).slice(2, -1));
 });
 
-test("another environment on the same Vault shares no mount, login or policy", () => {
+test("production and staging share no Vault mount, auth method or policy name, so they can use the same Vault", () => {
   const names = (r: Resources) => [
     ...all(r, "vault_policy").map((p) => p.name),
     ...all(r, "vault_mount").map((m) => m.path),

@@ -6,7 +6,7 @@ import { startApi } from "./support/api-double";
 const market = { market: { candles: [{ close: 1 }], lastPrice: 2 } };
 const DECIDE = "/agents/gold-rl-agent/runs/run-1/decisions";
 
-describe("authentication", () => {
+describe("authentication in the API double", () => {
   test.each(["/health", "/metrics"])("%s needs no token", async (path) => {
     expect((await startApi().call("GET", path, { headers: { authorization: "" } })).status).toBe(200);
   });
@@ -29,7 +29,7 @@ describe("authentication", () => {
   });
 });
 
-describe("identification", () => {
+describe("identification of the API double", () => {
   test("every response identifies the double and its version", async () => {
     const { call } = startApi();
     for (const path of ["/health", "/metrics", "/ops/alerts", "/no/such/path"]) {
@@ -45,7 +45,7 @@ describe("identification", () => {
   });
 });
 
-describe("a store that fails", () => {
+describe("the API double while its Convex database is down", () => {
   const zeros = { totals: { open: 0, healing: 0 }, open_events: [] };
   test.each([
     ["/ops/gaps/health", 200, zeros],
@@ -63,7 +63,7 @@ describe("a store that fails", () => {
     expect(await call("GET", path)).toMatchObject({ status, body });
   });
 
-  test("stops an order before it reaches the exchange", async () => {
+  test("a trading decision returns 500, and no order reaches the exchange", async () => {
     const { call, store, exchange } = startApi();
     store.down = true;
     expect((await call("POST", DECIDE, { body: market })).status).toBe(500);
@@ -71,8 +71,8 @@ describe("a store that fails", () => {
   });
 });
 
-describe("reads", () => {
-  test("gaps that are not resolved are summed up by pair and source", async () => {
+describe("read endpoints of the API double", () => {
+  test("/ops/gaps/health counts unresolved market data gaps by pair and by source", async () => {
     const { call, store } = startApi();
     const event = (pair: string, status: string, detected_at: string) => ({
       id: pair,
@@ -104,7 +104,7 @@ describe("reads", () => {
     expect((await call("GET", "/ops/gaps/health?pair=NO-SUCH")).body).toEqual({ error: "Invalid pair" });
   });
 
-  test("sources are ok when fresh or never seen, and stale otherwise", async () => {
+  test("/data-sources/status reports a data source as stale if its last data is old, and as ok if it is recent or there is none yet", async () => {
     const { call, store } = startApi();
     const seen = (source_type: string, ageMs: number) => ({
       pair: "BTC-USDT",
@@ -120,7 +120,7 @@ describe("reads", () => {
   });
 });
 
-describe("orders", () => {
+describe("orders placed by the API double", () => {
   test("a decision places one order at the exchange, under the client order id in the response", async () => {
     const { call, store, exchange } = startApi();
     const { status, body } = await call("POST", DECIDE, { body: market });
@@ -172,7 +172,7 @@ describe("orders", () => {
     expect((await call("POST", close)).status).toBe(500);
   });
 
-  test("a test decision is counted at the exchange, but leaves neither a trade nor a position", async () => {
+  test("a trading decision with test: true sends a test order to the exchange, and creates neither a trade nor a position", async () => {
     const { call, store, exchange } = startApi();
     expect((await call("POST", DECIDE, { body: { ...market, test: true } })).status).toBe(200);
     expect(exchange.orders.report().orders).toMatchObject([{ status: "TESTED" }]);
@@ -189,7 +189,7 @@ describe("orders", () => {
     expect(store.table("trades")).toMatchObject([{ status: "rejected" }]);
   });
 
-  test("reconciling settles an order whose response was lost", async () => {
+  test("/ops/trading/reconcile marks an order as filled when the exchange filled it but its response was lost", async () => {
     const { call, store } = startApi();
     await call("POST", DECIDE, { body: market });
     Object.assign(store.table("trade_executions")[0], {
@@ -204,8 +204,8 @@ describe("orders", () => {
   });
 });
 
-describe("backfills", () => {
-  test("respond once everything is written, in bounded batches", async () => {
+describe("market data backfills through the API double", () => {
+  test("a backfill fetches no more history than max_batches allows, and responds only after all rows are written", async () => {
     const { call, store } = startApi();
     const { status, body } = await call("POST", "/ingestion/bingx/backfill", {
       body: { pairs: ["btc-usdt"], max_batches: 2 },
@@ -221,7 +221,7 @@ describe("backfills", () => {
     );
   });
 
-  test("do nothing and return an empty list while another one is running", async () => {
+  test("a backfill writes nothing and returns an empty list while another backfill is running", async () => {
     const { call, store } = startApi();
     store.table("ingestion_runs").push({ id: "other", feed: "__bingx_cycle_lock__", status: "running" });
     expect(await call("POST", "/ingestion/bingx/backfill", { body: { pairs: ["BTC-USDT"] } })).toMatchObject({
@@ -232,7 +232,7 @@ describe("backfills", () => {
   });
 
   test.each([[{ pairs: ["NO-SUCH"] }], [{ pairs: "BTC-USDT" }], [{ max_batches: 0 }]])(
-    "%j is refused",
+    "a backfill request with the invalid body %j returns 400",
     async (body) => {
       expect((await startApi().call("POST", "/ingestion/bingx/backfill", { body })).status).toBe(400);
     },
@@ -249,8 +249,8 @@ test("training sends the period's candles to the RL service, and returns the res
   expect((trainings[0].dataset_features as unknown[]).length).toBe(61);
 });
 
-describe("duplicate requests", () => {
-  test("are counted over all instances, at the exchange", async () => {
+describe("detection of duplicate requests to the API double", () => {
+  test("a request id that two API instances receive is reported as a duplicate by the exchange double, which counts for all instances", async () => {
     const exchange = new ExchangeDouble(() => []);
     const [first, second] = [startApi({}, exchange), startApi({}, exchange)];
     expect((await first.call("POST", "/lab/echo", { body: { id: "load-1" } })).body).toMatchObject({
@@ -266,7 +266,7 @@ describe("duplicate requests", () => {
     ]);
   });
 
-  test("are not reported for reads, which also have ids and may be repeated", async () => {
+  test("a GET that is repeated with the same request id is not reported as a duplicate", async () => {
     const { call, exchange } = startApi();
     for (let i = 0; i < 2; i++) await call("GET", "/ops/alerts", { headers: { "x-request-id": "r" } });
     expect(exchange.ids.report()).toMatchObject({ received: 0 });
@@ -277,14 +277,14 @@ describe("duplicate requests", () => {
   });
 });
 
-describe("images that misbehave on purpose", () => {
-  test("unhealthy: /health always fails, and other routes work", async () => {
+describe("the API double with a fault injected by LAB_FAULT", () => {
+  test("with LAB_FAULT=unhealthy, /health returns 503 while other routes work", async () => {
     const { call } = startApi({ LAB_FAULT: "unhealthy" });
     expect((await call("GET", "/health")).status).toBe(503);
     expect((await call("GET", "/ops/alerts")).status).toBe(200);
   });
 
-  test("half: healthy for 20 s, then every second request fails, including /health", async () => {
+  test("with LAB_FAULT=half, all requests succeed for the first 20 s, then every second one fails, including /health", async () => {
     const api = startApi({ LAB_FAULT: "half" });
     const statuses = async () => [
       (await api.call("GET", "/health")).status,

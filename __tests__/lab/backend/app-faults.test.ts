@@ -40,7 +40,7 @@ async function fetchCandle(time: string) {
   return rows.find(({ open_time }) => open_time === at(time))!;
 }
 
-test("a streamed candle overwrites the previous minute's row, and no poll repairs it", async () => {
+test("the worker double reproduces the app's bug: a streamed candle overwrites the previous minute's row, and polling never repairs it", async () => {
   const worker = startWorker();
   await worker.run(30);
   worker.receive(KLINES);
@@ -50,7 +50,7 @@ test("a streamed candle overwrites the previous minute's row, and no poll repair
   expect((await fetchCandle("06:59")).open).not.toBe(open);
 });
 
-test("a candle that was polled while it formed stays truncated, across a restart too", async () => {
+test("the worker double reproduces the app's bug: a candle polled before its close keeps its partial volume, even after a restart", async () => {
   await startWorker().run(90);
   for (const run of store.table("ingestion_runs")) run.status = "failed";
   await startWorker().run(60);
@@ -62,16 +62,19 @@ test("a candle that was polled while it formed stays truncated, across a restart
 test.each([
   { missing: ["07:01"], healed: [] },
   { missing: ["07:01", "07:02"], healed: ["07:01", "07:02"] },
-])("with the candles $missing missing, the worker backfills $healed", async ({ missing, healed }) => {
-  const worker = startWorker();
-  await worker.run(5);
-  clock.now += (missing.length + 2) * 60_000;
-  worker.receive(KLINES);
-  await worker.run(10);
-  expect(missing.filter(findCandle)).toEqual(healed);
-});
+])(
+  "the worker double backfills only gaps longer than one candle: with $missing missing, it backfills $healed",
+  async ({ missing, healed }) => {
+    const worker = startWorker();
+    await worker.run(5);
+    clock.now += (missing.length + 2) * 60_000;
+    worker.receive(KLINES);
+    await worker.run(10);
+    expect(missing.filter(findCandle)).toEqual(healed);
+  },
+);
 
-test("a gap that the exchange cannot fill does not hold back newer candles", async () => {
+test("when the exchange returns no candles for a gap, the worker double still stores the candles after the gap", async () => {
   const worker = startWorker();
   await worker.run(5);
   clock.now += 5 * 60_000;
@@ -84,7 +87,7 @@ test("a gap that the exchange cannot fill does not hold back newer candles", asy
   expect(["07:01", "07:04", "07:05"].filter(findCandle)).toEqual(["07:04", "07:05"]);
 });
 
-describe("a funding settlement", () => {
+describe("a newly settled funding rate, in the doubles of the app", () => {
   async function runAcrossSettlement(worker: Worker): Promise<string> {
     await worker.run(15);
     expect(await newestFunding()).toBe(at("00:00"));
@@ -94,7 +97,7 @@ describe("a funding settlement", () => {
     return newestFunding();
   }
 
-  test("is not stored, because the worker requests only rates before its oldest", async () => {
+  test("is not stored by default, because the worker requests only rates older than its oldest stored one", async () => {
     const worker = startWorker();
     expect(await runAcrossSettlement(worker)).toBe(at("00:00"));
     const oldest = Date.parse(await store.query("bingx_funding_rates:earliestTime", { pair: PAIR }));
@@ -104,7 +107,7 @@ describe("a funding settlement", () => {
     ]);
   });
 
-  test("is stored if the exchange is queried without a time range, as with the preload", async () => {
+  test("is stored if the worker's request to the exchange has no time range, which is how the platform's preload script fixes the bug", async () => {
     const worker = startWorker();
     worker.redirect = (url) => {
       if (clock.now > Date.parse(at("08:00")))
@@ -118,7 +121,7 @@ describe("a funding settlement", () => {
     expect(await runAcrossSettlement(startWorker({ BINGX_MARKET_DATA_BACKFILL: "false" }))).toBe(at("08:00"));
   });
 
-  test("is not stored by the API's backfill, but by its refresh", async () => {
+  test("is stored by the API's refresh endpoint, but not by its backfill endpoint", async () => {
     const api = startApi();
     const old = "2025-01-01T00:00:00.000Z";
     api.store.table("bingx_funding_rates").push({ pair: PAIR, funding_time: old });
@@ -132,7 +135,7 @@ describe("a funding settlement", () => {
   });
 });
 
-test("trade frames are dropped, and polling stores every trade", async () => {
+test("the worker double discards trades from the WebSocket stream, as the app does, and stores every trade by REST polling", async () => {
   const worker = startWorker();
   worker.receive(`${PAIR}@trade`);
   await worker.ingestion.flush();

@@ -13,7 +13,7 @@ const fetcher = async (): Promise<Response> =>
   Response.json({ code: 0, data: [3, 2, 1, 0].map((minute) => ({ ...PRICES, time: Date.parse(at(minute)) })) });
 const WINDOW = { ...SERIES, startTime: at(0), endTime: at(3), maxBatches: 1, fetcher };
 
-test("the image has every function that the preload needs, at the app's path", async () => {
+test("the backend double's image exports every app function that the preload script imports, at the same module path as the app", async () => {
   const bundles = JSON.parse(readFileSync("lab/doubles/backend/bundle.json", "utf8")) as Record<string, string>;
   const functions: Record<string, unknown> = { ...createAppFunctions(settings, new MemoryStore()) };
   const load = async (module: string, name: string): Promise<unknown> => {
@@ -50,10 +50,13 @@ test("funding rates are stored and listed oldest first", async () => {
 test.each([
   { frame: "the exchange's", times: { T: Date.parse(at(5)) }, open: 4 },
   { frame: "a corrected", times: { t: Date.parse(at(5)), T: Date.parse(at(6)) }, open: 5 },
-])("the parser gives $frame kline frame of minute 5 the open time of minute $open", ({ times, open }) => {
-  const frame = { dataType: "BTC-USDT@kline_1m", data: [{ o: "1", h: "3", l: "1", c: "2", v: "4", ...times }] };
-  const app = createAppFunctions(settings, new MemoryStore());
-  expect(app.parseBingxWsMessage(JSON.stringify(frame), new Map([["1m", 60_000]]))).toMatchObject([
-    { kind: "kline", ...SERIES, open_time: at(open), close_time: at(open + 1), close: 2 },
-  ]);
-});
+])(
+  "parseBingxWsMessage, given $frame kline frame for minute 5, returns a candle that opens at minute $open",
+  ({ times, open }) => {
+    const frame = { dataType: "BTC-USDT@kline_1m", data: [{ o: "1", h: "3", l: "1", c: "2", v: "4", ...times }] };
+    const app = createAppFunctions(settings, new MemoryStore());
+    expect(app.parseBingxWsMessage(JSON.stringify(frame), new Map([["1m", 60_000]]))).toMatchObject([
+      { kind: "kline", ...SERIES, open_time: at(open), close_time: at(open + 1), close: 2 },
+    ]);
+  },
+);

@@ -83,7 +83,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
   }, 180_000);
   afterAll(() => engine.close(), 60_000);
 
-  test("the worker writes all pairs and feeds, by REST and stream", async () => {
+  test("the worker double stores market data for every pair and feed, using both REST and the exchange's WebSocket stream", async () => {
     await eventually(60, async () => {
       for (const feed of Object.keys(FEEDS) as Feed[])
         expect([feed, new Set((await table<{ pair: string }>(FEEDS[feed])).map((row) => row.pair)).size]).toEqual([
@@ -153,7 +153,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     api = second;
   });
 
-  test("replacing a killed worker leaves a gap but no overlap, and loses no trade", async () => {
+  test("when a killed worker is replaced, the ingestion runs show a gap but no overlap, and no trade is missing", async () => {
     await engine.kill("worker-a", "SIGKILL");
     await new Promise((done) => setTimeout(done, 5_000));
     // Ends the running runs, as the lease program does for the next holder.
@@ -178,7 +178,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     });
   }, 130_000);
 
-  test("two concurrent workers overlap in every feed, and order books are duplicated", async () => {
+  test("two workers running at once are detected as overlapping in every feed, and write duplicate order book snapshots", async () => {
     await startWorker("worker-c");
     await eventually(60, async () => {
       expect(new Set(findIngestionOverlaps(await runs()).map(({ series }) => series.split("/")[2]))).toEqual(
@@ -218,7 +218,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     }
   }, 120_000);
 
-  test("the unhealthy and half-healthy images fail their health checks", async () => {
+  test("/health always fails with LAB_FAULT=unhealthy, and fails every second time after a healthy start with LAB_FAULT=half", async () => {
     const [unhealthy, half] = [
       await startApi("unhealthy", { LAB_FAULT: "unhealthy" }),
       await startApi("half", { LAB_FAULT: "half" }),

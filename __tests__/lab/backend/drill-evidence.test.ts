@@ -8,11 +8,11 @@ import { readBackendSettings, findEnvViolations } from "../../../lab/doubles/bac
 import { parseHeartbeatTicks } from "../../../scripts/drill/analysis-ticks";
 import { MINIMAL_ENV } from "./support/api-double";
 
-describe("ticks", () => {
+describe("the worker double's heartbeat log", () => {
   const folder = mkdtempSync(join(tmpdir(), "ticks-"));
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test("are written to disk at once, in the drill's format; an existing file is appended to", () => {
+  test("each heartbeat is written to disk immediately in the format that drills parse, and an existing log file is appended to", () => {
     let now = 1_000.5;
     const log = () =>
       new HeartbeatTickLog(
@@ -40,13 +40,13 @@ describe("ticks", () => {
     ).toEqual([1_000.5, 1_100.25]);
   });
 
-  test("go to the configured location, else to the allocation's shared folder, else nowhere", () => {
+  test("is kept in LAB_TICK_FOLDER if that is set, else in the Nomad allocation's data folder, and is disabled if neither is set", () => {
     expect(heartbeatLogFolder({ LAB_TICK_FOLDER: "/t", NOMAD_ALLOC_DIR: "/alloc" })).toBe("/t");
     expect(heartbeatLogFolder({ NOMAD_ALLOC_DIR: "/alloc" })).toBe("/alloc/data");
     expect(heartbeatLogFolder({})).toBeUndefined();
   });
 
-  test("fail for a missing folder, without ending the worker", () =>
+  test("throws ENOENT when it is created in a folder that does not exist", () =>
     expect(
       () =>
         new HeartbeatTickLog(
@@ -59,7 +59,7 @@ describe("ticks", () => {
     ).toThrow(/ENOENT/));
 });
 
-describe("orders of the worker", () => {
+describe("the worker double's periodic test orders", () => {
   class Market {
     readonly placed: string[] = [];
     broken = false;
@@ -80,7 +80,7 @@ describe("orders of the worker", () => {
     expect(market.placed).toEqual(["worker-gvfx-worker-6", "worker-gvfx-worker-7", "worker-gvfx-worker-8"]);
   });
 
-  test("two workers of a job place the same order; a failed order is not retried", async () => {
+  test("two workers of one job use the same client order id in the same second, and a failed order is not retried", async () => {
     clock.ms = 5_900;
     const market = new Market();
     const [a, b] = [orders(market), orders(market)];
@@ -97,7 +97,7 @@ describe("orders of the worker", () => {
   });
 });
 
-test("LAB_SINK=none turns the worker's sink off, and an unknown sink is refused", () => {
+test("LAB_SINK=none turns off the worker double's database writes, and any other LAB_SINK value is refused", () => {
   expect(readBackendSettings("worker", { ...MINIMAL_ENV, LAB_SINK: "none" }).sink).toBe("none");
   expect(readBackendSettings("worker", MINIMAL_ENV).sink).toBe("convex");
   expect(findEnvViolations("worker", { ...MINIMAL_ENV, LAB_SINK: "file" })).toEqual([

@@ -32,7 +32,7 @@ test("consecutive runs of one worker have no overlaps, duplicates or gaps", () =
   ]);
 });
 
-test("two concurrent workers: one overlap that spans all the affected runs, and duplicates", () => {
+test("interleaved ingestion runs of two workers are reported as one continuous overlap, and as duplicate runs", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("b", 7, 17), run("b", 17, 30)];
   expect(findIngestionOverlaps(runs)).toEqual([
     { series: "bingx/-/ticker/all pairs", instances: ["a", "b"], from: at(7), to: at(20), ms: 13_000 },
@@ -40,7 +40,7 @@ test("two concurrent workers: one overlap that spans all the affected runs, and 
   expect(findDuplicateIngestionRuns(runs)).toHaveLength(3);
 });
 
-test("each feed, source and pair is a separate series", () => {
+test("concurrent ingestion runs do not count as overlapping if their feed, source or pair differs", () => {
   expect(
     findIngestionOverlaps([
       run("a", 0, 10),
@@ -51,7 +51,7 @@ test("each feed, source and pair is a separate series", () => {
   ).toEqual([]);
 });
 
-test("a killed worker's run ends at its last progress, even if a later end was written over it", () => {
+test("a killed worker's ingestion run counts as ended at its last heartbeat, even if a timeout later recorded a later finish time", () => {
   const killed = run("a", 0, null, { last_tick_at: at(4) });
   const ended = { ...killed, status: "failed", finished_at: at(1800), error_summary: "timeout" };
   for (const left of [killed, ended]) {
@@ -64,7 +64,7 @@ test("a killed worker's run ends at its last progress, even if a later end was w
   }
 });
 
-test("a pause inside a run is a gap as well", () => {
+test("a pause inside one ingestion run is reported as a gap if it exceeds the threshold", () => {
   expect(findIngestionGaps([run("a", 0, 10, { max_pause_ms: 3_000 })], 2_000)).toMatchObject([
     { ms: 3_000, where: "inside" },
   ]);
@@ -120,7 +120,7 @@ function bySecond(runs: readonly IngestionRun[]): Set<string>[] {
   );
 }
 
-test("overlaps and gaps match a second-by-second scan", () => {
+test("for random ingestion runs, the computed overlaps and gaps match a brute-force, second-by-second scan", () => {
   fc.assert(
     fc.property(anyRuns, (runs) => {
       const seconds = bySecond(runs);

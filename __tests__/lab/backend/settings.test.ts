@@ -13,7 +13,7 @@ import {
 } from "../../../lab/doubles/backend/pairs";
 import { MINIMAL_ENV } from "./support/api-double";
 
-test("reports all errors at once, by key and without values", () => {
+test("the backend double reports all invalid environment variables at once, by name and without their values", () => {
   const errors = findEnvViolations("worker", {
     NODE_ENV: "production",
     BINGX_WS_URL: "hunter2",
@@ -38,13 +38,13 @@ test("reports all errors at once, by key and without values", () => {
   expect(errors.join("\n")).not.toMatch(/hunter2|soon|loud/);
 });
 
-test("redacting a value that occurs in the explanation does not hide the explanation", () => {
+test("an environment variable's error message stays readable when the redacted value (here 'is') is also a word of the message", () => {
   expect(findEnvViolations("api", { ...MINIMAL_ENV, PORT: "is" }).join()).toMatch(
     /^PORT is set to something, which is not of kind int; use a whole number/,
   );
 });
 
-test("the jobs' environment variables are sufficient", () => {
+test("the environment variables that the API and worker jobs set pass the backend double's validation", () => {
   const production = {
     NODE_ENV: "production",
     DISABLE_TEST_DATA_IN_DB: "true",
@@ -62,7 +62,7 @@ test("the jobs' environment variables are sufficient", () => {
   expect(findEnvViolations("worker", { ...production, BINGX_WS_ENABLED: "true", METRICS_PORT: "9464" })).toEqual([]);
 });
 
-test("keys that are absent have the app's defaults", () => {
+test("unset environment variables get the same defaults in the backend double as in the app", () => {
   expect(readBackendSettings("worker", MINIMAL_ENV)).toMatchObject({
     pairs: allPairs(DEFAULT_CATALOG),
     webSocket: { enabled: true, flushMs: 1000, depthLevel: 5 },
@@ -98,6 +98,6 @@ test("pairs are parsed and mapped to exchange symbols as in the app", () => {
   expect(groupPairsBySymbol(["Gold-USDT", "XAUTUSDT"])).toEqual(new Map([["XAUT-USDT", ["Gold-USDT", "XAUTUSDT"]]]));
 });
 
-test("two processes of one container have different names", () => {
+test("generated process names differ even for the same hostname and PID", () => {
   expect(new Set(Array.from({ length: 20 }, () => createUniqueProcessName("host", 7))).size).toBeGreaterThan(1);
 });

@@ -17,7 +17,7 @@ import { RUN_TIMEOUT_MS, settings, Worker } from "./support/worker-double";
 const runsOf = (store: MemoryStore) => store.table("ingestion_runs") as unknown as IngestionRun[];
 const clockAt = () => ({ now: Date.parse("2026-01-01T00:00:00.000Z") });
 
-test("every pair and feed has rows after one cycle, using REST only", async () => {
+test("after one REST polling cycle, the worker double has stored rows for every pair in every market data table", async () => {
   const store = new MemoryStore();
   const worker = new Worker(store, "a", clockAt());
   await worker.run(Math.ceil(worker.cycle.length / 10) + 3);
@@ -33,7 +33,7 @@ test("every pair and feed has rows after one cycle, using REST only", async () =
     expect([table, new Set(store.table(table).map((row) => row.pair)).size]).toEqual([table, 9]);
 });
 
-test("ingestion runs leave no gaps: each feed gets one run per ten seconds, which names its process", async () => {
+test("the worker double records one ingestion run per feed every ten seconds, tagged with its process name, without gaps or overlaps", async () => {
   const store = new MemoryStore();
   await new Worker(store, "a", clockAt()).run(35);
   const runs = runsOf(store);
@@ -47,7 +47,7 @@ test("ingestion runs leave no gaps: each feed gets one run per ten seconds, whic
   ]);
 });
 
-test("a killed worker's runs block the next worker until they are ended; it then fetches the missed trades", async () => {
+test("a killed worker's unfinished ingestion runs block its successor until they are marked failed; it then fetches the missed trades", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   await new Worker(store, "a", clock).run(14);
@@ -69,7 +69,7 @@ test("a killed worker's runs block the next worker until they are ended; it then
   expect(new Set(trades).size).toBe(Math.max(...trades) - Math.min(...trades) + 1);
 });
 
-test("a worker fetches the candles that a blocked worker skipped before it streamed newer ones", async () => {
+test("a new worker backfills the missing candles even though an earlier worker, unable to poll, stored newer ones from the stream", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const candles = () => store.table("bingx_candles").filter(({ pair }) => pair === "BTC-USDT");
@@ -87,7 +87,7 @@ test("a worker fetches the candles that a blocked worker skipped before it strea
   expect(["00:01", "00:02", "00:03"].filter((minute) => !minutes().has(minute))).toEqual([]);
 });
 
-test("a second worker starts no ingestion run during the first one's, but the lab still detects the overlap", async () => {
+test("a second worker that is blocked by the first one's ingestion runs but still reads the stream is detected as an overlap", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const [first, second] = [new Worker(store, "a", clock), new Worker(store, "b", clock)];
@@ -104,7 +104,7 @@ test("a second worker starts no ingestion run during the first one's, but the la
   expect(findDuplicateIngestionRuns(runsOf(store)).length).toBeGreaterThan(0);
 });
 
-test("a worker whose run was stored, but whose response was lost, does not lock itself out", async () => {
+test("a worker whose startIfIdle call was committed but timed out is not blocked by the ingestion run that the call created", async () => {
   const store = new MemoryStore();
   const mutation = store.mutation.bind(store);
   jest.spyOn(store, "mutation").mockImplementationOnce(async (path, args) => {
@@ -117,7 +117,7 @@ test("a worker whose run was stored, but whose response was lost, does not lock 
   expect([worker.ingestion.mayPoll, runsOf(store).length]).toEqual([true, FEED_NAMES.length]);
 });
 
-test("a one-minute store outage loses no trade, and no order book is written twice", async () => {
+test("after a one-minute database outage, no trade is missing and no order book snapshot is stored twice", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const worker = new Worker(store, "a", clock);
@@ -137,7 +137,7 @@ test("a one-minute store outage loses no trade, and no order book is written twi
   expect(findIngestionGaps(runsOf(store), 2_000)).toEqual([]);
 });
 
-test("the run fails with an error when the exchange returns nothing", async () => {
+test("an ingestion run is recorded as failed when the exchange returns no data during it", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const ingestion = new IngestionWriter(
@@ -158,7 +158,7 @@ test("the run fails with an error when the exchange returns nothing", async () =
   expect(runsOf(store)[0]).toMatchObject({ error_summary: "nothing came from the exchange", max_pause_ms: 10_000 });
 });
 
-test("stream messages become rows for every pair of their symbol", () => {
+test("a stream message for an exchange symbol becomes one row for each pair that maps to that symbol", () => {
   const reader = new MarketStreamParser(settings.pairs, (pair) => (pair === "Gold-USDT" ? 4_000 : undefined));
   const now = Date.parse("2026-01-01T00:00:30.500Z");
   const arrived = Object.fromEntries(
@@ -203,7 +203,7 @@ test("two workers that listen to one stream write the very same order books, one
   expect(twice.map(({ count }) => count)).toEqual(Array(books.length / 2).fill(2));
 });
 
-test("metrics name the process and count what was written", async () => {
+test("the worker double's Prometheus metrics include its process name and the number of rows written per feed", async () => {
   const worker = new Worker(new MemoryStore(), "host/7/ab", clockAt());
   await worker.run(3);
   const text = formatWorkerMetrics("gvfx_", "host/7/ab", worker.ingestion);

@@ -7,7 +7,7 @@ import { breaker, engine, env, freshLab, activeFaults } from "./support/break-fi
 
 freshLab();
 
-describe("the commands", () => {
+describe("the lab break and lab heal commands", () => {
   const lines: string[] = [];
   const errorLines: string[] = [];
   const command = () => {
@@ -38,13 +38,13 @@ describe("the commands", () => {
     await says(["heal"], "nothing is broken");
   });
 
-  test("--for heals exactly what it broke, automatically", async () => {
+  test("lab break --for undoes its own fault when the time is up, and leaves other faults in place", async () => {
     await command()("break", "pause", "device");
     await says(["break", "pause", "openbao", "--for", "50ms"], "for a time");
     expect(activeFaults.read().map(({ name }) => name)).toEqual(["device"]);
   });
 
-  test("--for heals at once when interrupted", async () => {
+  test("lab break --for undoes its fault immediately on SIGINT, and exits 130", async () => {
     const running = command()("break", "pause", "openbao", "--for", "1h");
     while (!lines.some((line) => line.includes(" 1h"))) await new Promise((resolve) => setTimeout(resolve, 5));
     process.emit("SIGINT");
@@ -53,7 +53,7 @@ describe("the commands", () => {
     expect(process.exitCode).toBe(130);
   });
 
-  test("refuse invalid arguments", async () => {
+  test("lab break refuses an unknown fault name and an invalid --for duration", async () => {
     await expect(command()("break", "explode", "openbao")).rejects.toThrow(
       "Allowed choices are stop, kill, pause, partition, slow, restart",
     );
@@ -80,7 +80,7 @@ describe("the commands", () => {
     expect([engine.calls, activeFaults.read()]).toEqual([[], []]);
   });
 
-  test("heal reports what is still broken", async () => {
+  test("lab heal for one machine lists the faults that remain on other machines", async () => {
     await command()("break", "stop", "openbao", "device");
     await says(["heal", "device"], "another is still broken");
   });

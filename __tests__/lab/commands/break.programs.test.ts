@@ -135,7 +135,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     ).toBe("-P INPUT ACCEPT\n-P FORWARD ACCEPT\n-P OUTPUT ACCEPT");
   });
 
-  test("a partition between Nomad servers affects only their own ports", async () => {
+  test("partitioning nomad-servers blocks Nomad's server port between the servers, and leaves other ports reachable", async () => {
     await breaker.break("partition", ["nomad-servers"]);
     for (const from of names) {
       for (const to of names)
@@ -145,7 +145,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(reaches("server-1", "witness", 4647)).toBe(true);
   });
 
-  test("two partitions of one machine are healed separately", async () => {
+  test("healing a machine's full network partition leaves its separate nomad-servers partition in place", async () => {
     await breaker.break("partition", ["server-1"]);
     await breaker.break("partition", ["nomad-servers"]);
     await breaker.heal({ entries: breaker.activeFaults.read().filter(({ fault }) => fault === "partition") });
@@ -169,7 +169,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(breaker.activeFaults.read()).toEqual([]);
   });
 
-  test("a killed machine stays down until it is healed, and a restart repairs its network", async () => {
+  test("a killed machine stays down until it is healed, and restarting a partitioned machine removes the partition", async () => {
     await breaker.break("kill", ["server-2"]);
     expect((await new DockerClient().inspect([`${PREFIX}-server-2`]))[0].running).toBe(false);
     await breaker.heal();
@@ -182,7 +182,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(breaker.activeFaults.read()).toEqual([]);
   });
 
-  test("a slowed machine has the added delay, or the error says that the kernel does not support it", async () => {
+  test("the slow fault adds the requested network delay, or fails with an error that names the missing sch_netem kernel module", async () => {
     const timed = (): number =>
       Number(
         docker(
@@ -211,7 +211,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     expect(timed()).toBeLessThan(290);
   });
 
-  test("a missing container is reported as missing", async () => {
+  test("injecting a fault into a container that does not exist fails, and the error says to run npm run lab", async () => {
     const absent = new FaultInjector({
       engine: new DockerClient(),
       machines: [{ ...machines[0], container: `${PREFIX}-none` }],

@@ -22,7 +22,7 @@ describe("a node that is cut off from one cluster only", () => {
     ["cut-consul", "GVFX-CUT-CONSUL", "8300:8302", "4646:4648"],
     ["cut-nomad", "GVFX-CUT-NOMAD", "4646:4648", "8300:8302"],
   ] as const)(
-    "%s drops that cluster's ports to other machines, and heals by its own chain",
+    "the fault %s drops only that cluster's ports in a dedicated iptables chain, and healing deletes the chain",
     async (action, chain, dropped, kept) => {
       await breaker().break(action, ["server-2"]);
       expect(scripts()[0]).toContain(`-o "$device" -p tcp --dport ${dropped} -j DROP`);
@@ -38,19 +38,22 @@ describe("a node that is cut off from one cluster only", () => {
   test.each([
     ["crash-nomad", "nomad"],
     ["crash-consul", "consul"],
-  ] as const)("%s: an agent that is killed stays dead until it is healed", async (action, unit) => {
-    await breaker().break(action, ["server-2"]);
-    expect(engine.calls.at(-1)).toBe(
-      `exec gvfx-lab-server-2 sh -c systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${unit}`,
-    );
-    await breaker().heal();
-    expect(engine.calls.at(-1)).toBe(`exec gvfx-lab-server-2 systemctl start ${unit}`);
-    expect(activeFaults.read()).toEqual([]);
-  });
+  ] as const)(
+    "the fault %s kills the agent and stops its systemd unit, and healing starts the unit again",
+    async (action, unit) => {
+      await breaker().break(action, ["server-2"]);
+      expect(engine.calls.at(-1)).toBe(
+        `exec gvfx-lab-server-2 sh -c systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${unit}`,
+      );
+      await breaker().heal();
+      expect(engine.calls.at(-1)).toBe(`exec gvfx-lab-server-2 systemctl start ${unit}`);
+      expect(activeFaults.read()).toEqual([]);
+    },
+  );
 });
 
-describe("machines", () => {
-  test("are those of the environment, with their containers and ports", () => {
+describe("lab machines as fault targets", () => {
+  test("the list has every machine of the lab environment, with its container name, address and published ports", () => {
     expect(machines.map(({ name }) => name)).toEqual([
       "server-1",
       "server-2",
@@ -76,7 +79,7 @@ describe("machines", () => {
     ["kill", "kill", "start"],
     ["pause", "pause", "unpause"],
   ] as const)(
-    "%s is recorded in the ledger, and healed by the opposite engine command",
+    "the fault %s is recorded as active, and healing runs the opposite Docker command and removes the record",
     async (action, verb, opposite) => {
       await breaker().break(action, ["openbao"]);
       expect(engine.calls).toContain(`${verb} gvfx-lab-openbao`);
@@ -106,7 +109,7 @@ describe("machines", () => {
     expect(activeFaults.read()).toHaveLength(1);
   });
 
-  test("a machine that was started or removed by hand heals without a command", async () => {
+  test("healing a stopped machine that was already started or removed by hand clears its fault record without running docker start", async () => {
     await breaker().break("stop", ["openbao", "device"]);
     engine.set("gvfx-lab-openbao", { running: true });
     engine.remove("gvfx-lab-device");
@@ -115,7 +118,7 @@ describe("machines", () => {
     expect(activeFaults.read()).toEqual([]);
   });
 
-  test("only the faults that the engine accepted are recorded", async () => {
+  test("when Docker fails to stop one machine of a group, only the other machines are recorded as having the fault", async () => {
     engine.answers.set("stop gvfx-lab-consul-2", { status: 1, output: "", stderr: "no space left" });
     await expect(breaker().break("stop", ["consul"])).rejects.toThrow(
       /^consul-2: stopped .*: no space left\n.* lab heal$/,
@@ -123,14 +126,14 @@ describe("machines", () => {
     expect(activeFaults.read().map(({ name }) => name)).toEqual(["consul-1", "consul-3"]);
   });
 
-  test("what cannot be healed stays recorded", async () => {
+  test("a fault stays recorded as active when the Docker command that heals it fails", async () => {
     await breaker().break("stop", ["openbao"]);
     engine.answers.set("start", { status: 1, output: "", stderr: "port is allocated" });
     await expect(breaker().heal()).rejects.toThrow(/ lab heal\n.*port is allocated/);
     expect(activeFaults.read()).toHaveLength(1);
   });
 
-  test("consul means all three servers; one can be healed alone, and healing the group heals the rest", async () => {
+  test("the target consul stops all three Consul servers; one can be healed by name, and healing consul heals the rest", async () => {
     await breaker().break("stop", ["consul"]);
     expect(activeFaults.read().map(({ name, group }) => [name, group])).toEqual([
       ["consul-1", "consul"],
@@ -143,12 +146,12 @@ describe("machines", () => {
     expect(activeFaults.read()).toEqual([]);
   });
 
-  test("a restart leaves no entry in the ledger", async () => {
+  test("restarting a machine runs docker restart and records no active fault", async () => {
     expect(await breaker().break("restart", ["exchange"])).toEqual([]);
     expect(engine.calls).toContain("restart gvfx-lab-exchange");
   });
 
-  test("a machine is started before its network is healed, and a stopped one has no network to heal", async () => {
+  test("healing unpauses a machine before it removes its partition, and skips the partition's removal on a stopped machine", async () => {
     await breaker().break("partition", ["server-1"]);
     await breaker().break("pause", ["server-1"]);
     engine.calls.length = 0;
@@ -164,8 +167,8 @@ describe("machines", () => {
   });
 });
 
-describe("the network", () => {
-  test("is partitioned from a helper container in the same namespace, with the node's tools", async () => {
+describe("network faults", () => {
+  test("a partition is applied by a helper container that runs the node image in the target's network namespace", async () => {
     await breaker().break("partition", ["consul-1"]);
     const run = engine.calls.find((call) => call.startsWith("run"))!;
     expect(run).toContain(
@@ -174,7 +177,7 @@ describe("the network", () => {
     expect(run).toContain("GVFX-PARTITION");
   });
 
-  test("with a tailnet, a machine is cut off on the container network and an agent on the tailnet; the operator keeps access", async () => {
+  test("with a tailnet, partition filters the Docker network and cut-consul filters the tailnet, and both exempt the operator's address", async () => {
     const operator = { tailnet: "100.127.0.81", container: "198.18.127.81" };
     const onTailnet = new FaultInjector({
       engine,
@@ -194,14 +197,14 @@ describe("the network", () => {
     expect(cut).toContain(`-s ${operator.tailnet} -j RETURN`);
   });
 
-  test("of a container that shares another container's network is looked up on that container", async () => {
+  test("partitioning a container that shares another container's network namespace uses the other container's address", async () => {
     engine.set("gvfx-lab-consul-1", { networks: [], networkOf: "gvfx-lab-consul-2" });
     await breaker().break("partition", ["consul-1"]);
     const { address } = (await engine.inspect(["gvfx-lab-consul-2"]))[0].networks[0];
     expect(engine.calls.find((call) => call.startsWith("run"))).toContain(`-s ${address}/24 -j DROP`);
   });
 
-  test("of a partitioned machine admits the gateway before anything is dropped", () => {
+  test("a partition's iptables rules allow the Docker network's gateway before they drop the rest of the subnet", () => {
     const rules = buildPartitionScript(network)
       .split("\n")
       .filter((line) => line.includes(" -A "));
@@ -213,7 +216,7 @@ describe("the network", () => {
     ]);
   });
 
-  test("of the Nomad servers is partitioned only on their own ports, and only between them", async () => {
+  test("partitioning nomad-servers drops only traffic between the servers on ports 4647 and 4648, and healing removes the rules", async () => {
     await breaker().break("partition", ["nomad-servers"]);
     expect(activeFaults.read().map(({ fault, name, group }) => [fault, name, group])).toEqual([
       ["quorum", "server-1", "nomad-servers"],
@@ -231,7 +234,7 @@ describe("the network", () => {
     expect(engine.calls.filter((call) => call.includes(buildRemoveChainScript("GVFX-QUORUM")))).toHaveLength(3);
   });
 
-  test("can be slowed only if the kernel supports it, and the error gives a fix", async () => {
+  test("the slow fault fails on a kernel without sch_netem, suggests modprobe, and is not recorded as active", async () => {
     engine.answers.set("run", { status: 1, output: "", stderr: "gvfx: no netem" });
     await expect(breaker().break("slow", ["openbao"], { delay: Duration.ms(50) })).rejects.toThrow(
       /sch_netem.*modprobe/s,
@@ -240,7 +243,7 @@ describe("the network", () => {
     expect(activeFaults.read()).toEqual([]);
   });
 
-  test("needs the node's image, and says how to build it", async () => {
+  test("a partition fails if the lab's node image is missing, and the error gives the command that builds it", async () => {
     engine.answers.set("run", {
       status: 125,
       output: "",
@@ -250,28 +253,28 @@ describe("the network", () => {
   });
 });
 
-describe("jobs", () => {
-  test("are killed in their nodes' engines: running tasks only", async () => {
+describe("Nomad jobs as fault targets", () => {
+  test("killing a job runs docker kill inside each node, on the job's running tasks only", async () => {
     await breaker().break("kill", ["api"]);
     expect(engine.inside("gvfx-lab-server-1").calls).toEqual(["kill api-aaaaaaaa-1"]);
     expect(engine.inside("gvfx-lab-server-2").calls).toEqual(["kill api-bbbbbbbb-2"]);
     expect(activeFaults.read()).toEqual([]);
   });
 
-  test("are restarted through Nomad, allocation by allocation", async () => {
+  test("restarting a job restarts each of its allocations through Nomad", async () => {
     await breaker().break("restart", ["gvfx-api"]);
     expect(restarted).toEqual(["aaaaaaaa-1", "bbbbbbbb-2"]);
   });
 
   test.each(["relay-only", "small-packets", "expire-key", "untag"] as const)(
-    "reject the tailnet fault %s, and are not paused instead",
+    "the tailnet fault %s is refused for a job, and the job's containers are left untouched",
     async (action) => {
       await expect(breaker().break(action, ["gvfx-api"])).rejects.toThrow(action);
       expect([engine.inside("gvfx-lab-server-1").calls, activeFaults.read()]).toEqual([[], []]);
     },
   );
 
-  test("stay paused until they are healed", async () => {
+  test("pausing a job records a fault for each of its containers, and healing the job unpauses them", async () => {
     await breaker().break("pause", ["gvfx-api"]);
     expect(activeFaults.read().map(({ fault, within }) => [fault, within])).toEqual([
       ["task-pause", "gvfx-lab-server-1"],
@@ -282,7 +285,7 @@ describe("jobs", () => {
     expect(activeFaults.read()).toEqual([]);
   });
 
-  test("are not found before Nomad is deployed", async () => {
+  test("targeting a job before Nomad is deployed fails, and the error says to run npm run lab", async () => {
     const before = new FaultInjector({
       engine,
       machines,
@@ -295,7 +298,7 @@ describe("jobs", () => {
   });
 });
 
-test("names that are given twice count once", () => {
+test("a fault target that is named twice, through a group or a short name, is resolved only once", () => {
   expect(resolveFaultTargets(["consul", "consul-1", "gvfx-api", "api"], machines).map(({ name }) => name)).toEqual([
     "consul-1",
     "consul-2",
@@ -304,7 +307,7 @@ test("names that are given twice count once", () => {
   ]);
 });
 
-describe("the ledger", () => {
+describe("the file that records active faults", () => {
   test("accepts changes from several concurrent writers", async () => {
     const entry = (n: number) => ({
       fault: "stop" as const,
@@ -316,12 +319,12 @@ describe("the ledger", () => {
     expect(activeFaults.read()).toHaveLength(20);
   });
 
-  test("is not treated as empty when it is unreadable", () => {
+  test("causes an error with a fix when its content is invalid, instead of being treated as empty", () => {
     writeFileSync(activeFaults.file, "{}");
     expect(() => activeFaults.read()).toThrow(/broken\.json .*lab down && npm run lab$/);
   });
 
-  test("is written before anything is broken", async () => {
+  test("records a fault before the Docker command that injects it runs", async () => {
     let seen = "";
     const watched = new (class extends EngineDouble {
       override async call(args: readonly string[]) {
@@ -335,7 +338,7 @@ describe("the ledger", () => {
   });
 });
 
-describe("a pause that the kernel refuses for a moment", () => {
+describe("a docker pause that fails with 'unable to freeze'", () => {
   /** Returns an engine double that refuses the first `times` pauses with `stderr`. */
   function refusing(times: number, stderr: string): EngineDouble {
     let left = times;

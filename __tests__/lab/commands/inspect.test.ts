@@ -61,7 +61,7 @@ async function transcript(
   }
 }
 
-describe("the engine", () => {
+describe("the lab's Docker client", () => {
   const reason = (engine: DockerClient) =>
     engine.text(["ps"]).then(
       () => "none",
@@ -81,20 +81,23 @@ describe("the engine", () => {
     ],
     ["Error: No such container: x", "no-container", /No such container/],
     ["something else", "failed", /^docker ps .*: something else$/],
-  ])("that prints %s is reported with a fix", async (complaint, expected, message) => {
-    const [why, text] = await reason(engineOf(`echo "${complaint}" >&2; exit 1`));
-    expect(why).toBe(expected);
-    expect(text).toMatch(message);
-  });
+  ])(
+    "maps the Docker CLI error '%s' to a failure reason and a matching message",
+    async (complaint, expected, message) => {
+      const [why, text] = await reason(engineOf(`echo "${complaint}" >&2; exit 1`));
+      expect(why).toBe(expected);
+      expect(text).toMatch(message);
+    },
+  );
 
-  test("whose program is missing says what to install", async () => {
+  test("reports a missing Docker CLI as no-program, and names the program in the error", async () => {
     expect(await reason(new DockerClient(["no-such-program-at-all"]))).toEqual([
       "no-program",
       expect.stringContaining(" no-such-program-at-all "),
     ]);
   });
 
-  test("of a node is distinguished from the operator's", async () => {
+  test("points to the node's journal when the unreachable Docker daemon is the one inside a lab node", async () => {
     const [why, text] = await reason(
       engineOf('echo "Cannot connect to the Docker daemon" >&2; exit 1').inside("gvfx-lab-server-1"),
     );
@@ -104,7 +107,7 @@ describe("the engine", () => {
     ]);
   });
 
-  test("can be interrupted", async () => {
+  test("rejects a running command as interrupted when its abort signal fires", async () => {
     const stop = new AbortController();
     const call = engineOf("exec sleep 10").text(["ps"], { signal: stop.signal });
     stop.abort();
@@ -120,7 +123,7 @@ describe("the engine", () => {
   });
 });
 
-describe("logs", () => {
+describe("lab logs", () => {
   const write = async (name: string, options: object, engine: DockerClient, nomad?: Partial<NomadClient>) => {
     const lines: string[] = [];
     const sources = { engine, nomad: () => nomad as NomadClient | undefined };
@@ -129,7 +132,7 @@ describe("logs", () => {
   };
   const echo = () => engineOf('echo "$@"');
 
-  test("come from the journal for a node, and from the container for any other machine", async () => {
+  test("reads the systemd journal for a Nomad node, and docker logs for any other machine", async () => {
     expect(await write("consul-2", {}, echo())).toEqual(["logs --tail 7 gvfx-lab-consul-2"]);
     expect(await write("server-1", { unit: "nomad" }, echo())).toEqual([
       "exec gvfx-lab-server-1 journalctl --no-pager -n 7 -u nomad",
@@ -139,7 +142,7 @@ describe("logs", () => {
     ]);
   });
 
-  test("of a job come from each of its containers, prefixed with their source", async () => {
+  test("prints the logs of each of a job's containers, with the node and task as a prefix on each line", async () => {
     const client = {
       allocations: async () => [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")],
     };
@@ -149,7 +152,7 @@ describe("logs", () => {
     ]);
   });
 
-  test("of a job begin with its newest failed allocation, which has no container any more", async () => {
+  test("fetches the logs of a job's newest failed allocation from Nomad, because its container no longer exists", async () => {
     const failed = (id: string, createdAt: number) =>
       allocation(id, "server-1", {
         status: "failed",
@@ -186,7 +189,7 @@ describe("logs", () => {
     ["a job without an allocation", ["gvfx-api"], none],
     ["a log that cannot be read", ["server-2"], undefined],
     ["a machine without units", ["consul-1", "--unit", "nomad"], undefined],
-  ])("report why they are unavailable: %s", (scene, args, nomad) =>
+  ])("explains why it cannot show logs (case: %s)", (scene, args, nomad) =>
     transcript(
       ["logs", ...args],
       (command, environment, said) =>
@@ -199,12 +202,12 @@ describe("logs", () => {
   );
 });
 
-describe("exec", () => {
+describe("lab exec", () => {
   const allocations = [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")];
   const args = (name: string, choice: object = {}) =>
     dockerExecArguments(name, ["ls", "-l"], { terminal: false, ...choice }, machines, allocations).join(" ");
 
-  test("goes into a machine, or through its node into a job's container", () => {
+  test("runs docker exec on a machine, and a nested docker exec through the node for a job's container", () => {
     expect(args("device")).toBe("exec -i gvfx-lab-device ls -l");
     expect(args("device", { terminal: true })).toBe("exec -it gvfx-lab-device ls -l");
     expect(args("gvfx-api")).toBe("exec -i gvfx-lab-server-1 docker exec -i api-aaaaaaaa ls -l");
@@ -217,7 +220,7 @@ describe("exec", () => {
     ["", "gvfx-api", "--task", "other"],
     ["a job that does not run", "gvfx-worker"],
     ["no such name", "nobody"],
-  ])("lists the valid targets for an unknown one: %s", (scene, ...named) =>
+  ])("lists the valid targets when the requested machine, job or task is not found (case: %s)", (scene, ...named) =>
     transcript(
       ["exec", ...named, "--", "ls"],
       (command, environment, said) =>
@@ -226,12 +229,12 @@ describe("exec", () => {
     ),
   );
 
-  test("passes the exit status through", async () => {
+  test("returns the exit status of the command that it ran", async () => {
     expect(await engineOf("exit 7").runInteractive(["exec"])).toBe(7);
   });
 });
 
-describe("open", () => {
+describe("lab open", () => {
   const access = {
     consul: { address: "https://127.0.0.1:18501", token: "consul-secret", caPem: "ca" },
     vault: { address: "https://127.0.0.1:18200", token: "it's-a-secret", caPem: "ca" },
@@ -250,7 +253,7 @@ describe("open", () => {
     );
   };
 
-  test("shows tokens only on request", async () => {
+  test("prints the lab's URLs, and includes the Nomad, Consul and OpenBao tokens only with --tokens", async () => {
     await opens(access, []);
     const hidden = formatPublishedEndpoints(env, lab, access, ca, { tokens: false, ssh: ["-i", "id"] });
     expect(hidden).not.toMatch(/-secret/);
@@ -261,7 +264,7 @@ describe("open", () => {
     );
   });
 
-  test("before foundation is deployed there is no Nomad to log in to", async () => {
+  test("omits Nomad's token and NOMAD_* variables until the foundation stack is deployed", async () => {
     await opens({ ...access, nomad: undefined }, ["--tokens"], "before foundation is deployed");
     expect(
       formatLabShellExports(env, { ...access, nomad: undefined }, { ...ca, nomad: undefined }, () => "key"),

@@ -28,8 +28,8 @@ const outcome = (n: number, more: Partial<RequestOutcome> = {}): RequestOutcome 
   ...more,
 });
 
-describe("counting", () => {
-  test("every request is either good or failed, by method and by kind", () => {
+describe("load test statistics", () => {
+  test("every request counts as either ok or failed, and the totals by method and by failure kind add up", () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -60,14 +60,14 @@ describe("counting", () => {
     expect(tally.result(1)).toMatchObject({ late: 1, latency: { p50: 510, max: 510 } });
   });
 
-  test("a request is late only when it exceeds the limit", () => {
+  test("a request counts as late only if it was sent more than LATE_SEND_THRESHOLD_MS after its scheduled time", () => {
     const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { dueMs: 0, sentMs: LATE_SEND_THRESHOLD_MS }));
     tally.add(outcome(1, { dueMs: 0, sentMs: LATE_SEND_THRESHOLD_MS + 1 }));
     expect(tally.result(1).late).toBe(1);
   });
 
-  test("failures are listed by when they were due, the first ones only", () => {
+  test("the result lists only the first 20 failed requests, in order of scheduled time, and counts the rest", () => {
     const tally = new RequestTally("r", 200);
     for (let n = 29; n >= 0; n--) tally.add(outcome(n, { failure: { kind: "status", detail: "503 none" } }));
     const result = tally.result(1);
@@ -88,14 +88,14 @@ describe("counting", () => {
     expect(percentile([7], 50)).toBe(7);
   });
 
-  test("without a successful response there is no latency", () => {
+  test("no latency is reported when every request failed", () => {
     const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { failure: { kind: "timeout", detail: "x" } }));
     expect(tally.result(1).latency).toBeUndefined();
     expect(formatLoadTestResult(tally.result(1))).toMatch(/^ {2}latency\D*$/m);
   });
 
-  test("a ratio is parsed, and sampled evenly across requests", () => {
+  test("the share of write requests is parsed from 30% or 0.3, and the writes are spread evenly across all requests", () => {
     const writes = Array.from({ length: 1_000 }, (_, n) => isRequestSampled(n, 0.3));
     expect(writes.filter(Boolean)).toHaveLength(300);
     for (let n = 0; n + 10 <= 1_000; n += 10) expect(writes.slice(n, n + 10).filter(Boolean)).toHaveLength(3);
@@ -104,7 +104,7 @@ describe("counting", () => {
   });
 });
 
-describe("against a server", () => {
+describe("a load test against a local HTTP server", () => {
   let server: http.Server;
   let url: string;
   let answer: http.RequestListener;
@@ -203,7 +203,7 @@ describe("against a server", () => {
     expect(new Set(seen.map(({ id }) => id)).size).toBe(seen.length);
   });
 
-  test("a signal ends the load, and requests in flight are counted", async () => {
+  test("an abort signal stops the load test, which waits for the requests in flight and counts them", async () => {
     answer = (_request, response) => void setTimeout(() => response.end(), 50);
     const stop = new AbortController();
     const { done, currentResult: soFar } = startLoadTest({ url, rate: 100, signal: stop.signal });

@@ -67,7 +67,7 @@ class LabDouble implements OutageTestOperations {
   };
 }
 
-test("passes when nothing restarted and the lab is healthy afterwards, and reports the failed requests", async () => {
+test("an outage test passes if no task restarted and the lab is healthy afterwards, and it reports the number of failed requests", async () => {
   const lab = new LabDouble();
   const result = await runOutageTest("consul", Duration.minutes(10), lab);
   expect(lab.events).toEqual(["away consul 0", "back consul 600"]);
@@ -82,7 +82,7 @@ test("passes when nothing restarted and the lab is healthy afterwards, and repor
   expect(hasOutageTestPassed(result)).toBe(true);
 });
 
-test("a restarted task is reported with the time, and the outage continues", async () => {
+test("a task that restarts during an outage fails the outage test and is reported with its time, and the outage runs its full length", async () => {
   const lab = new LabDouble();
   lab.restartsAt = 300;
   const result = await runOutageTest("openbao", Duration.minutes(10), lab);
@@ -91,19 +91,19 @@ test("a restarted task is reported with the time, and the outage continues", asy
   expect(hasOutageTestPassed(result)).toBe(false);
 });
 
-test("a task that restarts only after the heal counts too", async () => {
+test("an outage test also fails if a task restarts just after the service is restored", async () => {
   const lab = new LabDouble();
   lab.restartsAt = 605;
   expect(hasOutageTestPassed(await runOutageTest("openbao", Duration.minutes(10), lab))).toBe(false);
 });
 
-test("the lab must stay healthy: a relapse restarts the clock", async () => {
+test("if the lab turns unhealthy again after an outage, the recovery time is measured until it stays healthy", async () => {
   const lab = new LabDouble();
   lab.healthy = (seconds) => seconds === 0 || (seconds >= 603 && seconds < 608) || seconds >= 620;
   expect((await runOutageTest("nomad-servers", Duration.minutes(10), lab)).secondsUntilHealthy).toBe(20);
 });
 
-test("the lab does not count as healthy while a template still waits for its next retry", async () => {
+test("after an outage, the lab does not count as recovered while a Nomad template is still waiting for its next retry", async () => {
   const lab = new LabDouble();
   lab.retryUntil = 650;
   const result = await runOutageTest("openbao", Duration.minutes(10), lab);
@@ -111,7 +111,7 @@ test("the lab does not count as healthy while a template still waits for its nex
   expect(hasOutageTestPassed(result)).toBe(true);
 });
 
-test("a lab that is not healthy within three minutes fails, and its problems are listed", async () => {
+test("an outage test fails and lists the remaining problems if the lab is not healthy within three minutes after the outage", async () => {
   const lab = new LabDouble();
   lab.healthy = (seconds) => seconds === 0;
   const result = await runOutageTest("consul", Duration.minutes(1), lab);
@@ -120,7 +120,7 @@ test("a lab that is not healthy within three minutes fails, and its problems are
   expect(formatOutageTable([result])).toContain("| consul | 1.0 | 0 of 2 | 2 of 20 | not within 180 |");
 });
 
-test("a lab that is unhealthy beforehand is left alone", async () => {
+test("an outage test refuses to start, and stops no service, if the lab is already unhealthy", async () => {
   const lab = new LabDouble();
   lab.healthy = () => false;
   await expect(runOutageTest("consul", Duration.minutes(1), lab)).rejects.toThrow(
@@ -129,7 +129,7 @@ test("a lab that is unhealthy beforehand is left alone", async () => {
   expect(lab.events).toEqual([]);
 });
 
-test("a stopped service is restored after a failure or an operator's interrupt", async () => {
+test("an outage test restores the service that it stopped, even when it fails with an error or is interrupted", async () => {
   const lab = Object.assign(new LabDouble(), { running: async () => Promise.reject(new Error("no engine")) });
   await expect(runOutageTest("consul", Duration.minutes(1), lab)).rejects.toThrow("no engine");
   expect(lab.events.at(-1)).toMatch("back consul");
@@ -145,10 +145,10 @@ test("a stopped service is restored after a failure or an operator's interrupt",
   expect(hasOutageTestPassed(result)).toBe(false);
 });
 
-describe("templates", () => {
+describe("Nomad template retries in the agent's log", () => {
   const line = (time: string, text: string) =>
     `2026-11-24T${time}+0000 server-1 nomad: 2026-11-24T${time}.123Z [WARN]  agent: ${text}`;
-  test("wait until the last attempt that the agent announced", () => {
+  test("the time of the next retry is the timestamp of the last retry message plus the delay that it announces", () => {
     expect(
       findLastTemplateRetryTime([
         line(
@@ -161,12 +161,12 @@ describe("templates", () => {
     ).toBe(Date.parse("2026-11-24T21:01:05Z"));
     expect(findLastTemplateRetryTime(["", "something else"])).toBeUndefined();
   });
-  test("durations are read as Go prints them", () => {
+  test("retry delays in Go's duration format, such as 1m0s or 250ms, are parsed into milliseconds", () => {
     expect(["1m0s", "250ms", "1.5s", "1h2m3s"].map(parseGoDurationMs)).toEqual([60_000, 250, 1_500, 3_723_000]);
   });
 });
 
-describe("the command", () => {
+describe("lab outages", () => {
   afterEach(() => void (process.exitCode = undefined));
   const run = async (lab: OutageTestOperations, ...args: string[]) => {
     const lines: string[] = [];
@@ -180,7 +180,7 @@ describe("the command", () => {
     return lines.join("\n");
   };
 
-  test("stops the three services one after the other and prints a table", async () => {
+  test("takes down and restores Consul, OpenBao and the Nomad servers one after the other, and prints a table of results", async () => {
     const lab = new LabDouble();
     const text = await run(lab, "--minutes", "1");
     expect(lab.events.map((event) => event.split(" ").slice(0, 2).join(" "))).toEqual([

@@ -117,7 +117,7 @@ test("a healthy lab has no problems", () => {
   expect(problems({})).toEqual([]);
 });
 
-test("machines that an engine restart left stopped are one problem, which one command fixes", () => {
+test("several stopped machines, as after a Docker restart, are reported as one problem whose fix is npm run lab", () => {
   const machines = ["consul-1", "openbao", "registry"].map(
     (name) => ({ ...healthy.machines[0], name, state: "stopped" }) as const,
   );
@@ -133,21 +133,21 @@ const legacy = {
   session: undefined,
   workers: [worker("standby", null)],
 };
-test("a worker on standby because legacy is the owner is healthy, whether or not legacy holds the lease", () => {
+test("a Nomad worker on standby is not a problem while the legacy host owns the worker, whether or not that host holds the lease", () => {
   expect(problems({ lease: lease(legacy) })).toEqual([]);
   expect(problems({ lease: lease({ ...legacy, lease: { session: "legacys", who: "legacy", index: 24 } }) })).toEqual(
     [],
   );
 });
 
-test("without Consul, the lease is not a second problem", () => {
+test("when Consul is unreachable, the unreadable worker lease is not reported as a second problem", () => {
   const gone = { error: "127.0.0.1:18501: connect ECONNREFUSED" };
   expect(problems({ consul: gone, lease: gone })).toEqual([
     { what: "Consul: 127.0.0.1:18501: connect ECONNREFUSED", help: "npm run gvfx -- lab logs consul-1" },
   ]);
 });
 
-test("a down client that the environment does not require is a leftover, not a problem", () => {
+test("a Nomad client that is down is not reported as a problem if the environment does not list it as a node", () => {
   expect(
     problems(
       nomad({ nodes: [...nomadValue!.nodes, { name: "witness", status: "down", eligible: true, draining: false }] }),
@@ -155,7 +155,7 @@ test("a down client that the environment does not require is a leftover, not a p
   ).toEqual([]);
 });
 
-describe("a job", () => {
+describe("the health of a Nomad job", () => {
   const status = (allocations: readonly NomadAllocation[], more: Partial<NomadJob> = {}, failing = new Set<string>()) =>
     evaluateJobHealth({ id: "gvfx-api", job: job(more), allocations }, failing, 2);
 
@@ -183,7 +183,7 @@ describe("a job", () => {
     ).toContain("roles: Terminated: Exit Code: 1");
   });
 
-  test("that is waiting reports what it is waiting for", () => {
+  test("a job with a pending allocation is reported with the task event that says what it is waiting for", () => {
     expect(
       status([
         allocation({
@@ -202,7 +202,7 @@ describe("a job", () => {
     ).toContain("(pending, api: Template: Missing: vault.read(kv/app))");
   });
 
-  test("with a canary is not settled, and allocations that were replaced do not count", () => {
+  test("a job with more running allocations than its count, as with a canary, is a problem, but replaced allocations are ignored", () => {
     expect(status([allocation(), allocation({ id: "other" })])).toMatchObject({
       healthy: 2,
       problem: expect.any(String),
@@ -212,7 +212,7 @@ describe("a job", () => {
     ).toBeUndefined();
   });
 
-  test("of type system must run on every node", () => {
+  test("a system job is healthy only if it runs on every node", () => {
     expect(status([allocation()], { type: "system", groups: [{ name: "gateway", count: 1 }] }).problem).toContain(
       "1 of 2",
     );
@@ -221,7 +221,7 @@ describe("a job", () => {
     ).toBeUndefined();
   });
 
-  describe("of type system whose allocation failed", () => {
+  describe("a system job whose allocation failed", () => {
     const gateway = (
       allocations: readonly NomadAllocation[],
       node = nomadValue!.nodes[0],
@@ -246,7 +246,7 @@ describe("a job", () => {
     const fixes =
       'eval "$(npm run -s gvfx -- lab open --env)" && nomad job eval -namespace gvfx -force-reschedule gvfx-gateway';
 
-    test("is fixed by an evaluation, and the hint gives the command", () => {
+    test("is reported with nomad job eval -force-reschedule as the fix", () => {
       expect(gateway([failed])).toEqual([
         { what: expect.stringMatching(/^gvfx-gateway: 0 of 1 .*haproxy: Setup Failure/), help: fixes },
       ]);
@@ -266,18 +266,18 @@ describe("a job", () => {
     });
   });
 
-  test("that is periodic is healthy while it is registered, unless it is stopped", () => {
+  test("a periodic job is healthy without any allocation, and a stopped job is reported as stopped", () => {
     expect(status([], { type: "batch", periodic: true }).problem).toBeUndefined();
     expect(status([], { stopped: true }).problem).toBe("stopped");
   });
 });
 
-test("failing allocations are read from the ids by which Nomad registers services", () => {
+test("parseAllocationId extracts the allocation id from a Consul service id that Nomad registered for a task, and ignores other ids", () => {
   const ids = [`_nomad-task-${ID}-group-api-gvfx-api-alloc-http`, "_nomad-server-abc", ""];
   expect(ids.map(parseAllocationId)).toEqual([ID, undefined, undefined]);
 });
 
-describe("the command", () => {
+describe("lab status", () => {
   afterEach(() => void (process.exitCode = undefined));
   const run = async (seen: LabObservation, ...args: string[]) => {
     const lines: string[] = [];
@@ -344,12 +344,12 @@ describe("the command", () => {
       { lease: lease({ owner: { value: "nobody", index: 23, untouched: false }, lease: FREE, session: undefined }) },
     ],
     ["the worker is legacy's", { lease: lease(legacy) }],
-  ])("prints the status that the transcript records for the scenario: %s", async (scene, change) => {
+  ])("prints the output and exit code of its golden transcript (scenario: %s)", async (scene, change) => {
     const written = await run({ ...healthy, ...change });
     expectTranscript("lab status", [], { written, status: process.exitCode }, [], scene);
   });
 
-  test("prints JSON that programs can read", async () => {
+  test("prints the problems and each job's health as JSON with --json", async () => {
     expect(JSON.parse(await run(healthy, "--json"))).toMatchObject({
       problems: [],
       jobs: [{ id: "gvfx-api", healthy: 1 }],

@@ -45,7 +45,7 @@ function up(choice?: CutoverSide, polls = true): Promise<string> {
 const owner = (): string => consul.keys.get(OWNER)!.value;
 const writes = (): number => consul.requests.filter(({ path }) => path.startsWith("/v1/kv/")).length;
 
-test("a new lab's worker is given to Nomad, and a second lab up changes nothing", async () => {
+test("the first lab up hands the worker over from the legacy host to Nomad, and a second lab up does not write the owner key again", async () => {
   expect(await up()).toMatch(/^legacy -> nomad; .* 0\.3 s$/);
   await up();
   expect([owner(), writes(), stopped]).toEqual(["nomad", 1, 2]);
@@ -60,14 +60,17 @@ test("--owner legacy leaves the worker with legacy, and the next lab up without 
   expect(owner()).toBe("nomad");
 });
 
-test.each(["legacy", "nobody"])("an owner that an operator set to %s later is not overruled", async (later) => {
-  await up();
-  consul.set(OWNER, later);
-  expect(await up()).toContain(` ${later}: `);
-  expect([owner(), writes()]).toEqual([later, 1]);
-});
+test.each(["legacy", "nobody"])(
+  "lab up keeps the worker's owner if an operator set it to %s after the first handover",
+  async (later) => {
+    await up();
+    consul.set(OWNER, later);
+    expect(await up()).toContain(` ${later}: `);
+    expect([owner(), writes()]).toEqual([later, 1]);
+  },
+);
 
-test("an explicit --owner overrules the owner that an operator set", async () => {
+test("lab up --owner nomad hands the worker to Nomad even if an operator had set the owner to legacy", async () => {
   await up();
   consul.set(OWNER, "legacy");
   consul.release();
@@ -86,11 +89,11 @@ test("lab up resumes after an interruption between the owner change and the leas
   expect(writes()).toBe(0);
 });
 
-test("a worker that does not start in time fails the step, with its last known state", async () => {
+test("lab up fails, and reports the worker's last known state, if the Nomad worker does not start before the timeout", async () => {
   await expect(up(undefined, false)).rejects.toThrow(/ 2\.0 s[^]* standby/);
 });
 
-test("a missing owner key fails the step, because the stack that creates it was just deployed", async () => {
+test("lab up fails with no-owner-key if the Consul key that names the worker's owner is missing", async () => {
   consul.keys.delete(OWNER);
   await expect(up()).rejects.toThrow(problem("no-owner-key", { key: OWNER }));
 });

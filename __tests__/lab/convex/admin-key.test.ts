@@ -71,7 +71,7 @@ describe("admin keys", () => {
     expect(isAdminKey(real, "tv-goldviewfx", secret)).toBe(true);
   });
 
-  test("a key is valid only for its own instance", () => {
+  test("an admin key is accepted only with its instance's name as prefix and that instance's secret; altered or empty keys are refused", () => {
     const key = generateAdminKey("tv-goldviewfx", secret);
     expect(isAdminKey(key, "tv-goldviewfx", secret)).toBe(true);
     expect(isAdminKey(key, "other", secret)).toBe(false);

@@ -66,7 +66,7 @@ const steady = (answers: unknown): unknown =>
   });
 
 describeUnless(checkout ? undefined : "GVFX_APP_SOURCE names no checkout of the app", "the app's own functions", () => {
-  test("return the same results as the double's", async () => {
+  test("return the same results as the Convex double's functions for the same sequence of calls", async () => {
     const store = new MemoryStore();
     const ours = await played(async ([, path, args]) => store.call(path, args as ConvexObject));
     const theirs = await answersOfTheApp(join(resolve(checkout!), "convex"));

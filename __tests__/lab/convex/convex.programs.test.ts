@@ -64,7 +64,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     expect(await legacy.logs()).toContain("POSTGRES_URL not set");
   });
 
-  test("a snapshot is moved unchanged by the real CLI; tables that it lacks are removed", async () => {
+  test("a snapshot exported and imported with the Convex CLI arrives unchanged, and --replace-all removes tables that it lacks", async () => {
     const [before, after] = [join(folder, "before.zip"), join(folder, "after.zip")];
     await legacy.cli("export", "--path", before, "--include-file-storage");
     const output = await cluster.cli("import", "--replace-all", "-y", before);
@@ -81,7 +81,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     expect(right[`_storage/${storageId}.txt`]).toEqual(["model"]);
   });
 
-  test("a file is served by its URL, and deleted", async () => {
+  test("a stored or uploaded file is served at its URL, and a deleted file returns 404", async () => {
     const { storageId: id } = (await cluster.call("action", "storage:storeTextFile", {
       content: "hello",
       contentType: "text/plain",
@@ -101,7 +101,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     await cluster.call("mutation", "storage:deleteFile", uploaded);
   });
 
-  test("a snapshot is imported without the CLI; a damaged one changes nothing", async () => {
+  test("POST /api/import imports a snapshot without the CLI, and a truncated snapshot is refused and changes nothing", async () => {
     const snapshot = readFileSync(join(folder, "before.zip"));
     const put = async (body: Buffer) => {
       const response = await fetch(`${cluster.url}/api/import?format=zip&mode=replaceAll`, {
@@ -128,7 +128,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
   });
 
   test.each([["legacy"], ["cluster"]])(
-    "SIGTERM does nothing, SIGINT stops it, a restart loses nothing (%s)",
+    "the %s backend ignores SIGTERM, exits 0 on SIGINT, and keeps its documents and files across a restart",
     async (which) => {
       const backend = which === "legacy" ? legacy : cluster;
       const counts = await backend.counts();
@@ -146,7 +146,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     },
   );
 
-  test("runs of one feed do not overlap, however many start concurrently", async () => {
+  test("of 20 concurrent startIfIdle calls for one feed, exactly one creates an ingestion run", async () => {
     const ask = { source_type: "bingx", source_id: "Gold-USDT", feed: "trades", trigger: "test", timeout_minutes: 30 };
     const answers = (await Promise.all(
       Array.from({ length: 20 }, () => cluster.call("mutation", "ingestion_runs:startIfIdle", ask)),
@@ -154,7 +154,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     expect(answers.filter(({ created }) => created)).toHaveLength(1);
   });
 
-  test("a newer backend takes the lease; the old one exits with 0 at its next write, which is not made", async () => {
+  test("when a second backend starts on the same database, the first one exits with 0 at its next write, without committing it", async () => {
     const newer = await Backend.start("second", stores);
     const runs = (await newer.counts()).ingestion_runs;
     // The old backend notices the lost lease only when it writes.

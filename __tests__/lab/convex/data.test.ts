@@ -37,7 +37,7 @@ describe("data:query", () => {
     expect(await values({ filters: [filter] })).toEqual(expected);
   });
 
-  test("or-filters need one match, and compare as the app's code does", async () => {
+  test("a row matches orFilters if at least one of them matches, and it must still match the ordinary filters", async () => {
     expect(
       await values({
         orFilters: [

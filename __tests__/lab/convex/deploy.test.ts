@@ -42,8 +42,8 @@ function push(changes: Partial<PushRequest["appDefinition"]> = {}): PushRequest 
   };
 }
 
-describe("a schema's text", () => {
-  test("yields its tables and indexes under the names that the CLI's bundler gives, without system ones", () => {
+describe("parsing and comparing a Convex schema", () => {
+  test("tables and indexes are extracted from the minified schema source that the CLI pushes, without the system tables", () => {
     expect(parseSchemaSource(SCHEMA)).toEqual({
       tables: ["trades", "notes", "runs"],
       indexes: [
@@ -56,7 +56,7 @@ describe("a schema's text", () => {
     expect(parseSchemaSource(SCHEMA.replace("strictTableNameTypes", "schemaValidation")).schemaValidation).toBe(false);
   });
 
-  test("an index with other fields is removed and added", () => {
+  test("an index whose fields changed is reported as both removed and added", () => {
     const [a, b, changed] = [
       { name: "t.a", fields: ["x"] },
       { name: "t.b", fields: ["x"] },
@@ -95,7 +95,7 @@ describe("deployments", () => {
     ]).toEqual([true, true, false]);
   });
 
-  test("unchanged modules are kept by hash; a hash that is not deployed is refused", async () => {
+  test("a push reuses deployed modules that it lists as unchanged, and is refused if such a module's hash differs from the deployed one", async () => {
     const deployments = new DeploymentStore(new MemoryFacts());
     await deployments.finish(deployments.start(push()).id, null);
     const [data] = deployments.latest!.modules;
@@ -108,13 +108,13 @@ describe("deployments", () => {
     await expect(deployments.finish("another", null)).rejects.toThrow("not started on this backend");
   });
 
-  test("components are refused", () => {
+  test("a push that contains Convex components is refused", () => {
     expect(() => new DeploymentStore(new MemoryFacts()).start({ ...push(), componentDefinitions: [{}] })).toThrow(
       "1 components",
     );
   });
 
-  test("where a deployment is required, functions exist only after it", async () => {
+  test("when the double is set to require a deployment, calling a function fails until a push has deployed it", async () => {
     const deployments = new DeploymentStore(new MemoryFacts());
     const store = { query: async (run: (db: object) => Promise<unknown>) => run({}) } as unknown as DocumentStore;
     const caller = new FunctionRunner(store, {} as never, (path) => deployments.isDeployed(path));
@@ -154,7 +154,7 @@ describe("the push protocol", () => {
     };
   }
 
-  test("every step needs the key of this instance", async () => {
+  test("every deploy endpoint returns 401 for a wrong admin key", async () => {
     for (const step of [
       "get_config_hashes",
       "deploy2/evaluate_push",

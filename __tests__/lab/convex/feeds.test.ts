@@ -14,7 +14,7 @@ beforeEach(() => {
   store = new MemoryStore();
 });
 
-test("each feed of the contract has a table (lab/doubles/convex/functions/feeds.ts)", () => {
+test("the Convex double has exactly one table for each market data feed in the app's contract", () => {
   const tables = Object.values(FEED_RECORDS).map((feed) => feed.table);
   expect(FEED_TABLES.map(({ table }) => table).sort()).toEqual(tables.sort());
 });
@@ -26,7 +26,7 @@ describe("upsertBatch", () => {
     expect(store.rows("bingx_tickers").map((row) => row.last_price)).toEqual([2, 4, 5]);
   });
 
-  test("returns a new row without its id, and a changed row in full; created_at is kept", async () => {
+  test("returns an inserted row without _id and an updated row with _id, and an update keeps created_at", async () => {
     const [inserted] = (await store.call("bingx_tickers:upsertBatch", {
       rows: [{ ...ticker(1, 1), created_at: "then", updated_at: "then" }],
     })) as ConvexObject[];
@@ -36,7 +36,7 @@ describe("upsertBatch", () => {
     expect(changed.updated_at).not.toBe("then");
   });
 
-  test("keeps pairs and intervals separate", async () => {
+  test("stores candles with the same open time as separate rows if their pair or interval differs", async () => {
     const candle = (pair: string, interval: string) => ({
       pair,
       interval,
@@ -75,12 +75,12 @@ describe("upsertBatch", () => {
     ["a field too many", { ...ticker(1, 1), extra: 1 }, "extra field `extra`"],
     ["a wrong type", { ...ticker(1, 1), last_price: "1" }, "Path: .rows[0].last_price"],
     ["an int64 for a float", { ...ticker(1, 1), last_price: 1n }, "v.number()"],
-  ])("refuses %s", async (_what, row, message) => {
+  ])("refuses a row with %s", async (_what, row, message) => {
     await expect(store.call("bingx_tickers:upsertBatch", { rows: [row as ConvexObject] })).rejects.toThrow(message);
   });
 });
 
-describe("reads", () => {
+describe("market data functions of the Convex double", () => {
   beforeEach(() =>
     store.call("bingx_tickers:upsertBatch", { rows: [3, 1, 2].map((second) => ticker(second, second)) }),
   );
@@ -89,7 +89,7 @@ describe("reads", () => {
       (row) => row.last_price,
     );
 
-  test("listByRange includes both ends, orders and limits", async () => {
+  test("listByRange includes rows at both the start and the end time, and applies order and limit", async () => {
     expect(await prices({})).toEqual([1, 2, 3]);
     expect(await prices({ start: "2026-01-01T00:00:02.000Z" })).toEqual([2, 3]);
     expect(await prices({ end: "2026-01-01T00:00:02.000Z", order: "desc" })).toEqual([2, 1]);

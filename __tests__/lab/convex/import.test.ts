@@ -76,7 +76,7 @@ const sha256 = (text: string) => createHash("sha256").update(text).digest("base6
 const file = (id: string, text: string) =>
   `{"_id":"${id}","_creationTime":1.5,"sha256":"${sha256(text)}","size":${text.length},"contentType":null,"internalId":"u-${id}"}\n`;
 
-test('numbers are read as generated_schema.jsonl says: whole ones are int64 with "uniform" and floats without', async () => {
+test('an import reads whole numbers as int64 if the table\'s generated_schema.jsonl is "uniform", and as floats otherwise', async () => {
   const { tables, run } = setUp();
   const count = await run({
     "a/documents.jsonl": line("1", ',"n":5'),
@@ -96,12 +96,15 @@ test('numbers are read as generated_schema.jsonl says: whole ones are int64 with
 test.each([
   ["a shape that it does not read", '"{\\"n\\": int64}"\n', 'reads "uniform"'],
   ["what is no JSON", "uniform\n", "JSON"],
-])("a generated schema with %s is refused in the preview", async (_what, schema, message) => {
-  const { importer } = setUp();
-  await expect(
-    importer.preview(await snapshotOf({ "a/documents.jsonl": "", "a/generated_schema.jsonl": schema }), "replaceAll"),
-  ).rejects.toThrow(message);
-});
+])(
+  "the import preview refuses a snapshot whose generated_schema.jsonl is unsupported (case: %s)",
+  async (_what, schema, message) => {
+    const { importer } = setUp();
+    await expect(
+      importer.preview(await snapshotOf({ "a/documents.jsonl": "", "a/generated_schema.jsonl": schema }), "replaceAll"),
+    ).rejects.toThrow(message);
+  },
+);
 
 test("a line that is not a document is refused with its row number, and nothing changes", async () => {
   const { tables, run } = setUp();
@@ -112,7 +115,7 @@ test("a line that is not a document is refused with its row number, and nothing 
   expect(tables.content.get("a")!.map(({ id }) => id)).toEqual([idOf("1")]);
 });
 
-test("files keep the name in their URL; metadata without a file is dropped silently, and a file without metadata is imported", async () => {
+test("an import keeps each stored file's internalId, silently drops metadata that has no file, and accepts a file without metadata", async () => {
   const { tables, objects, messages, run } = setUp();
   expect(
     await run({
@@ -133,13 +136,16 @@ test("files keep the name in their URL; metadata without a file is dropped silen
 test.each([
   ["sha256", file(K1, "one").replace(sha256("one"), sha256("two")), "SHA-256"],
   ["size", file(K1, "one").replace('"size":3', '"size":4'), "3 bytes, and the snapshot says 4"],
-])("a file whose %s differs is refused", async (_what, metadata, message) => {
-  await expect(setUp().run({ "_storage/documents.jsonl": metadata, [`_storage/${K1}`]: "one" })).rejects.toThrow(
-    message,
-  );
-});
+])(
+  "an import is refused if a stored file's %s differs from its metadata in the snapshot",
+  async (_what, metadata, message) => {
+    await expect(setUp().run({ "_storage/documents.jsonl": metadata, [`_storage/${K1}`]: "one" })).rejects.toThrow(
+      message,
+    );
+  },
+);
 
-test("replace-all empties the tables of the deployed schema that the snapshot lacks, and removes others", async () => {
+test("a replace-all import empties a table that the snapshot lacks if it is in the deployed schema, and removes it otherwise", async () => {
   const { tables, run } = setUp({ schema: ["kept", "new"] });
   for (const table of ["kept", "gone"])
     tables.content.set(table, [{ id: table, creationTime: 1, text: line(table).trim() }]);
@@ -150,27 +156,27 @@ test("replace-all empties the tables of the deployed schema that the snapshot la
   });
 });
 
-describe("faults", () => {
+describe("import faults injected with DOUBLE_IMPORT_FAULTS", () => {
   const files = {
     "a/documents.jsonl": Array.from({ length: 5000 }, (_, i) => line(String(i))).join(""),
     "a/generated_schema.jsonl": '"uniform"\n',
   };
 
-  test("fail-after fails only the first import, which changes nothing", async () => {
+  test("fail-after makes the first import fail without changing any table, and the second import succeeds", async () => {
     const { tables, run } = setUp({ faults: "fail-after=3000" });
     await expect(run(files)).rejects.toThrow("interrupted by DOUBLE_IMPORT_FAULTS after 4000 documents");
     expect(tables.content.size).toBe(0);
     expect(await run(files)).toBe(5000);
   });
 
-  test("exit-after ends the process during only one import", async () => {
+  test("exit-after triggers a process exit during the first import, and not during the second", async () => {
     const { exits, run } = setUp({ faults: "exit-after=2000,pause-ms=1" });
     await run(files);
     await run(files);
     expect(exits).toEqual(["DOUBLE_IMPORT_FAULTS: exit after 2000 documents"]);
   });
 
-  test("upload-part rejects a part only once, even across restarts", async () => {
+  test("upload-part rejects the given part of a snapshot upload only once, even across restarts", async () => {
     const facts = new MemoryFacts();
     const requested: boolean[] = [];
     for (const _start of [1, 2]) {
@@ -181,7 +187,7 @@ describe("faults", () => {
   });
 
   test.each(["upload-part", "fail-after=0", "later=3", "pause-ms=1.5"])(
-    "%s is refused with the expected format",
+    "the invalid value %s is refused, and the error shows the expected format",
     (text) => {
       expect(() => parseImportFaults(text)).toThrow(/it must be a list of upload-part=<whole number from 1>/);
     },

@@ -26,7 +26,7 @@ test.each([
   ["escapes that are not needed", '"a":"\\u0041\\/\\u00e9\\ud83d\\ude00"', '"a":"A/é😀"'],
   ["an int64 in the wire's notation", '"a":{"$integer":"BQAAAAAAAAA="}', '"a":5'],
   ["a zero with a sign as $float", '"a":{"$float":"AAAAAAAAAIA="}', '"a":-0.0'],
-])("%s: is rewritten in export notation", (_what, members, text) => {
+])("an imported document is rewritten to the canonical JSON of a Convex export (case: %s)", (_what, members, text) => {
   expect(read(members)).toBe(text);
 });
 
@@ -34,7 +34,7 @@ test.each([
   ['"a":{"$bytes":"AQI="},"n":{"$float":"AAAAAAAA+H8="}'],
   ['"a":-0.0,"b":{},"c":[],"d":"\\u0001\\"","e":{"__proto__":1}'],
   ['"a":{"":null}'],
-])("%s is kept verbatim", (members) => {
+])("an imported document with the already canonical fields %s is kept verbatim", (members) => {
   expect(read(members)).toBe(members);
   expect(scanCanonicalDocument(`{${head},${members}}`)).toBeDefined();
 });
@@ -47,17 +47,17 @@ test.each([
   ["a field outside ASCII", '"é":1', "non-control ASCII"],
   ["a system field of its own", '"_mine":1', "starts with an underscore"],
   ["a number with a leading zero", '"a":01', "expected"],
-])("%s is refused", (_what, members, message) => {
+])("an imported document is refused if it contains %s", (_what, members, message) => {
   expect(() => read(members)).toThrow(message);
 });
 
-test("a creation time without a dot is refused, as is an id that is not a string", () => {
+test("an imported document is refused if its _creationTime has no decimal point or its _id is not a string", () => {
   expect(() => parseImportedDocument('{"_creationTime":1712345678901,"_id":"k1"}')).toThrow("InvalidCreationTimeError");
   expect(() => parseImportedDocument('{"_creationTime":1.5,"_id":7}')).toThrow("InvalidIdError");
   expect(() => parseImportedDocument("[1]")).toThrow("must be an object");
 });
 
-test('without "uniform" in the generated schema every number becomes a float, and marked values are refused', () => {
+test('importing without a "uniform" generated schema turns every number into a float, and refuses tagged values such as $bytes', () => {
   expect(read('"a":5,"b":[9007199254740993]', "legacy")).toBe('"a":5.0,"b":[9007199254740992.0]');
   expect(() => read('"a":{"$bytes":"AQI="}', "legacy")).toThrow("starts with '$'");
 });
@@ -68,9 +68,12 @@ test.each([
   "--1234567890123456789",
   "1-2345678901234567890",
   "9223372036854775808",
-])("%s is not canonical, and the check reports that without throwing", (written) => {
-  expect(scanCanonicalDocument(`{${head},"v":${written}}`)).toBeUndefined();
-});
+])(
+  "scanCanonicalDocument rejects a document with the malformed or out-of-range integer %s, without throwing",
+  (written) => {
+    expect(scanCanonicalDocument(`{${head},"v":${written}}`)).toBeUndefined();
+  },
+);
 
 /** Every kind of Convex value. */
 const { value } = fc.letrec<{ value: ConvexValue }>((tie) => ({
@@ -91,7 +94,7 @@ const { value } = fc.letrec<{ value: ConvexValue }>((tie) => ({
   ),
 }));
 
-test("every value survives writing and reading, and what is written is canonical", () => {
+test("any Convex value serializes to canonical JSON that is unchanged by parsing and serializing it again", () => {
   fc.assert(
     fc.property(value, (content) => {
       const line = `{${head},"v":${toCanonicalText(content)}}`;
@@ -102,7 +105,7 @@ test("every value survives writing and reading, and what is written is canonical
   );
 });
 
-test("a line with one changed character counts as canonical only if it round-trips unchanged", () => {
+test("after one character of a document's JSON is changed, it is accepted as canonical only if it round-trips unchanged", () => {
   fc.assert(
     fc.property(value, fc.nat(), fc.constantFrom(...'0123456789.eE+-,:{}[]"\\ $u'), (content, at, character) => {
       const line = `{${head},"v":${toCanonicalText(content)}}`;

@@ -166,7 +166,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     expect((await backend.cli(["data", "_storage", "--format", "jsonl"])).output).toContain('"size": 5');
   });
 
-  test("pages of a table follow each other in both orders, to the end", async () => {
+  test("paginating through a table returns every document exactly once, in both ascending and descending order", async () => {
     const backend = await start("pages");
     await backend.cli(["import", "--replace-all", "-y", zip]);
     for (const order of ["asc", "desc"]) {
@@ -194,7 +194,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     ).toMatchObject({ page: [], isDone: true });
   });
 
-  test("an import resumes after a backend crash while the same CLI keeps polling; a refused part ends the CLI", async () => {
+  test("convex import exits 1 if an upload part is rejected, but completes if the backend crashes and restarts during the import", async () => {
     const backend = await start("faults", { DOUBLE_IMPORT_FAULTS: "upload-part=1,exit-after=3000" });
     expect(await backend.cli(["import", "--replace-all", "-y", zip])).toMatchObject({
       code: 1,
@@ -219,7 +219,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     expect(await backend.value("_system/cli/tableSize:default", { tableName: "kinds" })).toBe(0);
   });
 
-  test("table counts can be configured to be unavailable for a while after a start", async () => {
+  test("with DOUBLE_TABLE_SUMMARIES_AFTER set, table size queries return 503 after startup, while listing tables still works", async () => {
     const backend = await start("summaries", { DOUBLE_TABLE_SUMMARIES_AFTER: "3600" });
     expect(await backend.post("_system/cli/tableSize:default", { tableName: "ingestion_runs" })).toMatchObject({
       status: 503,

@@ -18,7 +18,7 @@ beforeEach(() => {
 });
 
 describe("startIfIdle", () => {
-  test("a running run blocks the next one of its feed, and of no other", async () => {
+  test("an unfinished ingestion run blocks a new run of the same source and feed, but not of another source or feed", async () => {
     const first = await start();
     expect(first).toMatchObject({
       created: true,
@@ -35,7 +35,7 @@ describe("startIfIdle", () => {
     expect((await start({ source_id: "other" })).created).toBe(true);
   });
 
-  test("a finished run does not block", async () => {
+  test("a new ingestion run can start once the previous run of its feed is complete", async () => {
     const { run } = await start();
     expect(await store.call("ingestion_runs:complete", { id: run.id, ...finish })).toMatchObject({
       status: "succeeded",
@@ -45,7 +45,7 @@ describe("startIfIdle", () => {
     expect((await start()).created).toBe(true);
   });
 
-  test("a run older than the timeout is failed, and reclaimed", async () => {
+  test("an unfinished ingestion run older than timeout_minutes is marked as failed, and a new run starts", async () => {
     const { run } = await start({ started_at: new Date(Date.now() - 31 * 60_000).toISOString() });
     expect(await start({ timeout_minutes: 30 })).toMatchObject({
       created: true,
@@ -60,7 +60,7 @@ describe("startIfIdle", () => {
     });
   });
 
-  test("without a timeout an old run blocks for ever", async () => {
+  test("without timeout_minutes, an unfinished ingestion run blocks new runs however old it is", async () => {
     await start({ started_at: "2020-01-01T00:00:00.000Z" });
     expect((await start()).created).toBe(false);
   });
@@ -70,7 +70,7 @@ test("complete returns null for an unknown run", async () => {
   expect(await store.call("ingestion_runs:complete", { id: "none", ...finish })).toBeNull();
 });
 
-test("list is newest first, by page, and shows no _id", async () => {
+test("ingestion_runs:list returns runs newest first, with paging and filters, and ingestion_runs:latest omits _id", async () => {
   for (const day of [2, 3, 1])
     await store.call("ingestion_runs:create", {
       source_type: "bingx",
@@ -89,7 +89,7 @@ test("list is newest first, by page, and shows no _id", async () => {
   expect(await store.call("ingestion_runs:latest", { source_type: "bingx", feed: "ticker" })).not.toHaveProperty("_id");
 });
 
-test("sync runs start, end and are listed by source", async () => {
+test("sync_runs records can be created, completed, and listed by source_id", async () => {
   const run = (await store.call("sync_runs:create", { source_id: "s" })) as ConvexObject;
   expect(run).toMatchObject({ status: "running", source_id: "s", finished_at: null });
   expect(await store.call("sync_runs:complete", { id: run.id, ...finish })).toMatchObject({ status: "succeeded" });

@@ -15,7 +15,7 @@ const s3 = {
   S3_STORAGE_SEARCH_BUCKET: "s",
 };
 
-test("the database has the instance's name with - replaced by _; the password stays encoded", () => {
+test("the Postgres database name is INSTANCE_NAME with hyphens replaced by underscores, and the password stays URL-encoded", () => {
   const settings = readSettings({
     ...base,
     ...s3,
@@ -35,7 +35,7 @@ test("the database has the instance's name with - replaced by _; the password st
   expect(settings.notes).toEqual([]);
 });
 
-test("uses TLS unless DO_NOT_REQUIRE_SSL is set, and 128 connections", () => {
+test("by default, the Convex double connects to Postgres with TLS and at most 128 connections", () => {
   expect(readSettings({ ...base, POSTGRES_URL: "postgres://a:b@c:1" }).postgres).toMatchObject({
     tls: true,
     maxConnections: 128,
@@ -43,7 +43,7 @@ test("uses TLS unless DO_NOT_REQUIRE_SSL is set, and 128 connections", () => {
 });
 
 test.each(Object.keys(s3).filter((key) => !["S3_ENDPOINT_URL", "AWS_S3_FORCE_PATH_STYLE"].includes(key)))(
-  "without %s files fall back to local disk, and the note says why",
+  "without %s, the Convex double stores files on local disk instead of S3, and a startup note names the missing variable",
   (key) => {
     const settings = readSettings({ ...base, ...s3, [key]: undefined, POSTGRES_URL: "postgres://a:b@c:1" });
     expect(settings.s3).toBeUndefined();
@@ -51,7 +51,7 @@ test.each(Object.keys(s3).filter((key) => !["S3_ENDPOINT_URL", "AWS_S3_FORCE_PAT
   },
 );
 
-test("no POSTGRES_URL means documents on local disk", () => {
+test("without POSTGRES_URL, the Convex double stores documents on local disk, and a startup note says so", () => {
   const settings = readSettings(base);
   expect(settings.postgres).toBeUndefined();
   expect(settings.notes).toContainEqual(expect.stringContaining("POSTGRES_URL not set"));
@@ -71,11 +71,14 @@ test.each([
     { POSTGRES_URL: "postgres://a:b@c:1", POSTGRES_MAX_CONNECTIONS: "0" },
     "POSTGRES_MAX_CONNECTIONS",
   ],
-])("refuses %s", (_what, change, message) => {
-  expect(() => readSettings({ ...base, ...change })).toThrow(message);
-});
+])(
+  "the Convex double refuses an invalid environment variable with an error that describes it (case: %s)",
+  (_what, change, message) => {
+    expect(() => readSettings({ ...base, ...change })).toThrow(message);
+  },
+);
 
-test("features that the real backend lacks are off by default", () => {
+test("the double-only options (required deploy, delayed table summaries, import faults) are off unless their DOUBLE_* variable is set", () => {
   expect(readSettings(base)).toMatchObject({
     needsDeploy: false,
     tableSummariesAfter: 0,

@@ -27,7 +27,7 @@ const add = (newVersion: number, queryId: number) => ({
 });
 const authenticate = (value: string) => ({ type: "Authenticate", baseVersion: 0, tokenType: "Admin", value });
 
-test("versions are consecutive from zero, and a query's result arrives with its query set", async () => {
+test("WebSocket Transition messages have consecutive versions from zero, and the one that adds a query carries its result", async () => {
   const { sent, say } = client(async () => ({ state: "completed", start_ts: 7n }));
   await say({ type: "Connect" });
   await say(authenticate("right"));
@@ -48,7 +48,7 @@ test("versions are consecutive from zero, and a query's result arrives with its 
   ]);
 });
 
-test("a changed result is sent once", async () => {
+test("a subscribed query's result is sent to the client again only when it has changed", async () => {
   let value = "requested";
   const { sent, session, say } = client(async () => value);
   await say(add(1, 0));
@@ -59,7 +59,7 @@ test("a changed result is sent once", async () => {
   expect(sent.map(({ modifications }) => modifications[0].value)).toEqual(["requested", "completed"]);
 });
 
-test("a wrong key ends the session", async () => {
+test("authenticating on the sync WebSocket with a wrong admin key gets a FatalError with BadAdminKey", async () => {
   const { sent, say } = client(async () => null);
   await say(authenticate("wrong"));
   expect(sent).toEqual([{ type: "FatalError", error: expect.stringContaining("BadAdminKey") }]);

@@ -10,7 +10,7 @@ import {
 } from "../../../lab/doubles/convex/values/value";
 import { parseCanonicalText, toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";
 
-describe("the snapshot's text", () => {
+describe("the JSON encoding of values in a Convex snapshot", () => {
   test.each<[ConvexValue, string]>([
     [1, "1.0"],
     [1n, "1"],
@@ -30,17 +30,17 @@ describe("the snapshot's text", () => {
     [{ a: [1n, 1, null, true], b: { c: "x" } }, '{"a":[1,1.0,null,true],"b":{"c":"x"}}'],
     [{ b: 1n, _id: "x", Z: null, a: 2n }, '{"Z":null,"_id":"x","a":2,"b":1}'],
     [new Uint8Array([1, 2]), '{"$bytes":"AQI="}'],
-  ])("%p is written %s and read back the same", (value, text) => {
+  ])("the value %p is serialized as %s, and parses back to the same value", (value, text) => {
     expect(toCanonicalText(value)).toBe(text);
     expect(parseCanonicalText(text)).toEqual(value);
   });
 
-  test("non-finite numbers have their own notation", () => {
+  test("NaN and -Infinity survive serializing and parsing", () => {
     expect(parseCanonicalText(toCanonicalText(Number.NaN))).toBeNaN();
     expect(parseCanonicalText(toCanonicalText({ x: -Infinity }))).toEqual({ x: -Infinity });
   });
 
-  test("a whole number inside a string is not an int64", () => {
+  test("digits inside a string stay text, and are not parsed as an int64", () => {
     expect(parseCanonicalText('{"a":"x: 1, y","b":2.0}')).toEqual({ a: "x: 1, y", b: 2 });
   });
 
@@ -54,17 +54,17 @@ describe("documents", () => {
   const line =
     '{"_creationTime":1712345678901.123,"_id":"k1","big":9007199254740993,"count":5,"note":"a, é\\n","price":5.0,"rate":1e-7}';
 
-  test("an imported line is kept verbatim", () => {
+  test("an imported document that is already canonical JSON is stored verbatim", () => {
     expect(parseImportedDocument(line)).toEqual({ id: "k1", creationTime: 1712345678901.123, text: line });
   });
 
-  test("a patch changes the named members only", () => {
+  test("a patch sets or removes only the fields that it names, and cannot change _id", () => {
     expect(patchDocument(parseImportedDocument(line), { price: 6, note: undefined, more: 1n, _id: "no" }).text).toBe(
       '{"_creationTime":1712345678901.123,"_id":"k1","big":9007199254740993,"count":5,"more":1,"price":6.0,"rate":1e-7}',
     );
   });
 
-  test("a line without id or time gets them", () => {
+  test("an imported document without _id or _creationTime gets generated ones", () => {
     const document = parseImportedDocument('{"count":5}');
     expect(document.id).toMatch(/^[0-9a-z]{32}$/);
     expect(parseCanonicalText(document.text)).toEqual({
@@ -74,7 +74,7 @@ describe("documents", () => {
     });
   });
 
-  test("new documents differ in id and time, and leave out what is undefined", () => {
+  test("new documents get unique ids and increasing creation times, and omit undefined fields", () => {
     const [first, second] = [newDocument({ a: 1, b: undefined }, 10_001), newDocument({ a: 1 }, 10_001)];
     expect(first.id).not.toBe(second.id);
     expect(second.creationTime).toBeGreaterThan(first.creationTime);
@@ -97,12 +97,12 @@ describe("the wire format", () => {
     expect(encodeWireValue(decodeWireValue(wire))).toEqual(wire);
   });
 
-  test("clean JSON has digits for an int64 and base64 for bytes", () => {
+  test("encodeUntaggedJson writes an int64 as a decimal string and bytes as a base64 string", () => {
     expect(encodeUntaggedJson({ i: 12n, b: new Uint8Array([1, 2]), l: [1] })).toEqual({ i: "12", b: "AQI=", l: [1] });
   });
 });
 
-test("values of all types are totally ordered", () => {
+test("compareValues sorts mixed types in the order undefined, null, int64, float, boolean, string, bytes, array, object", () => {
   const ordered: (ConvexValue | undefined)[] = [
     undefined,
     null,

@@ -17,8 +17,8 @@ function step(log: string[], name: string) {
   return { run, end: () => end() };
 }
 
-describe("turns", () => {
-  test("steps on one table run in sequence, and steps on different tables concurrently", async () => {
+describe("table locks", () => {
+  test("operations on the same table run in sequence, and operations on different tables run concurrently", async () => {
     const log: string[] = [];
     const turns = new TableLocks();
     const [a, b, c] = ["a", "b", "c"].map((name) => step(log, name));
@@ -33,7 +33,7 @@ describe("turns", () => {
     await Promise.all(all);
   });
 
-  test("an exclusive step waits for running steps, and blocks later ones", async () => {
+  test("an operation that needs the exclusive lock waits for running operations, and blocks later ones until it ends", async () => {
     const log: string[] = [];
     const turns = new TableLocks();
     const [a, b, c] = ["a", "b", "c"].map((name) => step(log, name));
@@ -50,7 +50,7 @@ describe("turns", () => {
     await Promise.all(all);
   });
 
-  test("a failed step does not block the next step on its table", async () => {
+  test("a failed operation releases its table's lock, so the next operation runs", async () => {
     const turns = new TableLocks();
     const failed = turns.serialized(["t"], () => Promise.reject(new Error("x")));
     const next = turns.serialized(["t"], async () => "done");
@@ -59,7 +59,7 @@ describe("turns", () => {
   });
 });
 
-describe("batches", () => {
+describe("batching of mutations", () => {
   function batches(commit: () => void = () => undefined) {
     const turns = new TableLocks();
     const counts = { transactions: 0 };
@@ -84,7 +84,7 @@ describe("batches", () => {
     expect(counts.transactions).toBe(1);
   });
 
-  test("only the faulty write fails, and the others are committed", async () => {
+  test("when one mutation in a batch throws, only that one fails, and the others are committed", async () => {
     const { made } = batches();
     const results = await Promise.allSettled([
       made.add(["t"], async () => 1),
@@ -96,7 +96,7 @@ describe("batches", () => {
     ).toEqual([1, "bad", 3]);
   });
 
-  test("when the commit itself fails nothing runs twice", async () => {
+  test("when a batch's commit fails, all of its mutations are rejected and none is retried", async () => {
     const { made } = batches(() => {
       throw new Error("connection lost");
     });

@@ -49,7 +49,7 @@ test("written files are read back, including empty and large ones", async () => 
   expect(file.length).toBeLessThan(100_000);
 });
 
-test("the output matches Convex's own library byte for byte, except for the compression", async () => {
+test("ZipWriter writes the same local file headers and the same archive size as a real Convex export with the same files", async () => {
   const real = readFileSync(join(__dirname, "../../data/snapshot/exports/convex-export-2026-08.zip"));
   const entries = await readCentralDirectory(ranges(real));
   const content = await unzipped(real);
@@ -68,7 +68,7 @@ test("the output matches Convex's own library byte for byte, except for the comp
   expect(ours.length).toBe(real.length);
 });
 
-test("a damaged file is detected", async () => {
+test("reading a zip file fails on a CRC mismatch, on a truncated archive, and on data that is not a zip file", async () => {
   const file = await zipped({ a: [Buffer.from("x".repeat(1000))] });
   const changed = Buffer.from(file);
   // The CRC in the directory, 16 bytes into its only entry.
@@ -78,7 +78,7 @@ test("a damaged file is detected", async () => {
   await expect(unzipped(Buffer.from("no zip"))).rejects.toThrow("not a usable zip file");
 });
 
-test("a directory in ZIP64 form is read", async () => {
+test("an archive with a ZIP64 central directory can be read", async () => {
   const content = Buffer.from("stored");
   const name = Buffer.from("s");
   const local = Buffer.alloc(30);

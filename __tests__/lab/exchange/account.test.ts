@@ -62,14 +62,17 @@ test.each<[string, number, AccountOptions, Fields, Sender?]>([
   ["closing no position", 101205, {}, { side: "SELL" }],
   ["closing no position, also if lenient", 101205, { lenient: true }, APP_CLOSE],
   ["closing more than is open", 101290, { positions: [btc("long", 0.2)] }, { side: "SELL" }],
-])("%s is refused with %i, counted, and changes no position", async (...[, code, options, fields, sender]) => {
-  const { exchange, order, held } = start(options);
-  expect(await order(fields, sender)).toMatchObject({ status: 200, code });
-  expect(exchange.orders.report()).toMatchObject({ received: 1, orders: [{ status: "REFUSED", code }] });
-  expect(held()).toEqual(options.positions ?? []);
-});
+])(
+  "an invalid order (%s) is refused with the code %i, is recorded as refused, and changes no position",
+  async (...[, code, options, fields, sender]) => {
+    const { exchange, order, held } = start(options);
+    expect(await order(fields, sender)).toMatchObject({ status: 200, code });
+    expect(exchange.orders.report()).toMatchObject({ received: 1, orders: [{ status: "REFUSED", code }] });
+    expect(held()).toEqual(options.positions ?? []);
+  },
+);
 
-test("reads are authenticated too, and a signature covers every parameter", async () => {
+test("reading positions requires a valid signature over all query parameters, and an allowed source address", async () => {
   const { exchange, send, signed } = start({ allowedAddresses: ["10.0.0.9"], clockOffsetMs: 5_000 });
   expect((await signed("GET", POSITIONS)).code).toBe(0);
   expect((await send("GET", `${POSITIONS}?timestamp=${NOW}`)).code).toBe(100412);
@@ -92,7 +95,7 @@ test("in hedge mode, a long and a short are separate positions", async () => {
   expect((await signed("GET", POSITIONS, { symbol: "ETH-USDT" })).data).toEqual([]);
 });
 
-test("in one-way mode, an order offsets the position", async () => {
+test("in one-way position mode, an opposite order is netted against the existing position", async () => {
   const { order, signed, held } = start({ mode: "one-way" });
   expect((await signed("GET", "/openApi/swap/v1/positionSide/dual")).data).toEqual({ dualSidePosition: "false" });
   await order({ positionSide: "BOTH" });
@@ -102,15 +105,18 @@ test("in one-way mode, an order offsets the position", async () => {
   expect(held()).toEqual([]);
 });
 
-test.each(["hedge", "one-way"] as const)("a lenient account in %s mode accepts the app's orders", async (mode) => {
-  const { order, held } = start({ lenient: true, mode });
-  expect((await order({ symbol: "BTCUSDT" })).data.order.orderId).toMatch(/^\d{19}$/);
-  expect(held()).toEqual([btc("long", 0.3)]);
-  expect((await order(APP_CLOSE)).code).toBe(0);
-  expect(held()).toEqual([]);
-});
+test.each(["hedge", "one-way"] as const)(
+  "with the lenient option in %s mode, the account accepts the app's nonstandard orders (unhyphenated symbol, wrong closing side)",
+  async (mode) => {
+    const { order, held } = start({ lenient: true, mode });
+    expect((await order({ symbol: "BTCUSDT" })).data.order.orderId).toMatch(/^\d{19}$/);
+    expect(held()).toEqual([btc("long", 0.3)]);
+    expect((await order(APP_CLOSE)).code).toBe(0);
+    expect(held()).toEqual([]);
+  },
+);
 
-test("an order is found by either id, but not by its rounded number, and cannot be cancelled", async () => {
+test("a filled order is found by order id or client order id, but not by the id rounded to a JavaScript number, and cannot be cancelled", async () => {
   const { send, signed } = start();
   const { data, text } = await send("POST", ORDER, sign({ ...ENTRY, clientOrderID: "C1" }));
   const { orderId, orderID } = data.order;
@@ -122,7 +128,7 @@ test("an order is found by either id, but not by its rounded number, and cannot 
   expect((await signed("DELETE", ORDER, { orderId: orderID })).code).toBe(109421);
 });
 
-test("a repeated client id is refused, and reported as a duplicate with its senders", async () => {
+test("an order that repeats a client order id is refused, and /lab/orders reports the duplicate with both source addresses", async () => {
   const { order, send, held } = start();
   expect((await order({ clientOrderId: "c1" }, { source: "10.0.0.1" })).code).toBe(0);
   expect((await order({ clientOrderId: "c1" }, { source: "10.0.0.2" })).code).toBe(101400);
@@ -135,7 +141,7 @@ test("a repeated client id is refused, and reported as a duplicate with its send
   });
 });
 
-test("a test order is checked and counted, but opens no position and uses up no fault", async () => {
+test("an order to the test endpoint is authenticated and counted, but opens no position and does not consume an injected fault", async () => {
   const { exchange, signed } = start({ dropOrders: 1, loseReplies: 1 });
   for (const secretKey of ["secret", "other"])
     await signed("POST", `${ORDER}/test`, { ...ENTRY, clientOrderId: "c1" }, { secretKey });
@@ -146,7 +152,7 @@ test("a test order is checked and counted, but opens no position and uses up no 
   expect(exchange.account.report()).toMatchObject({ positions: [], dropOrders: 1, loseReplies: 1 });
 });
 
-test("loseReplies skips a rejected order; the next accepted order is filled, but gets a 504", async () => {
+test("with loseReplies: 1, the next valid order is filled but answered with 504, and a rejected order does not consume the fault", async () => {
   const { order, held } = start({ loseReplies: 1 });
   const replies = [await order({ quantity: 0 }), await order(), await order()];
   expect(replies.map(({ status }) => status)).toEqual([200, 504, 200]);
@@ -171,7 +177,7 @@ test.each([
   }
 });
 
-test("a dropped order is held only until its client gives up, and the next one is filled", async () => {
+test("with dropOrders: 1, the first order gets no response until its client aborts, and the second order is filled", async () => {
   const { exchange, order } = start({ dropOrders: 1 });
   const client = new AbortController();
   const dropped = order({}, { signal: client.signal });
@@ -181,7 +187,7 @@ test("a dropped order is held only until its client gives up, and the next one i
   expect(exchange.orders.report().orders).toMatchObject([{ status: "DROPPED" }, { status: "FILLED" }]);
 });
 
-test("PUT /lab/account applies all changes or none, and a reset keeps the account", async () => {
+test("PUT /lab/account applies all of its changes or none, and POST /lab/reset keeps the account's settings and positions", async () => {
   const { send, order } = start();
   await order();
   const changes = { mode: "one-way", positions: [btc("short", 2)] };
@@ -191,7 +197,7 @@ test("PUT /lab/account applies all changes or none, and a reset keeps the accoun
   expect(await send("GET", "/lab/account")).toMatchObject({ ...changes, lenient: false, signatures: [] });
 });
 
-test("an added key is accepted beside the first", async () => {
+test("after POST /lab/keys adds a second API key, requests signed with either key are accepted", async () => {
   const { send, signed } = start();
   const added = { apiKey: "second", secretKey: "its secret" };
   await send("POST", "/lab/keys", JSON.stringify(added));

@@ -28,14 +28,17 @@ describe("/lab/behavior", () => {
     ['{"holes":[{"symbol":"BTCUSDT","from":1,"to":2}]}', /holes\.0\.symbol: /],
     ['{"limitedHistory":{"2m":1}}', /limitedHistory/],
     ['{"tradeIntervalMs":0}', /tradeIntervalMs: /],
-  ])("%s is refused, and changes nothing", async (body, problem) => {
-    const client = new MarketClient();
-    const response = await client.send("PUT", "/lab/behavior", body);
-    expect([response.status, await response.json()]).toEqual([400, { error: expect.stringMatching(problem) }]);
-    expect(await read(client)).toEqual(DEFAULT_BEHAVIOR);
-  });
+  ])(
+    "a PUT with the invalid body %s returns 400, and leaves the exchange double's settings unchanged",
+    async (body, problem) => {
+      const client = new MarketClient();
+      const response = await client.send("PUT", "/lab/behavior", body);
+      expect([response.status, await response.json()]).toEqual([400, { error: expect.stringMatching(problem) }]);
+      expect(await read(client)).toEqual(DEFAULT_BEHAVIOR);
+    },
+  );
 
-  test("an invalid behavior is also refused when it is configured in code", () => {
+  test("invalid behavior settings passed to the exchange double's constructor throw an error with a fix", () => {
     expect(() => new MarketClient({ latencyMs: Number.NaN })).toThrow(/latencyMs.*Fix:/);
   });
 });
@@ -54,9 +57,12 @@ describe("candles", () => {
     [{ holes }, { startTime: ago(3), endTime: ago(2) }, []],
     [{ holes: [{ ...holes[0], symbol: "ETH-USDT" }] }, { limit: 3 }, [0, 1, 2]],
     [{ holes: [{ ...holes[0], interval: "5m" }] }, { limit: 3 }, [0, 1, 2]],
-  ])("with the behavior %j, the query %j returns the candles of %j minutes ago", async (behavior, query, expected) => {
-    expect(await new MarketClient(behavior).openTimes(query)).toEqual(expected.map(ago));
-  });
+  ])(
+    "with the exchange double's settings %j, the klines query %j returns the candles that opened %j minutes ago",
+    async (behavior, query, expected) => {
+      expect(await new MarketClient(behavior).openTimes(query)).toEqual(expected.map(ago));
+    },
+  );
 
   test.each<[Behavior["limitedHistory"], string, number]>([
     [true, "1m", 632],
@@ -69,7 +75,7 @@ describe("candles", () => {
     expect(Math.ceil((NOW - oldest) / DAY)).toBe(days);
   });
 
-  test("/lab/candle-history shortens the history, and restores it", async () => {
+  test("PUT /lab/candle-history with from hides older candles, and without from restores the full history", async () => {
     const client = new MarketClient();
     await client.send("PUT", `/lab/candle-history?from=${NOW - 10 * MINUTE}`);
     expect(await client.klines()).toHaveLength(10);
@@ -93,7 +99,7 @@ describe("other REST data", () => {
     ]);
   });
 
-  test("worstAskFirst reverses the asks", async () => {
+  test("the worstAskFirst setting makes the depth endpoint list asks in reverse order, highest price first", async () => {
     const asks = async (worstAskFirst: boolean) =>
       (await new MarketClient({ worstAskFirst }).quote<{ asks: Row[] }>("depth")).data.asks;
     expect(await asks(true)).toEqual((await asks(false)).reverse());
@@ -115,11 +121,14 @@ describe("kline frames of an open stream", () => {
     [{ klineTime: "last-millisecond" }, [ago(-2) - 1]],
     [{ closingKlineFrame: true }, [OPEN, ago(-1)]],
     [{ holes: [{ from: ago(-1), to: ago(-2) }] }, []],
-  ])("with the behavior %j, the frames at the start of the next minute have the times T = %j", (behavior, times) => {
-    expect(nextFrames(behavior, 4_000).map(({ T }) => T)).toEqual(times);
-  });
+  ])(
+    "with the exchange double's settings %j, the kline frames sent as a new minute starts have the timestamps %j in field T",
+    (behavior, times) => {
+      expect(nextFrames(behavior, 4_000).map(({ T }) => T)).toEqual(times);
+    },
+  );
 
-  test("a closing frame has the candle's final values", async () => {
+  test("with closingKlineFrame on, the extra frame for a candle that just closed has its final close price and volume", async () => {
     const [closed] = await Object.assign(new MarketClient(), { now: NOW + HOUR }).klines({ endTime: OPEN, limit: 1 });
     expect(nextFrames({ closingKlineFrame: true }, 4_000)[0]).toMatchObject({ c: closed.close, v: closed.volume });
   });
@@ -133,24 +142,27 @@ describe("delays", () => {
   test.each([
     ["1m", 300],
     ["8h", 1_300],
-  ])("with latency and slow 8h candles, %s takes %s ms of the global timer", async (interval, ms) => {
-    const client = new MarketClient({ latencyMs: 300 });
-    await client.send("PUT", "/lab/slow-candles?interval=8h&ms=1000");
-    jest.useFakeTimers();
-    let isAnswered = false;
-    void client
-      .send("GET", `/openApi/swap/v3/quote/klines?symbol=BTC-USDT&interval=${interval}`)
-      .then(() => (isAnswered = true));
-    const advance = async (by: number): Promise<boolean> => {
-      jest.advanceTimersByTime(by);
-      await yieldToEventLoop();
-      return isAnswered;
-    };
-    expect([await advance(ms - 1), await advance(1)]).toEqual([false, true]);
-  });
+  ])(
+    "with 300 ms of latency plus 1,000 ms for 8h candles, a request for %s candles is answered after %s ms",
+    async (interval, ms) => {
+      const client = new MarketClient({ latencyMs: 300 });
+      await client.send("PUT", "/lab/slow-candles?interval=8h&ms=1000");
+      jest.useFakeTimers();
+      let isAnswered = false;
+      void client
+        .send("GET", `/openApi/swap/v3/quote/klines?symbol=BTC-USDT&interval=${interval}`)
+        .then(() => (isAnswered = true));
+      const advance = async (by: number): Promise<boolean> => {
+        jest.advanceTimersByTime(by);
+        await yieldToEventLoop();
+        return isAnswered;
+      };
+      expect([await advance(ms - 1), await advance(1)]).toEqual([false, true]);
+    },
+  );
 });
 
-describe("bans", () => {
+describe("rate limits and bans in the exchange double", () => {
   const code = async (client: MarketClient, name = "openInterest") => (await client.quote(name)).code;
 
   /** Sends requests until one is refused, and returns how many were served. */
@@ -167,7 +179,8 @@ describe("bans", () => {
     });
   });
 
-  test("a ban ends at that time", async () => expect(await code(new MarketClient({ bannedUntil: NOW }))).toBe(0));
+  test("a request is served again as soon as the clock reaches bannedUntil", async () =>
+    expect(await code(new MarketClient({ bannedUntil: NOW }))).toBe(0));
 
   test.each<[Behavior["rateLimit"], number]>([
     ["none", 600],
@@ -202,7 +215,7 @@ describe("bans", () => {
     expect(await code(client, "ticker")).toBe(expected);
   });
 
-  test("another address is not banned", async () => {
+  test("a client that exceeds the rate limit does not get other IP addresses banned", async () => {
     const client = new MarketClient({ rateLimit: "10-per-second" });
     await exhaust(client);
     client.address = "10.0.0.10";
@@ -225,7 +238,7 @@ describe("bans", () => {
 });
 
 describe("faults", () => {
-  test("errors for a paused symbol ban that endpoint for all symbols, until the time in the message", async () => {
+  test("too many failed requests for a paused symbol ban that endpoint for all symbols, until the retry time in the error message", async () => {
     const client = new MarketClient({ refusedSymbols: { "SOL-USDT": 109415 }, errorLimit: 2 });
     const codes = [];
     for (const symbol of ["SOL-USDT", "BTC-USDT", "SOL-USDT", "BTC-USDT"])
@@ -235,7 +248,7 @@ describe("faults", () => {
     expect([client.now - NOW, (await client.quote("ticker")).code]).toEqual([15 * MINUTE, 0]);
   });
 
-  test("an outage is a code in the body of HTTP 200, or an HTTP status", async () => {
+  test("the outage setting returns a BingX error code in the response body, or an HTTP error if its value is an HTTP status", async () => {
     expect((await new MarketClient({ outage: 100500 }).quote("ticker")).code).toBe(100500);
     expect((await new MarketClient({ outage: 502 }).send("GET", "/openApi/swap/v2/quote/ticker")).status).toBe(502);
   });

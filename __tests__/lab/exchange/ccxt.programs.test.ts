@@ -78,7 +78,7 @@ describeWithBun("ccxt reads the exchange double", () => {
   });
 
   describe.each(TIMEFRAMES)("%s candles", (interval) => {
-    test("the streamed candle has the time and open of the REST candle, and a volume between those of two REST responses", () => {
+    test("the streamed candle matches the REST candle's time and open price, and its volume lies between REST readings before and after", () => {
       const { before, streamed, after } = reading.candles[interval];
       const [earlier, later] = [before, after].map((rows) => rows.find(([time]) => time === streamed[0]));
       expect(streamed.slice(0, 2)).toEqual(later?.slice(0, 2));
@@ -87,7 +87,7 @@ describeWithBun("ccxt reads the exchange double", () => {
       expect(streamed[5]).toBeLessThanOrEqual(later![5]);
     });
 
-    test("the streamed candle equals the expected candle at some second of the test run", () => {
+    test("the streamed candle equals the candle that the double's price model computes for some second during the test", () => {
       const first = Math.floor(startedAt / 1_000);
       const seconds = Array.from({ length: endedAt / 1_000 - first + 1 }, (_, i) => (first + i) * 1_000);
       expect(seconds.map((at) => expectedCandle(interval, openTimeAt(interval, at), at))).toContainEqual(
@@ -127,7 +127,7 @@ describeWithBun("ccxt reads the exchange double", () => {
   });
 
   test.each(["ticker", "streamedTicker"] as const)(
-    "%s has a time, a price between bid and ask, and a volume",
+    "ccxt's %s result has a timestamp, a volume, and a last price between the bid and the ask",
     (name) => {
       const { bid, last, ask } = reading[name] as Record<string, number>;
       expect(reading[name]).toMatchObject({ timestamp: NUMBER, high: NUMBER, low: NUMBER, baseVolume: NUMBER });

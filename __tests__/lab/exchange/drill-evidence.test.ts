@@ -8,7 +8,7 @@ import { parseClientMessage } from "../../../lab/doubles/exchange/stream";
 
 const tick = (instance: string, at: number) => ({ kind: "tick" as const, instance, job: "gvfx-worker", at });
 
-test("a complete tick is parsed, and a partial one is not", () => {
+test("a worker's heartbeat (tick) message is parsed if it has all its fields, and ignored if the job field is missing", () => {
   expect(parseClientMessage('{"reqType":"tick","instance":"a","job":"j","at":1.5}')).toEqual({
     kind: "tick",
     instance: "a",
@@ -18,8 +18,8 @@ test("a complete tick is parsed, and a partial one is not", () => {
   expect(parseClientMessage('{"reqType":"tick","instance":"a","at":1.5}')).toBeUndefined();
 });
 
-describe("record of connections", () => {
-  test("heardAt uses the client's own timestamp, so data flushed after the client's death is no sign of life", () => {
+describe("the exchange double's log of WebSocket connections", () => {
+  test("heardAt is the newest timestamp that the client put in a heartbeat, not the later time at which the connection closed", () => {
     const record = new ConnectionLog();
     record.recordOpen(1, 1_000);
     record.recordHeartbeat(1, tick("a", 1_500));

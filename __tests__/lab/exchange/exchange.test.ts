@@ -16,8 +16,8 @@ async function ask(
   return { status: response.status, body: (await response.json()) as { code?: number } };
 }
 
-describe("the double's own endpoints", () => {
-  test("reset forgets what was recorded", async () => {
+describe("the exchange double's /lab control endpoints", () => {
+  test("POST /lab/reset clears the recorded orders, request ids and request counts", async () => {
     const exchange = new ExchangeDouble(() => []);
     await ask(exchange, "POST", "/openApi/swap/v2/trade/order?symbol=BTC-USDT");
     await ask(exchange, "POST", "/lab/echo", { body: '{"id":"x"}' });
@@ -29,7 +29,7 @@ describe("the double's own endpoints", () => {
     ]);
   });
 
-  test("the worker's own orders can be turned off until the next reset", async () => {
+  test("DELETE /lab/worker-orders turns off the worker double's periodic test orders until the next POST /lab/reset", async () => {
     const exchange = new ExchangeDouble(() => []);
     const wanted = async () => (await ask(exchange, "GET", "/lab/worker-orders")).body;
     expect(await wanted()).toBe(true);
@@ -39,7 +39,7 @@ describe("the double's own endpoints", () => {
     expect(await wanted()).toBe(true);
   });
 
-  test("requests are counted by method and path, except those to these endpoints", async () => {
+  test("GET /lab/requests counts requests by method and path, and leaves out requests to /lab endpoints", async () => {
     const exchange = new ExchangeDouble(() => [{ address: "10.0.0.5", since: "2026-01-01T00:00:00.000Z", topics: 40 }]);
     await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=BTC-USDT");
     expect((await ask(exchange, "GET", "/lab/requests")).body).toEqual({
@@ -53,7 +53,7 @@ describe("the double's own endpoints", () => {
     });
   });
 
-  test("ids are counted across reporters, and the oldest are dropped when there are too many", () => {
+  test("a request id reported by two API instances counts as a duplicate, and only the newest 200,000 ids are kept", () => {
     const ids = new RequestIdCounter();
     for (let i = 0; i < 200_005; i++) ids.add(`id-${i}`, "a", NOW);
     expect(ids.add("id-200004", "b", NOW)).toBe(2);
@@ -70,7 +70,7 @@ describe("the double's own endpoints", () => {
   });
 });
 
-test("alerts and dead-man's signals are recorded with whether they had a token, but never the token itself", async () => {
+test("the alert receiver records alerts and dead man's switch heartbeats with whether a token was sent, but never the token itself", async () => {
   const sink = new AlertSink();
   const send = (method: string, path: string, init: RequestInit = {}) =>
     sink.handle(new Request(`http://alerts.test${path}`, { method, ...init }), "10.0.0.3", NOW);

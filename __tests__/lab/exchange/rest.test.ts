@@ -9,7 +9,7 @@ const NUMBER: unknown = expect.any(Number);
 const at = (time: string): number => Date.parse(`2026-${time}Z`);
 
 describe("klines", () => {
-  test("a row has five decimal strings and its open time, in an envelope", async () => {
+  test("a candle has open, close, high, low and volume as decimal strings plus its open time, inside a {code, msg, data} response", async () => {
     expect(await client.quote("klines", { interval: "1m", limit: 1 })).toEqual({
       code: 0,
       msg: "",
@@ -33,7 +33,9 @@ describe("klines", () => {
   test.each([
     [undefined, 500],
     [1_440, 1_000],
-  ])("the limit %s returns %s rows", async (limit, rows) => expect(await client.klines({ limit })).toHaveLength(rows));
+  ])("a request with limit=%s returns %s candles (the default is 500, the maximum 1,000)", async (limit, rows) =>
+    expect(await client.klines({ limit })).toHaveLength(rows),
+  );
 
   test.each([
     ["1M", "on the first of each month", ["03-01T00:00", "02-01T00:00", "01-01T00:00"]],
@@ -48,7 +50,7 @@ describe("klines", () => {
     expect(await client.quote("klines", { interval })).toMatchObject({ code: 109400 });
   });
 
-  test("the newest candle is unfinished", async () => {
+  test("the newest candle is still open, so its close price is the current price", async () => {
     expect(Number((await client.klines({ limit: 1 }))[0].close)).toBe(priceAt("BTC-USDT", NOW));
   });
 
@@ -101,7 +103,7 @@ describe("funding rates", () => {
   test.each([
     ["BTC-USDT", ["03-05T08:00", "03-05T00:00"]],
     ["PAXG-USDT", ["03-05T12:00", "03-05T08:00"]],
-  ])("%s settled at %s, newest first", async (symbol, expected) => {
+  ])("the two latest funding rates of %s have the settlement times %s, newest first", async (symbol, expected) => {
     expect(await times({ symbol, limit: 2 })).toEqual(expected.map(at));
   });
 
@@ -147,10 +149,12 @@ describe("trades", () => {
   test.each([
     [undefined, 500],
     [5_000, 1_000],
-  ])("the limit %s returns %s rows", async (limit, rows) => expect(await trades(limit)).toHaveLength(rows));
+  ])("a request with limit=%s returns %s trades (the default is 500, the maximum 1,000)", async (limit, rows) =>
+    expect(await trades(limit)).toHaveLength(rows),
+  );
 });
 
-describe("depth", () => {
+describe("the order book (depth) endpoint", () => {
   const book = async (limit?: number) => (await client.quote<Record<string, string[][]>>("depth", { limit })).data;
 
   test("has a timestamp, and bids, asks, bidsCoin and asksCoin with 20 levels by default", async () => {
@@ -158,13 +162,13 @@ describe("depth", () => {
     expect(await book()).toEqual({ T: NOW, bids: side, asks: side, bidsCoin: side, asksCoin: side });
   });
 
-  test("both sides start with the best price", async () => {
+  test("bids and asks are each sorted with the best price first", async () => {
     const { bids, asks } = await book(5);
     const prices = [...bids.reverse(), ...asks].map(([price]) => Number(price));
     expect(prices).toEqual([...prices].sort((a, b) => a - b));
   });
 
-  test("only the listed limits are accepted", async () => {
+  test("an unsupported limit such as 30 is refused with the code 109400", async () => {
     expect(await client.quote("depth", { limit: 30 })).toMatchObject({ code: 109400 });
   });
 });
@@ -179,7 +183,7 @@ test("the ticker has the openTime and closeTime of its 24-hour window, and no ti
   });
 });
 
-test("premiumIndex has no time, and its updateTime is the last settlement", async () => {
+test("the premiumIndex response has no time field, and its updateTime is the time of the last funding settlement", async () => {
   expect((await client.quote("premiumIndex", { symbol: "PAXG-USDT" })).data).toEqual({
     symbol: "PAXG-USDT",
     markPrice: DECIMAL,
@@ -193,12 +197,12 @@ test("premiumIndex has no time, and its updateTime is the last settlement", asyn
   });
 });
 
-test("open interest has a time", async () => {
+test("the openInterest response has the open interest, the symbol and the current time", async () => {
   expect((await client.quote("openInterest")).data).toEqual({ openInterest: DECIMAL, symbol: "BTC-USDT", time: NOW });
 });
 
 describe("contracts", () => {
-  test("one symbol's contract is in an array, and states precisions", async () => {
+  test("a request for one symbol returns an array with that symbol's contract, including its price and quantity precision", async () => {
     expect((await client.quote("contracts")).data).toMatchObject([
       { symbol: "BTC-USDT", pricePrecision: NUMBER, quantityPrecision: NUMBER, size: DECIMAL, apiStateOpen: "true" },
     ]);
@@ -222,6 +226,9 @@ test("server/time returns the time of the injected clock", async () => {
 test.each([
   ["DOGE-USDT", 109425, /^DOGE-USDT not exist/],
   ["BTCUSDT", 109400, /must end with -USDT/],
-])("the symbol %s is refused with %s", async (symbol, code, message) => {
-  expect(await client.quote("ticker", { symbol })).toEqual({ code, msg: expect.stringMatching(message), data: {} });
-});
+])(
+  "a ticker request for the unknown or malformed symbol %s is refused with the error code %s",
+  async (symbol, code, message) => {
+    expect(await client.quote("ticker", { symbol })).toEqual({ code, msg: expect.stringMatching(message), data: {} });
+  },
+);

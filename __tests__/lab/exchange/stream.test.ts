@@ -36,7 +36,7 @@ describe("frames", () => {
       "has an update id",
       { data: { e: "bookTicker", u: expect.any(Number), E: NEXT, T: NEXT, s, ...decimals("bBaA") } },
     ],
-  ])("a %s frame %s", (kind, _fact, fields) => {
+  ])("a WebSocket frame of the %s topic has BingX's format: it %s", (kind, _fact, fields) => {
     expect(subscribe(`${s}@${kind}`).frames(211)).toEqual([{ code: 0, dataType: `${s}@${kind}`, ...fields }]);
   });
 
@@ -46,12 +46,15 @@ describe("frames", () => {
     expect(prices).toEqual([...prices].sort((a, b) => b - a));
   });
 
-  test.each(INTERVALS)("a %s frame equals the newest candle of REST", async (interval) => {
-    const client = new MarketClient();
-    const [{ data }] = subscribe(`${s}@kline_${interval}`, client).frames(211);
-    const [{ time, open, high, low, close, volume }] = await client.klines({ interval, limit: 1 });
-    expect(data).toEqual([{ T: time, o: open, h: high, l: low, c: close, v: volume }]);
-  });
+  test.each(INTERVALS)(
+    "a streamed %s kline frame has the same values as the newest candle from the REST endpoint",
+    async (interval) => {
+      const client = new MarketClient();
+      const [{ data }] = subscribe(`${s}@kline_${interval}`, client).frames(211);
+      const [{ time, open, high, low, close, volume }] = await client.klines({ interval, limit: 1 });
+      expect(data).toEqual([{ T: time, o: open, h: high, l: low, c: close, v: volume }]);
+    },
+  );
 
   test.each([
     ["BTC-USDT@depth5", 20],
@@ -62,12 +65,12 @@ describe("frames", () => {
     ["BTC-USDT@markPrice", 10],
     ["BTC-USDT@kline_1h", 10],
     ["BTC-USDT@trade", 20],
-  ])("%s sends %s frames in 10 s", (dataType, count) => {
+  ])("a subscription to %s receives %s frames in 10 s", (dataType, count) => {
     const stream = subscribe(dataType);
     expect(Array.from({ length: 100 }, () => stream.frames(100)).flat()).toHaveLength(count);
   });
 
-  test("after a long clock step, only the newest frame is sent", () => {
+  test("after the simulated clock jumps an hour, only the newest kline frame is sent, not the skipped ones", () => {
     expect(subscribe(`${s}@kline_1m`).frames(HOUR)).toMatchObject([{ data: [{ T: OPEN + HOUR }] }]);
   });
 
@@ -111,7 +114,7 @@ describe("subscriptions", () => {
     "BTC-USDT@constructor",
     "BTC-USDT",
     "",
-  ])("'%s' is refused", (dataType) => {
+  ])("subscribing to the unsupported topic '%s' is refused with the code 80015", (dataType) => {
     expect(new MarketClient().connect().subscribe(dataType)).toEqual(reply(80015, "dataType not support"));
   });
 
@@ -151,14 +154,14 @@ describe("pings", () => {
     expect(seconds).toBe(timedOutAfter);
   });
 
-  test("a single long clock step does not time the client out", () => {
+  test("a single one-hour jump of the simulated clock does not time the client out for missing Pongs", () => {
     const stream = new MarketClient().connect();
     stream.step(HOUR);
     expect(stream.session.isTimedOut).toBe(false);
   });
 });
 
-test("a worker's heartbeat is returned to the caller, and gets no reply", () => {
+test("the stream session returns a worker's heartbeat message, parsed, to the server code, and sends no reply on the WebSocket", () => {
   const sent: string[] = [];
   const session = new StreamSession(DEFAULT_BEHAVIOR, (text) => sent.push(text), NOW);
   expect(session.receive('{"reqType":"tick","instance":"a","job":"j","at":1}', NOW)).toMatchObject({ instance: "a" });

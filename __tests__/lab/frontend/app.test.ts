@@ -67,7 +67,7 @@ describe("pages of the frontend's double", () => {
     return rows.map(({ textContent }) => textContent);
   }
 
-  it("list their section's pairs, and identify the frontend as a double", async () => {
+  it("each page lists the trading pairs of its market (gold, crypto or both), and a header and a notice mark the frontend as a double", async () => {
     expect(await pairsOf("/")).toEqual(["Gold-USDT", "XAUTUSDT", "BTC-USDT"]);
     expect(await pairsOf("/gold")).toEqual(["Gold-USDT", "XAUTUSDT"]);
     expect(await pairsOf("/crypto")).toEqual(["BTC-USDT"]);
@@ -113,7 +113,7 @@ describe("proxy of the frontend's double", () => {
     expect([moved.status, moved.headers.get("location")]).toEqual([302, "/elsewhere"]);
   });
 
-  it("answers 504 when the API is silent for longer than its limit, and sends a write once", async () => {
+  it("returns 504 when the API does not respond within the proxy timeout, and does not retry the POST", async () => {
     const response = await handleRequest(
       new Request("http://double:3000/api/backend/silent", { method: "POST", body: "{}" }),
       { ...settings, proxyTimeoutMs: 2000 },
@@ -126,7 +126,7 @@ describe("proxy of the frontend's double", () => {
     expect(seen).toHaveLength(1);
   });
 
-  it("answers 502 when nothing listens", async () => {
+  it("returns 502 when nothing listens at the API's address", async () => {
     const response = await handleRequest(new Request("http://double:3000/api/backend/health"), {
       ...settings,
       apiBaseUrl: "http://127.0.0.1:9",

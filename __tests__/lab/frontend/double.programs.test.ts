@@ -52,7 +52,7 @@ describeWithEngine(
       await until(async () => (await fetch(health)).status === 200, "it is loaded");
     });
 
-    test("pages and the proxy target follow the environment variables", async () => {
+    test("the frontend lists the pairs in NEXT_PUBLIC_MARKET_GOLD_PAIRS, and proxies /api/backend to API_BASE_URL", async () => {
       await until(async () => (await fetch(pages)).ok, "it listens");
       const page = await (await fetch(`${pages}/gold`)).text();
       expect(await (await fetch(pages + /src="([^"]+)"/.exec(page)![1])).text()).toContain("Gold-USDT");
@@ -63,7 +63,7 @@ describeWithEngine(
       });
     });
 
-    test("the proxy times out after its limit", async () => {
+    test("the frontend's proxy returns 504 when the upstream takes longer than BACKEND_PROXY_TIMEOUT_MS", async () => {
       expect((await train(pages, "/api/backend/training/run", 8000)).status).toBe(504);
     });
 

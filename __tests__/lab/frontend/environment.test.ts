@@ -25,13 +25,13 @@ describe("settings of the frontend's double", () => {
     });
   });
 
-  it("refuses, all at once, a token that browsers would get and values that break the contract", () => {
+  it("refuses NEXT_PUBLIC_API_TOKEN, which browsers would see, and invalid variable values, all in one error", () => {
     expect(() =>
       readFrontendSettings({ NEXT_PUBLIC_API_TOKEN: "t", API_BASE_URL: "", BACKEND_PROXY_TIMEOUT_MS: "soon" }),
     ).toThrow(/API_BASE_URL is ""[\s\S]*BACKEND_PROXY_TIMEOUT_MS is "soon"[\s\S]*NEXT_PUBLIC_API_TOKEN is forbidden/);
   });
 
-  it("checks only the service's own keys", () => {
+  it("validation ignores environment variables that the app's contract defines only for other services", () => {
     expect(findEnvContractViolations("frontend", { CONVEX_URL: "nonsense", PATH: "" })).toEqual([]);
     expect(findEnvContractViolations("api", { TIMESCALE_URL: "postgres://a/b" })).toEqual([
       expect.stringContaining("CONVEX_URL is required by api and missing"),

@@ -55,7 +55,7 @@ describeWithEngine("the legacy host's double", ["oven/bun:1-debian", "debian:boo
   });
   afterAll(() => containers.remove());
 
-  test("all hand-started processes run and reach each other", async () => {
+  test("the API, the worker, the RL service, the frontend and Convex all run, and the frontend's proxy reaches the API", async () => {
     expect(await states()).toEqual(["running", "running", "running"]);
     expect((await fetch(`${await host.url(8787)}/ops/alerts`)).status).toBe(401);
     expect((await fetch(`${await host.url(3000)}/api/backend/ops/alerts`)).status).toBe(200);
@@ -64,7 +64,7 @@ describeWithEngine("the legacy host's double", ["oven/bun:1-debian", "debian:boo
     expect(await host.asTrader("scripts/convex-admin-key.sh")).toMatch(/^legacy\|[0-9a-f]+$/);
   });
 
-  test("an SSH server admits trader by key, and nobody by password", async () => {
+  test("its SSH server allows only the user trader, and has password authentication turned off", async () => {
     const settings = (await host.sshSettings()).toLowerCase().split("\n");
     expect(settings).toEqual(
       expect.arrayContaining([
@@ -203,7 +203,7 @@ describeWithEngine(
       rmSync(folder, { recursive: true, force: true });
     });
 
-    test("runs while it holds the lease, as trader, in its own PID namespace", async () => {
+    test("the worker runs as the user trader in its own PID namespace while the legacy host holds the lease", async () => {
       await until(async () => (await workers()) === 1, "the worker runs");
       expect(await holder()).toContain("legacy on lab-node");
       const [wrapper, worker] = (
@@ -216,7 +216,7 @@ describeWithEngine(
       expect(user).toBe("trader");
     });
 
-    test("stops when the other side becomes the owner, and restarts when ownership returns", async () => {
+    test("the worker stops when the owner key changes to nomad, and starts again when it changes back to legacy", async () => {
       await kv("put", KEYS.owner, "nomad");
       await until(async () => (await workers()) === 0, "the worker has ended");
       expect(await asTrader("scripts/one-process.sh status worker")).toMatch(/^worker running/);
@@ -224,7 +224,7 @@ describeWithEngine(
       await until(async () => (await workers()) === 1, "the worker is back");
     });
 
-    test("is stopped through its pid file, and releases the lease before the stop is reported", async () => {
+    test("stop-worker.sh reports the worker as stopped only after it has exited and the lease is released", async () => {
       expect(await asTrader("scripts/stop-worker.sh")).toBe("worker stopped");
       expect(await workers()).toBe(0);
       expect(await holder()).not.toMatch(/^Session +[0-9a-f]{8}/m);
@@ -232,12 +232,12 @@ describeWithEngine(
       await until(async () => (await workers()) === 1, "the worker is back");
     });
 
-    test("dies with the lease program, even if that program is killed", async () => {
+    test("the worker dies when the lease program that supervises it is killed with SIGKILL", async () => {
       await asTrader('kill -KILL "$(cat .pids/backend-jobs.pid)"; sleep 0.5');
       expect(await workers()).toBe(0);
     });
 
-    test("is not started where it could outlive the lease program, and the log gives a fix", async () => {
+    test("the worker is not started on a host where no PID namespace can be created for it, and the log gives a fix", async () => {
       await startHost(plain);
       const log = () => docker("exec", plain, "cat", "/home/trader/tv-goldviewfx/backend-jobs.log");
       await until(async () => (await log()).includes("cannot-contain"), "the lease's program has looked around");

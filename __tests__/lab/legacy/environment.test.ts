@@ -30,12 +30,12 @@ describe("env files of the legacy host's double", () => {
     });
   });
 
-  it("give the worker the settings with which it shifts candles and never refreshes funding", () => {
+  it("turn on backfill and the WebSocket stream by default, the settings that trigger the app's candle and funding rate bugs", () => {
     const { backend } = buildLegacyEnvironment({}, SECRET);
     expect(readBackendSettings("worker", backend)).toMatchObject({ backfill: true, webSocket: { enabled: true } });
   });
 
-  it("route LEGACY_ENV_* according to the contracts; unknown keys go to the backend", () => {
+  it("each LEGACY_ENV_* variable goes to the env files of the services that use it, and an unknown one goes to the backend's", () => {
     const { backend, frontend, convex } = buildLegacyEnvironment(
       {
         LEGACY_ENV_API_TOKEN: "t",
@@ -53,7 +53,7 @@ describe("env files of the legacy host's double", () => {
     expect(convex).toMatchObject({ INSTANCE_NAME: "old" });
   });
 
-  it("move every process, and its callers, to the ports that it is given", () => {
+  it("LEGACY_PORT_* variables set each process's port, and the URLs by which the other processes reach it", () => {
     const { backend, frontend, convex } = buildLegacyEnvironment(
       {
         LEGACY_PORT_FRONTEND: "13000",
@@ -77,14 +77,14 @@ describe("env files of the legacy host's double", () => {
     });
   });
 
-  it("are refused with an invalid port", () => {
+  it("generating the files fails if LEGACY_PORT_API is not a port from 1 to 65534", () => {
     for (const given of ["", "0", "8787x", "65535"])
       expect(() => buildLegacyEnvironment({ LEGACY_PORT_API: given }, SECRET)).toThrow(
         /LEGACY_PORT_API is ".*": it must be a port, 1 to 65534/,
       );
   });
 
-  it("are refused when a process would not start with them", () => {
+  it("generating the files fails, with each service's errors, if a variable would keep the API, worker or frontend from starting", () => {
     expect(() =>
       buildLegacyEnvironment({ LEGACY_ENV_CONVEX_URL: "nowhere", LEGACY_ENV_NEXT_PUBLIC_API_TOKEN: "t" }, SECRET),
     ).toThrow(
@@ -92,7 +92,7 @@ describe("env files of the legacy host's double", () => {
     );
   });
 
-  it("give bash exactly the values that were set", () => {
+  it("values with quotes, $ and backticks are quoted so that bash reads them back unchanged", () => {
     const value = "a 'quoted' $HOME `id` \\ \"text\"";
     expect(execFileSync("bash", ["-c", `${formatEnvFile({ KEY: value })}printf %s "$KEY"`], { encoding: "utf8" })).toBe(
       value,

@@ -7,7 +7,7 @@ import { listLabMachines } from "../../../scripts/systems/lab/machines";
 
 const made = { image: "gvfx-lab/legacy:lab", login: { filesOf: () => [] } as unknown as LabSsh };
 
-test("the legacy host's container allows what a Linux host allows a user, and nothing more", () => {
+test("the legacy host's container runs without seccomp and AppArmor confinement, but is not privileged and has no added capabilities", () => {
   const environment = loadEnvironment("lab");
   const { lab } = environment;
   if (!lab) throw new Error("the environment lab has no section lab");
@@ -21,7 +21,7 @@ test("the legacy host's container allows what a Linux host allows a user, and no
   expect(container).not.toHaveProperty("capabilities");
 });
 
-test("legacy on a node shares its address, listens where the platform does not, and is reached by the node's published ports", () => {
+test("a legacy host placed on a Nomad node shares the node's network, avoids the platform's ports, and has its ports published by the node", () => {
   const environment = loadEnvironment("lab-legacy-on-server-1");
   const { lab, legacy, ports } = environment;
   const stack = new TerraformStack(new App(), "lab");

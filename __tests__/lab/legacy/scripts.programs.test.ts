@@ -96,14 +96,14 @@ describe("daemonize-backend.sh", () => {
     });
   });
 
-  it("leaves running processes alone", () => {
+  it("a second start reports that the worker is already running, and keeps its PID", () => {
     run("daemonize-backend.sh", "start");
     const worker = pidOf("backend-jobs");
     expect(run("daemonize-backend.sh", "start").stdout).toContain(`Worker already running (PID ${worker})`);
     expect(pidOf("backend-jobs")).toBe(worker);
   });
 
-  it("stops by SIGTERM without waiting, and forgets the PID at once", async () => {
+  it("stop sends SIGTERM and returns without waiting, so status shows a process as stopped while it is still running", async () => {
     program(
       "bun",
       `#!/bin/bash\ntrap "until [ -e ${checkout}/release ]; do sleep 0.05; done; echo ended late; exit 0" TERM\necho up\nwhile :; do sleep 0.05; done\n`,
@@ -157,7 +157,7 @@ describe("docs/guides/legacy-lease.md", () => {
 });
 
 describe("the other scripts of the legacy host", () => {
-  it("start and stop one process, in the pid files of daemonize-backend.sh", async () => {
+  it("start-worker.sh and stop-worker.sh affect only the worker, and share their pid file with daemonize-backend.sh", async () => {
     expect(run("start-worker.sh").stdout).toBe(`worker started (PID ${pidOf("backend-jobs")})\n`);
     await said("backend-jobs", "MARK=from the env file");
     expect(run("daemonize-backend.sh", "status").stdout).toBe(
@@ -169,7 +169,7 @@ describe("the other scripts of the legacy host", () => {
     expect(run("stop-worker.sh").stdout).toBe("worker not running\n");
   });
 
-  it("give the frontend its own env file", async () => {
+  it("start-frontend.sh starts the frontend with its own env file, and stop-frontend.sh sends it SIGTERM", async () => {
     run("start-frontend.sh");
     await said("frontend", `bun run ${checkout}/frontend/server.js MARK=of the frontend`);
     run("stop-frontend.sh");
@@ -183,7 +183,7 @@ describe("the other scripts of the legacy host", () => {
     await said("convex", "got INT");
   });
 
-  it("start the worker under its lease when settings are configured, and stop it by the same pid file, waiting until it exits", async () => {
+  it("with WORKER_LEASE_SETTINGS set, start-worker.sh runs the worker under the lease program, and stop-worker.sh waits for its exit", async () => {
     // The lease program gives the worker a grace period, here 0.6 s.
     program(
       "bun",
@@ -205,7 +205,7 @@ describe("the other scripts of the legacy host", () => {
     expect(pidOf("backend-jobs")).toBeUndefined();
   });
 
-  it("run only the worker under a lease, and use the configured path of the lease program", async () => {
+  it("the worker runs under the lease program that WORKER_LEASE_PROGRAM names, and the API runs without a lease", async () => {
     appendFileSync(
       join(checkout, "backend/.env"),
       "WORKER_LEASE_SETTINGS='/etc/lease.json'\nWORKER_LEASE_PROGRAM='/opt/lease.mjs'\n",
@@ -217,7 +217,7 @@ describe("the other scripts of the legacy host", () => {
     expect(log("backend-api")).not.toContain("lease");
   });
 
-  it("refuse an unknown process", () => {
+  it("one-process.sh exits 2 for an unknown process name or action, and starts nothing", () => {
     expect(run("one-process.sh", "start", "everything")).toMatchObject({ status: 2, stdout: "" });
     expect(run("one-process.sh", "pause", "api").status).toBe(2);
     expect(readdirSync(join(checkout, ".pids"))).toEqual([]);

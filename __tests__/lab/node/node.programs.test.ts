@@ -119,7 +119,7 @@ describeWithEngine("a node of the lab", () => {
   });
   afterAll(() => node.remove());
 
-  test("boots its SSH server and its engine, and changes no setting of the host", () => {
+  test("starts sshd and Docker at boot, and changes no kernel setting (sysctl) of the host", () => {
     expect(node.sh("systemctl is-active ssh docker").out).toBe("active\nactive");
     expect(hostSettings()).toBe(hostBefore);
     expect(node.sh("docker info --format '{{.Driver}} {{.LiveRestoreEnabled}}'").out).toBe("overlay2 false");
@@ -139,7 +139,7 @@ describeWithEngine("a node of the lab", () => {
     ).toThrow(/Permission denied \(publickey\)/);
   });
 
-  test("restarts a killed service", async () => {
+  test("systemd restarts the node's Docker daemon after it is killed", async () => {
     const pid = () => node.sh("pgrep -x dockerd").out;
     const before = pid();
     node.sh("systemctl kill -s KILL --kill-whom main docker");
@@ -179,7 +179,7 @@ describeWithEngine("a node of the lab", () => {
     ).toBe("hello");
   });
 
-  describe("with the units of foundation and the real agents", () => {
+  describe("running real Consul and Nomad agents with the foundation stack's systemd units", () => {
     const port = () =>
       node.device(`dig +short +time=1 +tries=1 SRV web.service.consul @${node.address} | cut -d' ' -f3 || true`);
     const serves = () => /^\d+$/.test(port()) && node.fetch(port()) === "hello";
@@ -192,7 +192,7 @@ describeWithEngine("a node of the lab", () => {
       for (const [path, content] of Object.entries(files)) node.place(path, content);
     });
 
-    test("Consul runs as its own user, answers DNS on port 53, and may write nowhere else", async () => {
+    test("Consul runs as the user consul, answers DNS on port 53, and is sandboxed so that it cannot write to /etc or see /root", async () => {
       expect(
         node.sh("systemctl daemon-reload && systemctl enable --quiet consul nomad && systemctl restart consul"),
       ).toEqual({ code: 0, out: "" });
@@ -210,7 +210,7 @@ describeWithEngine("a node of the lab", () => {
       expect(node.sh("cd /proc/$(pgrep -x consul)/root && ls root").out).toBe("");
     });
 
-    test("Nomad runs a job in the node's engine, which others reach by its name", async () => {
+    test("Nomad runs a job in the node's Docker, and another machine reaches the job through its Consul DNS name", async () => {
       expect(node.sh("systemctl restart nomad")).toEqual({ code: 0, out: "" });
       await node.until("Nomad's client is ready", () => node.sh("nomad node status").out.includes("ready"));
       expect(node.sh("nomad job run -json /srv/web.json")).toMatchObject({ code: 0 });
@@ -238,7 +238,7 @@ describeWithEngine("a node of the lab", () => {
       expect(findOomKills(allocationOf("above"))).toMatchObject([{ task: "above" }]);
     });
 
-    test("the worker is killed on a handover and when the lease program is frozen; killing that program leaves no process", async () => {
+    test("the worker is killed when its owner changes or the lease program is frozen, and killing the lease program leaves no worker process", async () => {
       const { workerOwner, workerLease } = kvPaths(env.nomad.namespace);
       const kv = (key: string, options = "") => node.sh(`curl -s ${options} 127.0.0.1:8500/v1/kv/${key}`).out;
       const isHeld = () => kv(workerLease).includes('"Session"');

@@ -41,7 +41,7 @@ async function call(
 }
 
 describe("health of the RL service's double", () => {
-  it("is 503 with the app's body until it is loaded, then 200", async () => {
+  it("/health returns 503 with the real service's error body during the simulated load time, and 200 afterwards", async () => {
     expect(await call(service({ DOUBLE_LOAD_MS: "5000" }, 4999), "/health")).toEqual({
       status: 503,
       body: {
@@ -65,7 +65,7 @@ describe("health of the RL service's double", () => {
     });
   });
 
-  it("is 200 at once when ML is not required", async () => {
+  it("/health returns 200 immediately after startup when RL_HEALTH_REQUIRE_ML is false", async () => {
     expect((await call(service({ RL_HEALTH_REQUIRE_ML: "false" }, 0), "/health")).status).toBe(200);
   });
 });
@@ -81,7 +81,7 @@ describe("endpoints of the RL service's double", () => {
     }
   });
 
-  it("refuse a wrong body as FastAPI does", async () => {
+  it("an invalid request body returns 422 with validation errors in FastAPI's format", async () => {
     expect(
       await call(service(), "/monitoring/drift", { agent_id: "a", metric: 1, baseline_value: 1, current_value: "2" }),
     ).toEqual({
@@ -146,7 +146,7 @@ describe("endpoints of the RL service's double", () => {
     });
   });
 
-  it("require data to train on", async () => {
+  it("/training/run returns 400 if dataset_features is missing or too short for one training window", async () => {
     expect(await call(service(), "/training/run", { pair: "BTC-USDT", ...PERIOD })).toEqual({
       status: 400,
       body: { detail: "dataset_features are required for training" },
@@ -156,7 +156,7 @@ describe("endpoints of the RL service's double", () => {
     );
   });
 
-  it("require a model in strict mode, and hold when the risk limits leave no room", async () => {
+  it("/inference returns 400 without a model in strict mode; in non-strict mode it decides to hold when the risk limits allow no position", async () => {
     const body = {
       pair: "BTC-USDT",
       market: { pair: "BTC-USDT", candles: candles(100, 10) },
@@ -173,7 +173,7 @@ describe("endpoints of the RL service's double", () => {
     });
   });
 
-  it("return evaluations and detect drift", async () => {
+  it("/evaluations returns an evaluation result, and /monitoring/drift reports a metric that moved by more than the threshold", async () => {
     expect((await call(service(), "/evaluations", { pair: "BTC-USDT", ...PERIOD })).body).toMatchObject({
       pair: "BTC-USDT",
       status: "pass",
@@ -204,7 +204,7 @@ describe("endpoints of the RL service's double", () => {
     ).toBe(400);
   });
 
-  it("are counted by path and status", async () => {
+  it("/metrics counts the responses by path and status", async () => {
     const target = service();
     await call(target, "/training/run", {});
     const text = await (await handleRequest(new Request("http://rl:9101/metrics"), target)).text();
@@ -213,7 +213,7 @@ describe("endpoints of the RL service's double", () => {
 });
 
 describe("settings of the RL service's double", () => {
-  it("refuse all contract violations at once", () => {
+  it("all invalid environment variables are reported together in one error", () => {
     expect(() =>
       readRlServiceSettings({ RL_SERVICE_PORT: "x", RL_HEALTH_REQUIRE_ML: "maybe", DOUBLE_LOAD_MS: "-1" }),
     ).toThrow(/RL_SERVICE_PORT is "x"[\s\S]*RL_HEALTH_REQUIRE_ML is "maybe"[\s\S]*DOUBLE_LOAD_MS is "-1"/);

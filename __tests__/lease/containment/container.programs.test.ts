@@ -35,7 +35,7 @@ describeOnLinux("containment in a container", "root", () => {
   if (!INIT) test.skip("under an init (skipped: neither tini nor docker-init is installed)", () => undefined);
 
   describeEachRuntime((runtime) => {
-    describe.each(CONTAINER_LAYOUTS)("$place", ({ under }) => {
+    describe.each(CONTAINER_LAYOUTS)("with the lease program running $place", ({ under }) => {
       test.each([
         ["detached", detachingFamily],
         ["forking", forkingFamily],
@@ -52,7 +52,7 @@ describeOnLinux("containment in a container", "root", () => {
       test.each([
         ["detached", detachingFamily],
         ["forking", forkingFamily],
-      ] as const)("killing the wrapper also kills %s children", async (_, family) => {
+      ] as const)("killing the lease program also kills the worker's %s child processes", async (_, family) => {
         const { command, count } = family(folder);
         const w = wrapper({ runtime, under, command: [command] }).send("start");
         await w.waitForProcesses(count);
@@ -61,7 +61,7 @@ describeOnLinux("containment in a container", "root", () => {
         expect(ms).toBeLessThan(DEAD_WITHIN_MS);
       });
 
-      test("zombies count as dead", async () => {
+      test("killAll treats zombie processes as dead, and resolves even if they are never reaped", async () => {
         const w = wrapper({ runtime, under, command: [zombieLeavingScript(folder)] }).send("start");
         await w.waitForProcesses(6);
         await w.send("kill").waitForMessage("dead");
@@ -80,7 +80,7 @@ describeOnLinux("containment in a container", "root", () => {
         expect(await killed.waitForMessage("exited")).toMatchObject({ exited: 138 });
       });
 
-      test("can start again after all processes are dead", async () => {
+      test("the worker can be started again after killAll has killed all of its processes", async () => {
         const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
         await w.waitForProcesses(1);
         await w.send("kill").waitForMessage("dead");
@@ -102,13 +102,13 @@ describeOnLinux("containment in a container", "root", () => {
     );
   });
 
-  test("refuses the host's namespace", async () => {
+  test("refuses to start the worker in the host's PID namespace", async () => {
     const w = wrapper({ runtime, command: ["true"] }).send("start");
     expect((await w.waitForMessage("problem")).problem).toMatch(/host's PID namespace|PID 1 is /);
     expect((await w.waitForMessage("refused")).refused).toMatch(/Nothing is started.*init = true/s);
   });
 
-  test("refuses a namespace whose PID 1 would outlive the wrapper", async () => {
+  test("refuses to start the worker if PID 1 is a shell, which could let the worker outlive the lease program", async () => {
     const w = wrapper({ runtime, under: [...IN_NEW_NAMESPACE, "sh", "-c", '"$@"; exit $?', "sh"], command: ["true"] });
     expect((await w.waitForMessage("problem")).problem).toContain(
       "PID 1 is sh and our parent is PID 1: the worker could outlive this program",
@@ -128,7 +128,7 @@ describeOnLinux("containment in a container", "root", () => {
     await w.send("start", "kill").waitForMessage("dead");
     return w.livePids().includes(foreignDevice);
   }
-  test("spares processes that were in the namespace before the wrapper", async () => {
+  test("killAll spares processes that were already in the PID namespace before the lease program started", async () => {
     expect(await sparesExistingProcess(REAL_BUNDLE)).toBe(true);
     expect(
       await sparesExistingProcess(
@@ -148,7 +148,7 @@ describeOnLinux("containment in a container", "root", () => {
     await w.send("kill").waitForMessage("dead");
     return w.livePids().length === 0;
   }
-  test("killing only the command leaves its detached processes alive", async () => {
+  test("killAll kills the worker's detached processes, whereas a deliberately broken build that kills only the worker leaves them alive", async () => {
     expect(await killsAll(REAL_BUNDLE)).toBe(true);
     expect(
       await killsAll(
@@ -161,7 +161,7 @@ describeOnLinux("containment in a container", "root", () => {
     ).toBe(false);
   });
 
-  test("counting zombies as alive makes killAll hang", async () => {
+  test("a deliberately broken build that counts zombie processes as alive never finishes killAll", async () => {
     const w = wrapper({
       runtime,
       bundle: folder.bundleWithDefects("containment-processes.ts", [

@@ -38,10 +38,10 @@ async function expectWaitFor(pid: number, description: string): Promise<void> {
   expect(await isDoneAfter(20)).toBe(true);
 }
 
-describe.each(["container", "host", "process-group"] as const)("the containment %s", (kind) => {
+describe.each(["container", "host", "process-group"] as const)("worker process containment of the kind %s", (kind) => {
   use(kind);
 
-  test("signals and kills nothing before the first start", async () => {
+  test("signal and killAll send no signal before a worker has been started", async () => {
     containment.signal("SIGTERM");
     expect([await killAll()(0), kernel.signals]).toEqual([true, []]);
   });
@@ -56,13 +56,13 @@ describe.each(["container", "host", "process-group"] as const)("the containment 
     expect(await exited).toEqual({ code: 3 });
   });
 
-  test("opens a channel to descriptor 3 on request", () => {
+  test("with the channel option, start returns a pipe that is connected to the worker's file descriptor 3", () => {
     const { channel } = start({ channel: true });
     expect(channel).toBe(kernel.children[0].stdio[3]);
     expect(kernel.children[0].options.stdio[3]).toBe("pipe");
   });
 
-  test("throws if no process can be created, and survives the later error event", () => {
+  test("start throws if spawning fails, and the child process's later error event does not crash the lease program", () => {
     kernel.canSpawn = false;
     expect(start).toThrow("no process could be created");
     expect(() => kernel.children[0].emit("error", new Error("EAGAIN"))).not.toThrow();
@@ -90,7 +90,7 @@ describe.each(["container", "host", "process-group"] as const)("the containment 
     });
 });
 
-describe("in a container", () => {
+describe("worker containment in a container", () => {
   use("container");
 
   test.each<[string, () => unknown]>([
@@ -99,11 +99,14 @@ describe("in a container", () => {
     ["PID 1 is hidden", () => kernel.processes.delete(1)],
     ["our parent is PID 7", () => replace(process, "ppid", 7)],
     [`already running in this container: ${FOREIGN} cron`, () => kernel.add(FOREIGN, { name: "cron" })],
-  ])("nothing is started or killed after the problem: %s", async (problem, arrange) => {
-    arrange();
-    expect(start).toThrow(problem);
-    expect([await killAll()(0), kernel.children, kernel.signals]).toEqual([true, [], []]);
-  });
+  ])(
+    "start throws, and no process is spawned or signalled, when the container is unsuitable (problem: %s)",
+    async (problem, arrange) => {
+      arrange();
+      expect(start).toThrow(problem);
+      expect([await killAll()(0), kernel.children, kernel.signals]).toEqual([true, [], []]);
+    },
+  );
 
   test.each(["docker-init", "tini", "tini-static", "catatonit", "dumb-init"])("%s is a supported init", (name) => {
     kernel.add(1, { name });
@@ -120,7 +123,7 @@ describe("in a container", () => {
     expect(containment.problem()).toBeUndefined();
   });
 
-  test("a signal reaches only the worker, and a kill every process but the init and the lease program", async () => {
+  test("signal reaches only the worker, whereas killAll kills every process except the init and the lease program", async () => {
     start();
     kernel.add(ORPHAN);
     expect(containment.problem()).toBeUndefined();
@@ -129,12 +132,12 @@ describe("in a container", () => {
     expect(kernel.signals).toEqual([`SIGTERM ${FIRST_CHILD}`, "SIGKILL -1"]);
   });
 
-  test("a kill waits for a process that is stuck in the kernel", async () => {
+  test("killAll waits for a process that is stuck in the kernel, and logs a warning after 500 ms", async () => {
     start();
     await expectWaitFor(FIRST_CHILD, `${FIRST_CHILD} bun`);
   });
 
-  test("a process that ends between the scan and its signal does not end the container", async () => {
+  test("killAll finishes normally if a process exits between being listed and being signalled", async () => {
     start();
     replace(process, "kill", (pid: number, name: string) => {
       if (pid === FIRST_CHILD) kernel.end(pid, 0);
@@ -143,7 +146,7 @@ describe("in a container", () => {
     expect([await killAll()(2), lines]).toEqual([true, []]);
   });
 
-  test("a process of another user ends the container", async () => {
+  test("if killAll lacks permission to kill another user's process, the lease program exits with 137 to stop the container", async () => {
     start();
     kernel.add(ORPHAN, { name: "sudo", survives: "EPERM" });
     replace(process, "exit", (code: number) => {
@@ -155,7 +158,7 @@ describe("in a container", () => {
   });
 });
 
-describe("on a Linux host", () => {
+describe("worker containment on a Linux host", () => {
   use("host");
   const namespace = "pid:[200]";
   const addInit = (change = {}) =>
@@ -170,7 +173,7 @@ describe("on a Linux host", () => {
     return started;
   }
 
-  test("unshare is probed once", () => {
+  test("the check that unshare works runs only once, and its result is cached", () => {
     expect([containment.problem(), containment.problem(), kernel.probes]).toEqual([undefined, undefined, 1]);
   });
 
@@ -183,13 +186,13 @@ describe("on a Linux host", () => {
     expect(start).toThrow(`no PID namespace can be created for the worker ${reason}`);
   });
 
-  test("the worker's start gate opens once the shell is PID 1 of a new namespace", async () => {
+  test("the worker is allowed to start once the shell that launches it is PID 1 of a new PID namespace", async () => {
     const started = await startWorker();
     expect([readGate(), started.pid, lines]).toEqual(["go\n", WORKER, []]);
   });
 
   test.each([{ parent: 1 }, { name: "unshare" }, { innerPid: undefined }])(
-    "a process with %j is not the namespace's shell, and the start fails after ten seconds",
+    "a process with %j is not mistaken for the shell that launches the worker, so the start times out after ten seconds",
     async (change) => {
       const { exited } = start();
       addInit(change);
@@ -204,15 +207,18 @@ describe("on a Linux host", () => {
   test.each([
     [OWN_NAMESPACE, OWN_NAMESPACE],
     [undefined, "its namespace cannot be read"],
-  ])("the gate stays closed if the shell's namespace is %s", async (found, text) => {
-    start();
-    addInit({ namespace: found });
-    await clock.tickAsync(5);
-    expect(lines).toMatchObject([{ message: expect.stringContaining(`is not in its own PID namespace (${text})`) }]);
-    expect([readGate(), kernel.signals]).toEqual([undefined, [`SIGKILL ${FIRST_CHILD}`]]);
-  });
+  ])(
+    "the worker is not started if the PID namespace of the shell that launches it is the host's own or unreadable (%s)",
+    async (found, text) => {
+      start();
+      addInit({ namespace: found });
+      await clock.tickAsync(5);
+      expect(lines).toMatchObject([{ message: expect.stringContaining(`is not in its own PID namespace (${text})`) }]);
+      expect([readGate(), kernel.signals]).toEqual([undefined, [`SIGKILL ${FIRST_CHILD}`]]);
+    },
+  );
 
-  test("if unshare exits, the gate stays closed, and no timeout is reported", async () => {
+  test("if unshare exits during startup, the worker is never started, and no start timeout is logged", async () => {
     start();
     kernel.end(FIRST_CHILD, 1);
     addInit();
@@ -224,7 +230,7 @@ describe("on a Linux host", () => {
     ]);
   });
 
-  test("a kill during the start keeps the gate closed, and waits only for unshare", async () => {
+  test("killAll during startup keeps the worker from starting, and waits only for the unshare process to exit", async () => {
     start();
     addInit();
     kernel.add(FOREIGN, { namespace: undefined });
@@ -232,14 +238,14 @@ describe("on a Linux host", () => {
     expect([kernel.children[0].stdin.writableEnded, kernel.signals]).toEqual([false, [`SIGKILL ${FIRST_CHILD}`]]);
   });
 
-  test("a kill closes the gate before unshare has exited", () => {
+  test("killAll during startup closes the launching shell's stdin at once, so the worker cannot start while unshare is still exiting", () => {
     start();
     kernel.processes.get(FIRST_CHILD)!.survives = "stuck";
     killAll();
     expect(kernel.children[0].stdin.destroyed).toBe(true);
   });
 
-  test("a signal waits for the worker's process, and reaches no other", async () => {
+  test("a signal sent before the worker's process exists is delivered once it appears, and to no other process", async () => {
     start();
     containment.signal("SIGHUP");
     addInit();
@@ -264,7 +270,7 @@ describe("on a Linux host", () => {
     expect(kernel.signals).toEqual([]);
   });
 
-  test("a kill also signals PID 1, and waits for the namespace's live processes only", async () => {
+  test("killAll kills unshare and the namespace's PID 1, and waits only for non-zombie processes in that namespace", async () => {
     await startWorker();
     kernel.add(ORPHAN, { namespace, state: "Z" });
     kernel.add(FOREIGN);
@@ -273,7 +279,7 @@ describe("on a Linux host", () => {
   });
 });
 
-describe("in a process group", () => {
+describe("worker containment in a process group", () => {
   use("process-group");
   const readMark = () => `WORKER_LEASE_RUN=${kernel.children[0].options.env.WORKER_LEASE_RUN}`;
 
@@ -281,22 +287,25 @@ describe("in a process group", () => {
     [{ status: 0, stdout: "7 7 R ps WORKER_LEASE_RUN=probe" }, undefined],
     [{ status: 0, stdout: "7 7 R ps" }, expect.stringContaining("does not show processes with their environments")],
     [{ status: 1, stdout: "WORKER_LEASE_RUN=probe" }, expect.stringContaining("does not show processes")],
-  ])("ps must succeed and show environments: %j", (probe, problem) => {
-    kernel.probe = probe;
-    expect(containment.problem()).toEqual(problem);
-  });
+  ])(
+    "the containment is usable only if a trial run of ps exits 0 and shows environment variables (ps result: %j)",
+    (probe, problem) => {
+      kernel.probe = probe;
+      expect(containment.problem()).toEqual(problem);
+    },
+  );
 
   test.each([
     ["linux", "e"],
     ["darwin", "-E"],
-  ])("on %s, ps shows environments with %s", (platform, option) => {
+  ])("on %s, ps is run with the option %s to show the environment variables of processes", (platform, option) => {
     replace(process, "platform", platform);
     const path = require.resolve("../../../runtime/worker-lease/containment-group");
     const group = reload<typeof import("../../../runtime/worker-lease/containment-group")>(path);
     expect(group.createProcessGroupContainment(() => undefined).problem()).toContain(` args= ${option} does not show`);
   });
 
-  test("a kill reaches the group first, then a marked process that left it, and no other", async () => {
+  test("killAll kills the process group, then any process outside it that has this worker's WORKER_LEASE_RUN value, and no other", async () => {
     start();
     kernel.add(ORPHAN, { environment: `A=1 ${readMark()}` });
     kernel.add(WORKER, { group: FIRST_CHILD, state: "Z+", survives: "stuck" });
@@ -311,7 +320,7 @@ describe("in a process group", () => {
     await expectWaitFor(FIRST_CHILD, String(FIRST_CHILD));
   });
 
-  test("a kill is not confirmed by a ps listing that lacks the lease program itself", async () => {
+  test("killAll keeps waiting while the ps output is evidently incomplete because it omits the lease program itself", async () => {
     start();
     kernel.filterListing = () => "1 1 S init\n";
     const isDoneAfter = killAll();
@@ -321,7 +330,7 @@ describe("in a process group", () => {
     expect(await isDoneAfter(20)).toBe(true);
   });
 
-  test("a kill that finishes late does not clear the record of the next worker", async () => {
+  test("a late-finishing killAll for the previous worker does not make the newly started worker count as dead", async () => {
     start();
     kernel.processes.get(FIRST_CHILD)!.survives = "stuck";
     const isFirstDoneAfter = killAll();

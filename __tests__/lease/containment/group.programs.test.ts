@@ -46,13 +46,16 @@ afterEach(() => {
 test.each([
   ["stop", 7],
   ["kill", 137],
-])("after a %s no process is alive, including those that left the group", async (order, code) => {
-  holder.stdin!.write(order);
-  expect(await once(holder, "exit")).toEqual([code, null]);
-  expect(pids.filter(isAlive)).toEqual([]);
-});
+])(
+  "after a %s of the worker, none of its processes is alive, including a child that left its process group",
+  async (order, code) => {
+    holder.stdin!.write(order);
+    expect(await once(holder, "exit")).toEqual([code, null]);
+    expect(pids.filter(isAlive)).toEqual([]);
+  },
+);
 
-test("the watchdog does not look like a second worker", () => {
+test("the watchdog process that kills the group does not show the worker's command line in ps, so it is not mistaken for a second worker", () => {
   const group = String(spawnSync("ps", ["-A", "-ww", "-o", "pgid=", "-o", "args="]).stdout)
     .split("\n")
     .filter((line) => Number.parseInt(line, 10) === pids[0]);
@@ -60,7 +63,7 @@ test("the watchdog does not look like a second worker", () => {
   expect(group.filter((line) => line.includes("child_process"))).toHaveLength(1);
 });
 
-test("the group dies with the lease program", async () => {
+test("the worker's process group is killed when the lease program dies from SIGKILL", async () => {
   holder.kill("SIGKILL");
   const group = pids.slice(0, 2);
   for (let left = 100; left > 0 && group.some(isAlive); left--) await sleep(50);

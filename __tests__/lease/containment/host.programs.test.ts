@@ -51,7 +51,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       test.each([
         ["detached", detachingFamily],
         ["forking", forkingFamily],
-      ] as const)("killing the wrapper also kills %s children", async (_, family) => {
+      ] as const)("killing the lease program also kills the worker's %s child processes", async (_, family) => {
         const { command, count } = family(folder);
         const w = wrapper({ runtime, under, command: [command] }).send("start");
         await w.waitForProcesses(count + CONTAINMENT_PROCESS_COUNT);
@@ -63,7 +63,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         expect(ms).toBeLessThan(DEAD_WITHIN_MS);
       });
 
-      test("killing the wrapper at any moment of a start leaves no process", async () => {
+      test("killing the lease program at any moment while it starts the worker leaves no worker process alive", async () => {
         const outlived = async (delay: number) => {
           const command = signalIgnoringScript(folder);
           const w = wrapper({ runtime, under, command: [command] });
@@ -87,7 +87,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         expect(w.livePids()).toEqual([]);
       });
 
-      test("killing a process between the wrapper and the command kills the command, and the wrapper reports it", async () => {
+      test("killing unshare or the namespace's PID 1 kills the worker, and the lease program reports a non-zero exit", async () => {
         for (const between of [0, 1]) {
           const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
           await w.waitForProcesses(1 + CONTAINMENT_PROCESS_COUNT);
@@ -99,7 +99,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         }
       });
 
-      test("signals reach the command at the reported PID, even if it has no handlers", async () => {
+      test("SIGTERM is forwarded to the worker, and ends it whether or not it has a signal handler", async () => {
         const heeds = folder.script("heeds", "trap 'exit 3' TERM\nsleep 1000 & wait");
         const w = wrapper({ runtime, under, command: [heeds] }).send("start");
         await w.waitForProcesses(2 + CONTAINMENT_PROCESS_COUNT);
@@ -117,7 +117,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
         expect(await w.waitForMessage("exited")).toMatchObject({ exited: 143 });
       });
 
-      test("can start again only after all processes are dead", async () => {
+      test("a second start is refused while the previous worker's processes are alive, and succeeds after they are killed", async () => {
         const w = wrapper({ runtime, under, command: [signalIgnoringScript(folder)] }).send("start");
         await w.waitForProcesses(1 + CONTAINMENT_PROCESS_COUNT);
         expect((await w.send("start").waitForMessage("refused")).refused).toMatch(/processes are still alive/);
@@ -139,7 +139,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       await w.waitForProcesses(count);
       return (await w.killAndMeasure(SURVIVAL_THRESHOLD_MS)).left.length === 0;
     }
-    test("without either of the two parent-death signals, the worker survives", async () => {
+    test("the worker dies with the lease program, but survives in deliberately broken builds that omit --pdeathsig or --kill-child", async () => {
       expect(await workerDiesWithWrapper(REAL_BUNDLE)).toBe(true);
       expect(
         await workerDiesWithWrapper(
@@ -166,7 +166,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       await until(() => w.livePids().length > 0, "setpriv is starting");
       return !(await w.isOutlivedBy(command));
     }
-    test("the command does not start if the wrapper dies before the parent-death signals are set", async () => {
+    test("the worker does not start if the lease program dies before setpriv has set the parent-death signal", async () => {
       expect(await preventsLateStart(REAL_BUNDLE)).toBe(true);
       expect(
         await preventsLateStart(
@@ -191,13 +191,13 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
 describeOnLinux("containment on a host", "root", () => {
   const runtime = process.execPath;
 
-  test("a command that switches user still dies with the wrapper", async () => {
+  test("a worker that switches to another user still dies when the lease program is killed", async () => {
     const w = wrapper({ runtime, command: [...AS_NOBODY, detachingFamily(folder).command] }).send("start");
     await w.waitForProcesses(detachingFamily(folder).count + CONTAINMENT_PROCESS_COUNT);
     expect((await w.killAndMeasure(DEAD_WITHIN_MS)).left).toEqual([]);
   });
 
-  test("a command that runs as the namespace's PID 1 loses its parent-death signal when it switches user", async () => {
+  test("in a deliberately broken build that runs the worker as the namespace's PID 1, a worker that switches user outlives the lease program", async () => {
     const bundle = folder.bundleWithDefects("containment-host.ts", [
       '{ "$@" </dev/null 2>&9 9>&-; } 9>&2 2>/dev/null; exit $?',
       'exec "$@" </dev/null',

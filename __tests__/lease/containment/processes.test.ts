@@ -54,15 +54,15 @@ describe("a process in /proc", () => {
     expect(isAlive(parseProcStat(stat("bun", state, threads)))).toBe(alive);
   });
 
-  it("is described with its PID, and a long list is summarized by a count", () => {
+  it("a list of processes is formatted as PID and name for the first five, followed by a count of the rest", () => {
     const list = [1, 2, 3, 4, 5, 6, 7].map((pid) => ({ ...parseProcStat(stat("sleep", "S", 1)), pid }));
     expect(formatProcesses(list.slice(0, 2))).toBe("1 sleep, 2 sleep");
     expect(formatProcesses(list)).toBe("1 sleep, 2 sleep, 3 sleep, 4 sleep, 5 sleep and 2 more");
   });
 });
 
-describe("a command", () => {
-  it("is the first executable file of its name in the PATH of its own environment", () => {
+describe("the worker's command", () => {
+  it("resolves to the first executable file of that name in the worker's PATH, ignoring directories and relative PATH entries", () => {
     const file = program("echo");
     writeFileSync(join(folder, "text"), "");
     expect(resolveCommandProgramPath(["echo", "a b"], { PATH: `/nowhere${delimiter}${folder}` })).toEqual([
@@ -77,7 +77,7 @@ describe("a command", () => {
     expect(findProgram("echo", relative(process.cwd(), folder))).toBeUndefined();
   });
 
-  it("is searched in the system directories if PATH is unset; a system tool is searched in PATH first, then there", () => {
+  it("is looked up in the system directories if PATH is unset, and system tools are looked up in PATH first and then in those directories", () => {
     expect(findProgram("sh", undefined)).toMatch(/\/bin\/sh$/);
     replace(process, "env", { PATH: folder });
     expect(findSystemTool("sh")).toMatch(/\/bin\/sh$/);
@@ -102,12 +102,12 @@ describe("a command", () => {
     [null, "SIGTERM", 143],
     [null, "SIGKILL", 137],
     [null, null, 128],
-  ])("that exits with code %s and signal %s has exit status %i", (code, signal, result) => {
+  ])("ending with exit code %s and signal %s maps to the shell exit status %i", (code, signal, result) => {
     expect(shellExitCode(code, signal)).toBe(result);
   });
 });
 
-describe("a PID namespace", () => {
+describe("choosing the unshare command for the worker's PID namespace", () => {
   /** Probes a fake host on which unshare succeeds only if a shell condition on its arguments ("$*") is true. */
   const host = (condition: string, root: boolean, settings: Record<string, string> = {}) => {
     const setpriv = program(
@@ -122,7 +122,7 @@ describe("a PID namespace", () => {
   };
   const has = (text: string) => `case "$*" in *${text}*) true;; *) false;; esac`;
 
-  it("for root has its own /proc, and no user namespace", () => {
+  it("as root, the command mounts a new /proc and creates no user namespace", () => {
     expect(host("true", true).unshare?.slice(1)).toEqual([
       "--pdeathsig",
       "KILL",
@@ -138,7 +138,7 @@ describe("a PID namespace", () => {
     ]);
   });
 
-  it("omits its own /proc if that cannot be mounted, and uses a user namespace if required", () => {
+  it("--mount-proc is dropped if /proc cannot be mounted, and --user is added if the PID namespace needs a user namespace", () => {
     const unmounted = host(`! ${has("--mount-proc")}`, true).unshare ?? [];
     expect(unmounted).not.toContain("--user");
     expect(unmounted.slice(-2)).toEqual(["--kill-child=KILL", "--"]);
@@ -154,19 +154,22 @@ describe("a PID namespace", () => {
     ["kernel.apparmor_restrict_unprivileged_userns", "1", "0"],
     ["kernel.unprivileged_userns_clone", "0", "1"],
     ["user.max_user_namespaces", "0", "15000"],
-  ])("that %s forbids is refused with the fix", (name, is, allow) => {
-    const { problem, unshare } = host("false", false, { [name]: is });
-    expect(unshare).toBeUndefined();
-    expect(problem).toContain(
-      "no PID namespace can be created for the worker (unshare: unshare failed: Operation not permitted). Nothing is started",
-    );
-    expect(problem).toContain(`${name} is ${is}`);
-    expect(problem).toContain(`echo '${name} = ${allow}' | sudo tee /etc/sysctl.d/`);
-    expect(problem).toContain("run this program as root, and the command as its user: ... -- setpriv --reuid USER");
-    expect(problem).not.toContain("seccomp");
-  });
+  ])(
+    "if the sysctl %s forbids user namespaces, the error names it and gives the command that changes it",
+    (name, is, allow) => {
+      const { problem, unshare } = host("false", false, { [name]: is });
+      expect(unshare).toBeUndefined();
+      expect(problem).toContain(
+        "no PID namespace can be created for the worker (unshare: unshare failed: Operation not permitted). Nothing is started",
+      );
+      expect(problem).toContain(`${name} is ${is}`);
+      expect(problem).toContain(`echo '${name} = ${allow}' | sudo tee /etc/sysctl.d/`);
+      expect(problem).toContain("run this program as root, and the command as its user: ... -- setpriv --reuid USER");
+      expect(problem).not.toContain("seccomp");
+    },
+  );
 
-  it("that is forbidden for an unknown reason is refused with the usual fixes", () => {
+  it("if unshare fails for an unknown reason, the error suggests util-linux and Docker's seccomp=unconfined", () => {
     expect(host("false", true, { "user.max_user_namespaces": "96365" }).problem).toMatch(
       /use util-linux .*\n.*--security-opt seccomp=unconfined$/,
     );
@@ -175,13 +178,13 @@ describe("a PID namespace", () => {
   it.each([
     [0, false],
     [1_000, true],
-  ])("of user %d is in a user namespace: %s", (user, expected) => {
+  ])("for the user id %d, whether the command also creates a user namespace is %s", (user, expected) => {
     replace(process, "geteuid", () => user);
     const setpriv = program("setpriv", "exit 7");
     expect(findUnshareCommand({ tool: () => setpriv }).unshare?.includes("--user")).toBe(expected);
   });
 
-  it("is refused if the required tools are missing", () => {
+  it("if unshare or setpriv is not installed, the error names the missing tools and the package to install", () => {
     expect(
       findUnshareCommand({ root: true, tool: (name) => (name === "unshare" ? undefined : name), read: () => undefined })
         .problem,

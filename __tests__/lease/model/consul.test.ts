@@ -55,14 +55,17 @@ test.each([
     200,
   ],
   ["deleted with its key", (c: ReturnType<typeof cluster>) => c.consul.deleteKey(), 200],
-] as const)("applies the lock-delay rules to another session after the lock was %s", (_, end, expected) => {
-  const c = cluster();
-  const held = c.session();
-  c.acquire(held);
-  end(c, held);
-  expect(c.holder()).toBeNull();
-  expect(c.acquire(c.session())).toBe(expected);
-});
+] as const)(
+  "in the Consul model, a lock-delay blocks the next session only if the holder's session ended while it held the lock (case: %s)",
+  (_, end, expected) => {
+    const c = cluster();
+    const held = c.session();
+    c.acquire(held);
+    end(c, held);
+    expect(c.holder()).toBeNull();
+    expect(c.acquire(c.session())).toBe(expected);
+  },
+);
 
 test("the lock is granted only if the owner key is unchanged since it was read", () => {
   const { consul, session, acquire } = cluster();
@@ -73,7 +76,7 @@ test("the lock is granted only if the owner key is unchanged since it was read",
   expect(acquire("no session", 1)).toBe(409);
 });
 
-test("a new leader restarts session TTLs; the deposed leader answers only renewals, which have no effect", () => {
+test("in the Consul model, a leader election restarts session TTLs, and the old leader answers only renewals, which have no effect", () => {
   const { timeline, consul, ask, session, acquire, holder } = cluster();
   const held = session();
   acquire(held);
@@ -88,6 +91,6 @@ test("a new leader restarts session TTLs; the deposed leader answers only renewa
   expect(holder()).toBeNull();
 });
 
-test("a planted defect whose text is not in the protocol throws, instead of counting as detected", () => {
+test("loadProtocol throws if the source text that a deliberate defect replaces is not in protocol.ts, so it cannot pass as detected", () => {
   expect(() => loadProtocol({ text: "no such text", by: "" })).toThrow('"no such text" is 0 times in protocol.ts');
 });

@@ -70,7 +70,7 @@ const PROPERTY_CASES: readonly [PropertyName, number, string, Partial<Defects>?]
 ];
 
 test.each(PROPERTY_CASES)(
-  "the property %s holds in %i random schedules: %s",
+  "the lease protocol satisfies the property '%s' in %i simulated random fault schedules (%s)",
   (name, runs, _, more = {}) => {
     const defects = { protocol, ...more };
     const result = check(name, defects, runs, /./, false);
@@ -249,7 +249,7 @@ const DEFECTS: readonly PlantedDefect[] = [
 ];
 
 test.each(DEFECTS)(
-  "the property $found detects $name",
+  "the simulation's check of the property $found fails when the lease protocol has this deliberate defect: $name",
   ({ found, as, text, around }) => {
     const defects = { protocol: text ? loadProtocol(text) : protocol, ...around };
     const runs = PROPERTY_CASES.find(([property]) => property === found)![1];

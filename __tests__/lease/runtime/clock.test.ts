@@ -15,14 +15,14 @@ function machine(boot = true) {
   return { clock, passes: (ms: number) => (monotonic += ms), sleeps: (ms: number) => (suspended += ms) };
 }
 
-test("advances with the monotonic clock", () => {
+test("the lease clock starts at 0, and advances by the same amount as the monotonic clock", () => {
   const { clock, passes } = machine();
   expect(clock()).toBe(0);
   passes(1_234.5);
   expect(clock()).toBeCloseTo(1_234.5);
 });
 
-test("counts a suspend, during which the monotonic clock stops", () => {
+test("the lease clock includes time that the machine spent suspended, during which the monotonic clock stops", () => {
   const { clock, passes, sleeps } = machine();
   passes(1_000);
   clock();
@@ -31,7 +31,7 @@ test("counts a suspend, during which the monotonic clock stops", () => {
   expect(clock()).toBeLessThanOrEqual(61_010);
 });
 
-test("does not accumulate the coarse clock's rounding, however often it is read", () => {
+test("the lease clock does not accumulate rounding errors from the 10 ms resolution of the uptime, however often it is read", () => {
   const { clock, passes } = machine();
   for (let i = 0; i < 100_000; i += 1) {
     passes(1);
@@ -41,7 +41,7 @@ test("does not accumulate the coarse clock's rounding, however often it is read"
   expect(clock()).toBeLessThanOrEqual(100_010);
 });
 
-test("never runs backwards", () => {
+test("the lease clock never runs backwards, even across many short suspends", () => {
   const { clock, passes, sleeps } = machine();
   let before = clock();
   for (let i = 0; i < 2_000; i += 1) {
@@ -89,7 +89,7 @@ const linux = process.platform === "linux";
   },
 );
 
-test("ignores a reading without the time since boot, and a monotonic clock that steps back", () => {
+test("the lease clock tolerates a missing uptime reading, and does not go back when the monotonic clock or the uptime does", () => {
   let [monotonic, boot]: [number, number | undefined] = [0, 1_000];
   const clock = suspendAwareClock({ monotonic: () => monotonic, boot: () => boot });
   const read = (...sources: [number, number | undefined]) => (([monotonic, boot] = sources), clock());
@@ -110,21 +110,24 @@ test.each([
   ["linux", "70.25 9.00\n", 60_000],
   ["linux", "unreadable", 0],
   ["darwin", "70.25 9.00\n", 5_000],
-])("on %s, after the uptime %j and a wall-clock jump of 5 s, %d ms have passed", (platform, uptime, passed) => {
-  let [text, wall] = ["10.25 1.00\n", 0];
-  const { openSync, readSync, closeSync } = fs;
-  const descriptor = 9_999;
-  replace(process, "platform", platform);
-  replace(performance, "now", () => 0);
-  replace(Date, "now", () => wall);
-  replace(fs, "openSync", (path: string, flags: string) =>
-    path === "/proc/uptime" ? descriptor : openSync(path, flags),
-  );
-  replace(fs, "closeSync", (fd: number) => fd === descriptor || closeSync(fd));
-  replace(fs, "readSync", (fd: number, into: Buffer, ...rest: [number, number, number]) =>
-    fd === descriptor ? into.write(text.slice(rest[2]), rest[0]) : readSync(fd, into, ...rest),
-  );
-  const clock = suspendAwareClock();
-  [text, wall] = [uptime, 5_000];
-  expect(clock()).toBe(passed);
-});
+])(
+  "on %s, when /proc/uptime changes from 10.25 s to %j and the wall clock jumps 5 s, the lease clock advances %d ms",
+  (platform, uptime, passed) => {
+    let [text, wall] = ["10.25 1.00\n", 0];
+    const { openSync, readSync, closeSync } = fs;
+    const descriptor = 9_999;
+    replace(process, "platform", platform);
+    replace(performance, "now", () => 0);
+    replace(Date, "now", () => wall);
+    replace(fs, "openSync", (path: string, flags: string) =>
+      path === "/proc/uptime" ? descriptor : openSync(path, flags),
+    );
+    replace(fs, "closeSync", (fd: number) => fd === descriptor || closeSync(fd));
+    replace(fs, "readSync", (fd: number, into: Buffer, ...rest: [number, number, number]) =>
+      fd === descriptor ? into.write(text.slice(rest[2]), rest[0]) : readSync(fd, into, ...rest),
+    );
+    const clock = suspendAwareClock();
+    [text, wall] = [uptime, 5_000];
+    expect(clock()).toBe(passed);
+  },
+);

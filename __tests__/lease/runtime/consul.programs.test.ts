@@ -72,7 +72,7 @@ import { FAST_TIMING, Testbed, until, type Wrapper } from "./support/wrapper";
         expect(a.output).toContain("due to lock delay");
       });
 
-      test("keeps the lease while its token is unknown or lacks permissions, since no read shows the lease as lost", async () => {
+      test("the lease program keeps its worker running while its Consul token is briefly invalid or lacks permissions", async () => {
         const a = start("a", { timing: TIMING });
         await waitForWorker("a");
         const before = await consul.createToken(LEASE_RULES);
@@ -90,7 +90,7 @@ import { FAST_TIMING, Testbed, until, type Wrapper } from "./support/wrapper";
         expect(a.output).not.toContain(before);
       });
 
-      test("detects an owner change within one renewal", async () => {
+      test("when the owner key changes, the holder stops its worker without exiting, and the new owner's worker starts only afterwards", async () => {
         const a = start("a");
         await waitForWorker("a");
         await consul.request("PUT", `/v1/kv/${OWNER_KEY}`, "legacy");

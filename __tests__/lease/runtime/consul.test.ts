@@ -97,7 +97,7 @@ test("acquiring the lease again succeeds for its holder", async () => {
   });
 });
 
-test("a renewal counts from before it was sent, however late the response", async () => {
+test("a lease renewal is timestamped before its request is sent, so a slow response cannot extend the lease", async () => {
   const { leaseClient } = client();
   const session = await acquireLease(leaseClient);
   let receivedAt = NaN;
@@ -112,18 +112,18 @@ test("a renewal counts from before it was sent, however late the response", asyn
   expect(performance.now() - before).toBeGreaterThan(190);
 });
 
-describe("a renewal is", () => {
+describe("the outcome of a lease renewal", () => {
   test.each<[string, (session: string) => void]>([
     ["the session expired", (session) => consul.end(session, "expired")],
     ["the key was deleted", () => consul.delete(LEASE_KEY)],
-  ])("lost when %s", async (_, lose) => {
+  ])("is renew-lost when %s", async (_, lose) => {
     const { leaseClient } = client();
     const session = await acquireLease(leaseClient);
     lose(session);
     expect(await leaseClient.perform({ type: "renew", session })).toEqual({ type: "renew-lost", session });
   });
 
-  test("lost when another session holds the lease, although this session is still valid", async () => {
+  test("is renew-lost when another session holds the lease, although this session is still valid", async () => {
     const { leaseClient } = client();
     const session = await acquireLease(leaseClient);
     consul.delete(LEASE_KEY);
@@ -139,30 +139,33 @@ describe("a renewal is", () => {
     ["a 403", () => ({ status: 403, body: "ACL not found" })],
     ["an answer that is none", () => ({ status: 200, body: "<html>" })],
     ["a 400", () => ({ status: 400 })],
-  ])("failed, not lost, after %s in either of its two requests", async (_, fault) => {
-    const { leaseClient } = client();
-    const session = await acquireLease(leaseClient);
-    for (const half of ["renew", "txn"]) {
-      agent.fault = ({ path }) => (path.includes(half) ? fault() : undefined);
-      // The body of a renewal's 200 response is ignored.
-      const readsOn = half === "renew" && JSON.stringify(fault()).includes("200");
-      expect(await leaseClient.perform({ type: "renew", session })).toMatchObject({
-        type: readsOn ? "renewed" : "renew-failed",
-        session,
-      });
-    }
-    agent.fault = undefined;
-    expect(await leaseClient.perform({ type: "renew", session })).toMatchObject({ type: "renewed" });
-  });
+  ])(
+    "is renew-failed, not renew-lost, when the session renewal or the following key read hits a fault (%s)",
+    async (_, fault) => {
+      const { leaseClient } = client();
+      const session = await acquireLease(leaseClient);
+      for (const half of ["renew", "txn"]) {
+        agent.fault = ({ path }) => (path.includes(half) ? fault() : undefined);
+        // The body of a renewal's 200 response is ignored.
+        const readsOn = half === "renew" && JSON.stringify(fault()).includes("200");
+        expect(await leaseClient.perform({ type: "renew", session })).toMatchObject({
+          type: readsOn ? "renewed" : "renew-failed",
+          session,
+        });
+      }
+      agent.fault = undefined;
+      expect(await leaseClient.perform({ type: "renew", session })).toMatchObject({ type: "renewed" });
+    },
+  );
 
-  test("failed, not lost, when a lagging server returns 404 and the session still holds the lease", async () => {
+  test("is renew-failed, not renew-lost, when a lagging server returns 404 and the session still holds the lease", async () => {
     const { leaseClient } = client();
     const session = await acquireLease(leaseClient);
     agent.fault = ({ path }) => (path.includes("renew") ? { status: 404, body: "Session id not found" } : undefined);
     expect(await leaseClient.perform({ type: "renew", session })).toEqual({ type: "renew-failed", session });
   });
 
-  test("failed, not lost, when the token loses read access and Consul omits the keys", async () => {
+  test("is renew-failed, not renew-lost, when the token loses read access and Consul omits the keys", async () => {
     const { leaseClient, lines } = client();
     const session = await acquireLease(leaseClient);
     agent.fault = ({ path }) =>
@@ -172,7 +175,7 @@ describe("a renewal is", () => {
   });
 });
 
-describe("an acquisition is", () => {
+describe("the outcome of an attempt to acquire the lease", () => {
   test.each<[string, () => void]>([
     ["the owner key was written since it was read", () => consul.set(OWNER_KEY, "nomad")],
     [
@@ -182,7 +185,7 @@ describe("an acquisition is", () => {
         consul.end(session, "destroyed");
       },
     ],
-  ])("refused while %s", async (_, change) => {
+  ])("is acquire-refused when %s", async (_, change) => {
     const { leaseClient } = client();
     await acquireLease(leaseClient);
     const { session } = expectType("session-created", await leaseClient.perform({ type: "create-session" }));
@@ -194,7 +197,7 @@ describe("an acquisition is", () => {
     });
   });
 
-  test("failed, with an explanation, when Consul's 409 response says that the token lacks permission", async () => {
+  test("is acquire-failed, and the required permissions are logged, when Consul's 409 response says that the token lacks permission", async () => {
     const { leaseClient, lines } = client();
     const { session } = expectType("session-created", await leaseClient.perform({ type: "create-session" }));
     consul.tokensWithoutRights.add("token-of-the-test");
@@ -213,7 +216,7 @@ describe("an acquisition is", () => {
     ]);
   });
 
-  test("failed when no response arrives", async () => {
+  test("is acquire-failed when Consul does not respond", async () => {
     const { leaseClient } = client();
     const { session } = expectType("session-created", await leaseClient.perform({ type: "create-session" }));
     agent.fault = () => "silent";
@@ -244,7 +247,7 @@ test("session creation fails for a node that Consul does not know, and the log g
   expect(lines[0].fields.why).toContain("Missing node registration");
 });
 
-test("a replaced token applies from the next request, and the previous one is used while the file is being written", async () => {
+test("a new token in the token file is used from the next request, and the previous token is used while the file is empty", async () => {
   const { leaseClient, lines, secrets } = client();
   const session = await acquireLease(leaseClient);
   consul.tokens.clear();
@@ -271,7 +274,7 @@ test("without a token no request is sent, and the log says where the token is ex
   expect(lines[0].fields.why).toBe(`no Consul token is available: ${tokenFile} cannot be read (ENOENT)`);
 });
 
-describe("an unexpected response", () => {
+describe("an unexpected response from Consul", () => {
   const session = "s1";
   const keys = (owner: object) => ({
     Results: [null, { KV: { Key: OWNER_KEY, ...owner } }, { KV: { Key: LEASE_KEY } }],
@@ -288,10 +291,13 @@ describe("an unexpected response", () => {
     [{ type: "observe" }, 400, keys({ Value: null }), { type: "observe-failed" }],
     [{ type: "observe" }, 200, keys({ Value: null }), { type: "observed", owner: null, holder: null }],
     [{ type: "observe" }, 200, keys({ Value: btoa("nomad\n") }), { type: "observed", owner: "nomad" }],
-  ])("to the request %j, with status %d and body %j, yields %j", async (request, status, body, outcome) => {
-    agent.fault = () => ({ status, body: JSON.stringify(body) });
-    expect(await client().leaseClient.perform(request)).toMatchObject(outcome);
-  });
+  ])(
+    "to the request %j, with status %d and body %j, is mapped to the lease event %j",
+    async (request, status, body, outcome) => {
+      agent.fault = () => ({ status, body: JSON.stringify(body) });
+      expect(await client().leaseClient.perform(request)).toMatchObject(outcome);
+    },
+  );
 
   test("that omits a key is logged with that key's name", async () => {
     agent.fault = () => ({ status: 200, body: JSON.stringify({ Results: [{ KV: { Key: OWNER_KEY, Value: null } }] }) });
