@@ -140,14 +140,17 @@ async function deploys(scene: string, args: readonly string[], fixture?: Fixture
 
 const PLANS = join(".gvfx", "plans", environment.name);
 
-test("a change is shown and confirmed, that exact plan is applied, and its file is removed", async () => {
+test("deploy applies the saved Terraform plan once the operator confirms it, and then deletes the plan file", async () => {
   const { did, status } = await deploy(["app"], { plans: { app: NAMESPACE }, answer: "y" });
   expect([did, status, readdirSync(PLANS)]).toEqual([["apply app.tfplan"], 0, []]);
 });
 
-test.each([["n"], [""], ["app"]])("the answer %j deploys nothing and exits with 1", async (answer) => {
-  expect(await deploys("not confirmed", ["app"], { plans: { app: NAMESPACE }, answer })).toEqual([]);
-});
+test.each([["n"], [""], ["app"]])(
+  "answering %j at the confirmation prompt deploys nothing and exits with 1",
+  async (answer) => {
+    expect(await deploys("not confirmed", ["app"], { plans: { app: NAMESPACE }, answer })).toEqual([]);
+  },
+);
 
 test("jobs are not deployed during an unfinished restore in place", async () => {
   const restore = await claims().take("restore", "restore");
@@ -160,16 +163,19 @@ test("jobs are not deployed during an unfinished restore in place", async () => 
   expect((await deploy(["app", "--yes", "--alone"], { plans })).did).toEqual(["apply app.tfplan"]);
 });
 
-test.each([0, 1])("holds a claim while it applies, and none after exit status %d", async (code) => {
-  let during: unknown;
-  const applying = async () => {
-    during = await claims().all();
-    if (code) throw new Error("apply failed");
-  };
-  expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE }, applying })).status).toBe(code);
-  expect(during).toMatchObject([{ kind: "deploy" }]);
-  expect(await claims().all()).toEqual([]);
-});
+test.each([0, 1])(
+  "deploy holds a claim (lock) during terraform apply, and has released it when it exits with status %d",
+  async (code) => {
+    let during: unknown;
+    const applying = async () => {
+      during = await claims().all();
+      if (code) throw new Error("apply failed");
+    };
+    expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE }, applying })).status).toBe(code);
+    expect(during).toMatchObject([{ kind: "deploy" }]);
+    expect(await claims().all()).toEqual([]);
+  },
+);
 
 test.each([
   ["another major version of Postgres", ["18", "glibc 2.36"]],
@@ -198,42 +204,45 @@ test("without a terminal, deploy is refused before planning; with --yes it runs 
   expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE } })).did).toHaveLength(1);
 });
 
-test("without a name all stacks are deployed in their order; one without a change is left alone", async () => {
+test("deploy without a stack name deploys all stacks in dependency order, and skips stacks without changes", async () => {
   const plans = { "data-plane": ROLLOUT, app: NAMESPACE };
   expect(await deploys("all stacks", ["--yes"], { plans })).toEqual(["apply data-plane.tfplan", "apply app.tfplan"]);
 });
 
-describe("a stack's prerequisites", () => {
+describe("the check of the stacks that a deployed stack depends on", () => {
   const unseen = new RunFailed("terraform plan", 1, "│ Error: no VAULT_TOKEN");
   test.each<[string, Fixture, number]>([
     ["what comes before is not deployed", { absent: ["data-plane"] }, 0],
     ["what comes before has changes that the stack may need", { plans: { foundation: IDENTITY, app: NAMESPACE } }, 0],
     ["what comes before gets its new version later", { plans: { "data-plane": ROLLOUT, app: NAMESPACE } }, 1],
     ["what comes before cannot be seen", { plans: { foundation: unseen, app: NAMESPACE } }, 1],
-  ])("decide whether the deploy proceeds when %s", async (scene, fixture, applied) => {
-    expect(await deploys(scene, ["app", "--yes"], fixture)).toEqual(["apply app.tfplan"].slice(0, applied));
-  });
+  ])(
+    "blocks the deploy only if one of them is missing or has changes that may be needed: %s",
+    async (scene, fixture, applied) => {
+      expect(await deploys(scene, ["app", "--yes"], fixture)).toEqual(["apply app.tfplan"].slice(0, applied));
+    },
+  );
 
-  test("are not checked with --alone, or when the same command deploys them", async () => {
+  test("is skipped with --alone, or when the same command also deploys those stacks", async () => {
     const plans = { foundation: IDENTITY, app: NAMESPACE };
     expect((await deploy(["app", "--yes", "--alone"], { plans })).did).toHaveLength(1);
     expect((await deploy(["foundation", "app", "--yes"], { plans })).did).toHaveLength(2);
   });
 });
 
-test("after its first deploy, foundation prints the next steps, and no other stack starts", async () => {
+test("the first deploy of the foundation stack prints the next manual steps, and stops before deploying any other stack", async () => {
   const plans = { foundation: NAMESPACE, "data-plane": NAMESPACE };
   expect(await deploys("", ["foundation", "data-plane"], { absent: ["foundation"], plans, answer: "y" })).toHaveLength(
     1,
   );
 });
 
-test("the steps after a first deploy are printed last, and block no stack that does not need them", async () => {
+test("the manual steps that follow a stack's first deploy are printed at the end, and do not block stacks that do not need them", async () => {
   const fixture = { absent: ["cutover"], plans: { "data-plane": NAMESPACE, cutover: NAMESPACE } };
   expect(await deploys("first of the last stack", ["data-plane", "app", "cutover", "--yes"], fixture)).toHaveLength(2);
 });
 
-test("jobs that would wait for a secret are refused before the prompt", async () => {
+test("deploy is refused before the confirmation prompt if a job needs a secret that is missing", async () => {
   const fixture = { plans: { app: NAMESPACE }, answer: "y", lacked: ["gvfx-worker lacks BINGX_API_KEY"] };
   expect(await deploys("a secret is lacking", ["app"], fixture)).toEqual([]);
 });
@@ -250,7 +259,7 @@ test("Ctrl-C lets the current stack finish, and the next one does not start", as
 });
 
 // The lines are those of Terraform 1.11: internal/cloud/backend_common.go and backend_plan.go.
-test("reports why a run in HCP Terraform is waiting, and where to check, each time Terraform does", async () => {
+test("deploy explains why an HCP Terraform run is waiting and where to check it, each time Terraform prints a waiting message", async () => {
   const applying: Fixture["applying"] = async (stack, say) => {
     const waits = createRunWaitReasonLogger(stack, say);
     for (const line of [
@@ -297,7 +306,7 @@ describe("--plan", () => {
     [[], "y", 0],
     [["--yes"], undefined, 0],
   ])(
-    "with unreadable claims, flags %j and answer %j, the deploy reports the claims and exits with %d",
+    "if the claims (locks) cannot be read, deploy warns and needs confirmation: with flags %j and answer %j it exits with %d",
     async (flags, answer, status) => {
       const args = ["app", "--plan", await kept("text of now"), ...flags];
       expect(await deploy(args, { plans: { app: NAMESPACE }, variables: {}, answer })).toMatchObject({
@@ -308,7 +317,7 @@ describe("--plan", () => {
     },
   );
 
-  test("refuses a plan of another configuration, and a file that is not a plan", async () => {
+  test("refuses a plan file made from a different Terraform configuration, a file that is not a plan, and a call without a stack name", async () => {
     const file = await kept("text of before");
     const plans = { app: NAMESPACE };
     expect(await deploys("a plan of another text", ["app", "--plan", file], { plans })).toEqual([]);

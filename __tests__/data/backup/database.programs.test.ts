@@ -92,7 +92,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     }
   });
 
-  test("follows the plan: copies nothing between base backups, and keeps the planned disk reserve", () => {
+  test("copies nothing if the run's plan file asks for no base backup, and fails if free disk space is below the plan's reserve", () => {
     folder.write("steps/plan", "backup=stream\nreserveMib=1\n");
     expect([dump({ AWAIT_PLAN: "yes" }).status, existsSync(join(folder.data, "postgres"))]).toEqual([0, false]);
     folder.write("steps/plan", "backup=base\nreserveMib=999999999\n");
@@ -123,7 +123,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     ).toBe("f|f|f|t");
   });
 
-  test("the roles script can run again, and applies a changed password", () => {
+  test("the script that creates the Postgres roles can be run again, and applies a changed password of the backup role", () => {
     server.createRoles({
       CONVEX_DB_PASSWORD: "convex secret's",
       APP_DB_PASSWORD: "app-secret",
@@ -165,7 +165,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     expect(folder.readStep("dumped")).toBeUndefined();
   });
 
-  test("a file corrupted in transit fails the run, and no objects are copied", () => {
+  test("fails with the file's name, and is not recorded as done, if a Postgres file was corrupted in transit", () => {
     const { status, stderr } = dump(
       stubProgram(
         "pg_verifybackup",
@@ -230,7 +230,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     expect(dump().status).toBe(0);
   });
 
-  test("explains an unreachable server and a step that hangs", () => {
+  test("fails with an explanation if Postgres is unreachable or pg_basebackup times out", () => {
     expect(dump({ POSTGRES_SERVER: `host=127.0.0.1 port=1 user=${BACKUP_ROLE}` }).stderr).toMatch(
       /does not respond to the backup's role.*: /,
     );

@@ -17,7 +17,7 @@ import { describeUnless } from "../../systems/terraform/support/terraform";
 import { BUN, HAS_BUN } from "../convex/support/double-process";
 import { isInstalled, MINIO_KEYS, MinioServer } from "./support/minio-server";
 
-test("the stream's job writes the disk usage, and the guardian and the reader token read it", () => {
+test("Nomad ACLs let the backup stream job write the disk usage variable, and the guardian job and the reader token only read it", () => {
   const granted = [backupStreamJobRules, guardianJobRules, readerRules].map(
     (rules) => rules("gvfx").namespace.gvfx.variables?.path[DISK_USAGE_VARIABLE]?.capabilities,
   );
@@ -88,7 +88,7 @@ describeUnless(["minio", "mc"].every(isInstalled) ? undefined : "minio or mc is 
       expect(Math.abs(recorded(disk).freeBytes - bavail * bsize)).toBeLessThan(GIB);
   });
 
-  test("a restart continues the same node's history, and never overwrites one that it could not read", async () => {
+  test("a restarted recorder continues the same node's usage history, and does not overwrite a stored history that it could not read", async () => {
     const before = { data: simulateDisk("server-1", 3, () => 1), backup: simulateDisk("another", 3, () => 1) };
     [items, isReadable] = [before, false];
     const recorder = createRecorder();
@@ -116,7 +116,7 @@ describeUnless(["minio", "mc"].every(isInstalled) ? undefined : "minio or mc is 
     expect(Object.keys(items!)).toEqual(["backup"]);
   });
 
-  test("the backup's key gains no other administrative access", async () => {
+  test("the backup's MinIO access key, which may read disk usage, is denied the admin request that lists users", async () => {
     expect((await minio.backup.fetch(`${minio.url}/minio/admin/v3/list-users`)).status).toBe(403);
   });
 });

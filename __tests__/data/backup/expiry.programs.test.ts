@@ -53,7 +53,7 @@ describeUnless(missing, "exports and import uploads", () => {
     for (const bucket of BACKED_UP_BUCKETS) expect(await status(`${bucket}/old`)).toBe(200);
   }, 120_000);
 
-  test("the job's setting determines when an incomplete upload is removed", async () => {
+  test("MinIO removes an incomplete multipart upload after the expiry time set by MINIO_API_STALE_UPLOADS_EXPIRY in its job", async () => {
     const setting = "MINIO_API_STALE_UPLOADS_EXPIRY";
     expect(objectstoreJob(production, UNPINNED_IMAGES).group.tasks[0].env).toMatchObject({ [setting]: "168h" });
     const [, id] = /<UploadId>(.+?)</.exec((await minio.write("POST", `${IMPORTS}/partial?uploads`)).text)!;
@@ -68,7 +68,7 @@ describeUnless(missing, "exports and import uploads", () => {
     ["today's backup", BACKED_UP_BUCKETS],
     ["a backup of an earlier release", ALL_BUCKETS],
   ])(
-    "a restore of %s creates all five buckets, with exactly its objects",
+    "restoring %s creates all five Convex buckets, which then hold exactly the objects of that backup",
     async (_, contained) => {
       const folder = mkdtempSync(join(tmpdir(), "gvfx-load-"));
       try {

@@ -159,7 +159,7 @@ for (const [name, runtime] of [
 ])
   describeUnless(
     findMissingProgram(runtime) && `${findMissingProgram(runtime)} not found`,
-    `the mirror on ${name}`,
+    `the MinIO object mirror, run with ${name}`,
     () => {
       let stage: MirrorFixture;
       beforeAll(async () => {
@@ -169,7 +169,7 @@ for (const [name, runtime] of [
       });
       afterAll(() => stage.remove());
 
-      test("mirrors uploads, copies and multipart uploads without listing, over its existing connections", async () => {
+      test("mirrors uploaded, copied and multipart objects from events without listing buckets, and reuses its connections to MinIO", async () => {
         const { minio, link } = stage;
         link.requests = [];
         await stage.put("a b+c%20/ü&?.bin", randomBytes(3 * 2 ** 20));
@@ -199,7 +199,7 @@ for (const [name, runtime] of [
       // installed.
       if (runtime !== (isInstalled(BUN) ? BUN : process.execPath)) return;
 
-      test("its access key can write only to the marker's bucket", async () => {
+      test("cannot write or delete objects in Convex's files bucket with its access key", async () => {
         const { backup, url } = stage.minio;
         for (const method of ["PUT", "DELETE"])
           expect((await backup.fetch(`${url}/${FILES}/empty`, { method })).status).toBe(403);
@@ -219,7 +219,7 @@ for (const [name, runtime] of [
         ]);
       });
 
-      test("lists the buckets after falling behind a burst of events", async () => {
+      test("catches up by listing the buckets after a burst of uploads overflows MinIO's event queue", async () => {
         stage.program!.kill("SIGSTOP");
         for (let n = 0; n < MIN_EVENT_QUEUE_CAPACITY; n += 1) await stage.put(`burst/${n}`);
         stage.link.requests = [];
@@ -228,7 +228,7 @@ for (const [name, runtime] of [
         expect(stage.link.requests).toContainEqual(expect.stringContaining("versions="));
       });
 
-      test("abandons a hung download when a new stream starts and the previous one is deleted", async () => {
+      test("abandons a hung download when a new backup stream replaces the old one, and mirrors that object into the new stream", async () => {
         stage.link.hangAfter = /\/hung\?/;
         await stage.put("hung");
         const written = Date.now();
@@ -247,7 +247,7 @@ for (const [name, runtime] of [
         stage.written = Object.fromEntries(Object.entries(stage.written).filter(([path]) => kept.has(path)));
       });
 
-      test("does not advance while an object would use the disk reserve", async () => {
+      test("does not advance its mirrored-until time while storing an object would use the reserved disk space", async () => {
         await stage.stop();
         const until = stage.until();
         await stage.put("no-room");

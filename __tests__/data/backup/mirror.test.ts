@@ -29,7 +29,7 @@ describe("a batch", () => {
     for (let n = 0; n < count; n += 1) batcher.add(event("files", published(n)), arrived(n));
   }
 
-  test("ends at its own marker, with the marker's time and the versions in mirrored buckets", () => {
+  test("of MinIO events ends at the mirror's own marker object, and holds the marker's time and only the versions from mirrored buckets", () => {
     batcher.expectMarker("mine", 0);
     for (const other of [event("files", 1, "mine"), event("elsewhere", 2), event("marker", 3, "another mirror's")])
       expect(batcher.add(other, 5)).toBeUndefined();
@@ -41,7 +41,7 @@ describe("a batch", () => {
     expect(cut(2_000)?.versions).toEqual([]);
   });
 
-  test("is complete at 200 objects a second that arrive promptly", () => {
+  test("of MinIO events is flagged as complete when 200 events a second arrive without delay", () => {
     publish(
       200,
       (n) => n * 5,
@@ -53,17 +53,20 @@ describe("a batch", () => {
   test.each([
     [MIN_EVENT_QUEUE_CAPACITY - 1, true],
     [MIN_EVENT_QUEUE_CAPACITY, false],
-  ])("with %i events in flight at once, has its complete flag set to %s", (count, complete) => {
-    publish(
-      count,
-      (n) => n,
-      () => 500,
-    );
-    expect(cut(1_000)?.complete).toBe(complete);
-    expect(cut(2_000)?.complete).toBe(true);
-  });
+  ])(
+    "of %i MinIO events that were all queued at once has its complete flag set to %s, because a full queue may drop events",
+    (count, complete) => {
+      publish(
+        count,
+        (n) => n,
+        () => 500,
+      );
+      expect(cut(1_000)?.complete).toBe(complete);
+      expect(cut(2_000)?.complete).toBe(true);
+    },
+  );
 
-  test("is incomplete when the queue filled up across the previous marker", () => {
+  test("of MinIO events is flagged as incomplete if its events and those of the previous batch together filled MinIO's event queue", () => {
     publish(
       MIN_EVENT_QUEUE_CAPACITY - 2,
       (n) => n,
@@ -78,7 +81,7 @@ describe("a batch", () => {
     expect(cut(1_100)?.complete).toBe(false);
   });
 
-  test("is incomplete when it exceeded its memory limit", () => {
+  test("of MinIO events is truncated and flagged as incomplete when it exceeds the maximum batch size", () => {
     publish(
       MAX_BATCH_SIZE + 1,
       (n) => n * 5,
@@ -101,12 +104,15 @@ describe("the time since which mirrored objects may be missing", () => {
   });
   afterEach(() => rmSync(path, { recursive: true }));
 
-  test.each([undefined, "", "damaged"])("is the stream's start if the objects-until file contains %j", (text) => {
-    if (text !== undefined) writeFileSync(join(path, STREAM_FILES.objectsUntil), text);
-    expect((EPOCH - folder.missingSince(EPOCH)) / 3_600_000).toBeCloseTo(1, 1);
-  });
+  test.each([undefined, "", "damaged"])(
+    "is the start of the backup stream if the mirror's progress file (objects-until) is missing or invalid: %j",
+    (text) => {
+      if (text !== undefined) writeFileSync(join(path, STREAM_FILES.objectsUntil), text);
+      expect((EPOCH - folder.missingSince(EPOCH)) / 3_600_000).toBeCloseTo(1, 1);
+    },
+  );
 
-  test("is the time in objects-until, or is derived from the stall's duration if the clock was set back", async () => {
+  test("is the time in the mirror's progress file, or is computed from how long the mirror has stalled if the clock was set back", async () => {
     await folder.markCompleteUntil(EPOCH);
     expect(folder.missingSince(EPOCH + 600_000)).toBe(EPOCH);
     expect(folder.missingSince(EPOCH - 300_000, 300_000)).toBe(EPOCH - 600_000);

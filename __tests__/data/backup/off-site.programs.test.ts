@@ -100,7 +100,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
     expect(await listVersions("plain")).toBe("");
   });
 
-  test("the runbook's copy also moves a repository from the root of an unversioned bucket", async () => {
+  test("can be moved from the root of an unversioned bucket to a new bucket with the runbook's copy commands", async () => {
     await asAdministrator("mc mb offsite/existing; echo pack >pack; mc cp pack offsite/existing/data/00/");
     await followOffSiteGuide(minio, "moved");
     const values = `OLD_BUCKET=existing BUCKET=moved FOLDER= TIME=${new Date().toISOString()}`;
@@ -108,7 +108,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
     expect(await asAdministrator("mc cat offsite/moved/data/00/pack")).toBe("pack\n");
   });
 
-  test("the nodes' key can change neither a version nor the bucket's settings", async () => {
+  test("is protected from the nodes' S3 key, which can neither change or delete object versions nor change the bucket's settings", async () => {
     const key = await followOffSiteGuide(minio, "guarded");
     const client = new AwsClient({ ...key, service: "s3", region: REGION, retries: 0 });
     const object = `${minio.url}/guarded/production/config`;
@@ -138,7 +138,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
     ]);
   });
 
-  test("is copied and pruned with the nodes' S3 key, and restores exactly after that key overwrote and deleted it", async () => {
+  test("is written and pruned with the nodes' S3 key, and the runbook recovers it exactly after that key overwrote and deleted every file", async () => {
     const task = new ResticTask(folder);
     const runJob = (bucket: string, key: S3AccessKey): void => {
       const { status } = task.start({

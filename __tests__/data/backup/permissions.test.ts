@@ -55,7 +55,7 @@ describe("in MinIO", () => {
     expect(isAllowed(CONVEX_POLICY, "s3:GetObject", "arn:aws:s3:::another/key")).toBe(false);
   });
 
-  test("without the Deny statement, or with all S3 actions allowed, versions could be deleted", () => {
+  test("Convex's policy would permit deleting object versions if it lacked its Deny statement or allowed all S3 actions", () => {
     expect(
       isAllowed(
         { Statement: CONVEX_POLICY.Statement.filter(({ Effect }) => Effect === "Allow") },
@@ -72,7 +72,7 @@ describe("in MinIO", () => {
     ).toBe(true);
   });
 
-  test("the backup reads every version in the five buckets, and writes nothing", () => {
+  test("the backup's policy allows reading every object version in Convex's five buckets, but not writing or deleting objects", () => {
     for (const name of Object.values(CONVEX_BUCKETS)) {
       expect(isAllowed(BACKUP_POLICY, "s3:ListBucketVersions", `arn:aws:s3:::${name}`)).toBe(true);
       expect(isAllowed(BACKUP_POLICY, "s3:GetObjectVersion", `arn:aws:s3:::${name}/key`)).toBe(true);
@@ -93,7 +93,7 @@ describe("in MinIO", () => {
     ]);
   });
 
-  test("every bucket has versioning and the lifecycle rule before any access key is created, and no key appears in an argument", () => {
+  test("the setup script gives every bucket versioning and a lifecycle rule, creates users after versioning, and puts no secret in arguments", () => {
     const root = mkdtempSync(join(tmpdir(), "gvfx-buckets-"));
     try {
       mkdirSync(join(root, "bin"));
@@ -169,7 +169,7 @@ describe("in Nomad and Vault", () => {
     });
   });
 
-  test("no job but Postgres itself reads the superuser's password, and Convex's key is not the backup's", () => {
+  test("the backup job reads only its own secrets and the alert secret, not the Postgres superuser's password or Convex's MinIO key", () => {
     expect(secretPathsFor(JOBS.backup)).toEqual([
       "data/objectstore-backup",
       "data/postgres-backup",
@@ -180,7 +180,7 @@ describe("in Nomad and Vault", () => {
   });
 });
 
-test("the runtime runs as root, even if it is a backend image with its own user, so every step can read the root-only files of earlier steps", () => {
+test("the backup job's collect and report tasks run as root, whatever the image's user, so they can read earlier tasks' root-only files", () => {
   const { tasks } = backupJob(production, UNPINNED_IMAGES).group;
   expect(
     tasks.filter(({ image }) => image.startsWith(production.images.runtime)).map(({ name, user }) => [name, user]),

@@ -84,7 +84,7 @@ describe("with a stream", () => {
     nextRun();
   });
 
-  test("the status names the unbroken range, and only a new recovery point sends a heartbeat", async () => {
+  test("the backup status shows the newest recoverable time range without a gap, and a heartbeat is sent only for a new recovery point", async () => {
     writeStoredRun(at(8));
     rmSync(join(folder.steps, "base-summary"));
     folder.write("steps/stored", '{"snapshot_id":"77","total_bytes_processed":1}');
@@ -99,7 +99,7 @@ describe("with a stream", () => {
     expect(services.heartbeats).toHaveLength(2);
   });
 
-  test("a run whose base backup failed reports the stream that it stored and copied, and sends no heartbeat", async () => {
+  test("a run whose base backup failed still reports the recovery point of the WAL that it stored and copied, and sends no heartbeat", async () => {
     for (const name of ["local", "copied"]) folder.write(`steps/${name}`, table);
     folder.write("steps/repository", REPOSITORY);
     folder.write("steps/failed", "database: no answer");
@@ -109,7 +109,7 @@ describe("with a stream", () => {
   });
 });
 
-test("a failure is recorded with its reason for the guardian, keeps the last success and sends no heartbeat", async () => {
+test("a failed backup run records its reason in the status, keeps the time of the last success, and sends no heartbeat", async () => {
   writeStoredRun();
   await report();
   const good = status()!;
@@ -142,7 +142,7 @@ test.each<[string, (folder: RunFolder) => void, RegExp]>([
   expect(status()?.failure).toMatch(expected);
 });
 
-test("a warning stays in the status while it lasts", async () => {
+test("a backup warning stays in the status while runs keep reporting it, and is removed by the first run without it", async () => {
   writeStoredRun();
   folder.write("steps/warnings", "Consul gave no snapshot: it answered 500\n");
   await report();
@@ -169,7 +169,7 @@ test("the off-site recovery point advances only after a copy, and is removed whe
   expect(status()).not.toHaveProperty("copied");
 });
 
-test("only a check that finds no damage updates the time of the last successful check", async () => {
+test("the status's time of the last successful repository check is not updated by a check that finds damage", async () => {
   writeStoredRun();
   folder.write("steps/checked", "");
   await report();
@@ -183,7 +183,7 @@ test("only a check that finds no damage updates the time of the last successful 
   expect(status()).toMatchObject({ checked, warning: expect.stringContaining("the repository is damaged") });
 });
 
-test("the times of the first success and the first copy are recorded once", async () => {
+test("the status records the times of the first successful backup and the first off-site copy, and later runs do not change them", async () => {
   writeStoredRun();
   await report({ copies: true });
   const firstSuccess = status()!.lastSuccess;
@@ -195,7 +195,7 @@ test("the times of the first success and the first copy are recorded once", asyn
   expect(status()).toMatchObject({ firstSuccess, firstCopy });
 });
 
-test("times from before the clock stepped back hide no failure, and freeze no recovery point", async () => {
+test("after the clock steps back, future timestamps in the status neither hide a failed backup nor keep the recovery point from updating", async () => {
   writeStoredRun();
   await report();
   const future = new Date(Date.now() + 600_000).toISOString();
@@ -210,20 +210,20 @@ test("times from before the clock stepped back hide no failure, and freeze no re
   expect(hasFailed()).toBe(true);
 });
 
-test("a failed run reports damage too", async () => {
+test("a backup run that fails still reports repository damage as a warning in the status", async () => {
   folder.write("steps/check-failed", "the off-site repository is damaged\n");
   await report();
   expect([status()?.warning, hasFailed()]).toEqual(["the off-site repository is damaged", true]);
 });
 
-test("two concurrent reports lose no update", async () => {
+test("a report that conflicts with a concurrent write of the backup status is retried, and both updates are kept", async () => {
   writeStoredRun();
   services.conflicts = 1;
   await report();
   expect(status()).toMatchObject({ other: "1", snapshot: "6a1f0c22" });
 });
 
-describe("a changed repository", () => {
+describe("a backup repository whose id differs from that of earlier runs", () => {
   const other = () => folder.write("steps/repository", "b2".repeat(32));
   const again = async (changes: Partial<BackupSettings> = {}, arrange: () => unknown = () => undefined) => {
     folder.remove();
@@ -238,7 +238,7 @@ describe("a changed repository", () => {
     await report();
   });
 
-  test("an unmounted disk fails every run until it is mounted again", async () => {
+  test("fails every backup run, as when the disk is not mounted, until the original repository is back", async () => {
     for (let n = 0; n < 2; n++) await again();
     expect(status()).toMatchObject({
       repository: REPOSITORY,
@@ -261,7 +261,7 @@ describe("a changed repository", () => {
   });
 
   test.each([true, false])(
-    "is tracked per node, so a run on the data node and the move back do not fail (status in the current format: %s)",
+    "does not fail a run that moved to the data node or back, because ids are tracked per node (status in the current format: %s)",
     async (current) => {
       if (!current) for (const item of ["repositories", "node"]) delete services.variable!.Items[item];
       await again({}, () => folder.write("steps/node", "server-1"));
@@ -276,12 +276,12 @@ describe("a changed repository", () => {
     },
   );
 
-  test("is not a failure after the data has moved to another node", async () => {
+  test("does not fail the run after the data node and the backup node have swapped roles", async () => {
     await again({ dataNode: "server-2", backupNode: "server-1" }, () => folder.write("steps/node", "server-1"));
     expect([status()?.repository, hasFailed()]).toEqual(["b2".repeat(32), false]);
   });
 
-  test("a newly created repository fails even if the status predates repository ids", async () => {
+  test("fails the run if the repository was newly created, even if the stored status is from a release that recorded no repository id", async () => {
     delete services.variable!.Items.repository;
     delete services.variable!.Items.repositories;
     delete services.variable!.Items.dataNode;
@@ -304,7 +304,7 @@ describe("a failed run, when Nomad or the alert destination also fails", () => {
     );
   beforeEach(() => void folder.write("steps/failed", "database: it is corrupt\n"));
 
-  test("pages directly, with retries, if Nomad does not store its status", async () => {
+  test("sends a critical alert itself, with retries, if Nomad does not store the backup status", async () => {
     [services.isAllocationTerminal, services.refusedAlerts] = [true, 1];
     await expect(reportWithoutPauses()).rejects.toThrow("500");
     expect(services.alerts).toMatchObject([

@@ -15,7 +15,7 @@ describeUnless(
   resticMissing() ?? (isInstalled("minio") && isInstalled("mc") ? undefined : "MinIO not found"),
   "an off-site copy backlog",
   () => {
-    test("that needs at least five runs is completed, uploads at most 1.3 times its size, and can be restored", async () => {
+    test("too large for one run is uploaded over five or more runs, with at most 30 % extra traffic, and can then be restored", async () => {
       const [folder, minio] = [new RunFolder(), new MinioServer(100)];
       try {
         const task = new ResticTask(folder).withRepositories();

@@ -20,7 +20,7 @@ function mountMissing(): string | undefined {
 }
 
 describeUnless(resticMissing() ?? mountMissing(), "a full backup disk", () => {
-  test("is pruned first, and the same run stores its backup", () => {
+  test("makes the backup run prune old snapshots first, and the same run then stores its backup", () => {
     const folder = new RunFolder();
     const task = new ResticTask(folder);
     expect(mount(task.volume)).toBe(true);

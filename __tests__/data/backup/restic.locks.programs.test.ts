@@ -100,13 +100,13 @@ describeUnless(missing, "a backup run", () => {
     const readWarnings = () => [folder.readStep("check-failed"), folder.readStep("copy-failed")].join("");
     beforeEach(() => expect(task.start(task.s3).status).toBe(0));
 
-    test("removes the exclusive lock of an earlier run", () => {
+    test("removes the stale exclusive restic lock that a killed earlier run left behind, and applies retention", () => {
       runAndKill("forget", task[name]);
       runNext({ ...task.s3, KEEP_LAST: "1" });
       expect([readWarnings(), listLocks(task[name]), task.bases(task[name])]).toEqual(["", [], ["run-3"]]);
     });
 
-    test("keeps a live process's lock, names it, and still stores and copies", async () => {
+    test("leaves the restic lock of a running process in place, warns that it cannot prune, and still stores the backup and copies it off-site", async () => {
       if (name === "remote") runAndKill("copy", task.remote);
       const stale = listLocks(task[name]);
       const key = join(folder.root, "key");

@@ -42,7 +42,7 @@ describeUnless(resticMissing(), "maintenance", () => {
     createCheapRepository(task.local, "the key");
   }
 
-  test("a check that outlasts its deadline stops no retention or pruning, and continues in smaller parts", () => {
+  test("a repository check that times out does not block retention or pruning, and later runs check smaller subsets of the data", () => {
     // Doubles: a check of a seventh or a fourteenth moves the clock an hour ahead, and is interrupted.
     const hours = folder.write("hours", "");
     task.intercept("date", `[ "$1" != +%s ] || exec echo $(($(date +%s) + 3600 * $(wc -l <${hours})))`);
@@ -75,41 +75,47 @@ describeUnless(resticMissing(), "maintenance", () => {
   test.each([
     ["damaged", flipBit],
     ["missing", (pack: string) => rmSync(pack)],
-  ])("a %s off-site pack is reported in every run, until the runbook repairs it", (_what, damage) => {
-    const content = randomBytes(2 ** 18).toString("base64");
-    const restored = () => task.restic(task.remote, "dump", "latest", `${folder.data}/objects/convex-files/a/b`);
-    const env = { KEEP_LAST: "9" };
-    task.writeBaseBackup(content);
-    run(env);
-    const [pack] = dataPacks(task.remote);
-    damage(pack);
-    rmSync(file("checked"));
-    writeFileSync(file("checked-s3"), `0 ${(parseInt(basename(pack).slice(0, 2), 16) % 28) + 1}\n`);
-    const downloads = folder.write("downloads", "");
-    task.intercept("restic", `case "$*" in *subset=*/28) echo check >>${downloads} ;; esac`);
-    for (const KEEP_LAST of ["9", "1"]) {
-      run({ KEEP_LAST });
-      expect(["copied", "checked", "check-failed"].map((step) => folder.readStep(step))).toEqual([
-        undefined,
-        undefined,
-        expect.stringContaining("docs/runbooks/off-site-damaged.md"),
-      ]);
-    }
-    expect([restored().status, readFileSync(downloads, "utf8")]).toEqual([1, "check\n"]);
+  ])(
+    "a %s pack file in the off-site restic repository is reported by every backup run, until it is repaired as the runbook says",
+    (_what, damage) => {
+      const content = randomBytes(2 ** 18).toString("base64");
+      const restored = () => task.restic(task.remote, "dump", "latest", `${folder.data}/objects/convex-files/a/b`);
+      const env = { KEEP_LAST: "9" };
+      task.writeBaseBackup(content);
+      run(env);
+      const [pack] = dataPacks(task.remote);
+      damage(pack);
+      rmSync(file("checked"));
+      writeFileSync(file("checked-s3"), `0 ${(parseInt(basename(pack).slice(0, 2), 16) % 28) + 1}\n`);
+      const downloads = folder.write("downloads", "");
+      task.intercept("restic", `case "$*" in *subset=*/28) echo check >>${downloads} ;; esac`);
+      for (const KEEP_LAST of ["9", "1"]) {
+        run({ KEEP_LAST });
+        expect(["copied", "checked", "check-failed"].map((step) => folder.readStep(step))).toEqual([
+          undefined,
+          undefined,
+          expect.stringContaining("docs/runbooks/off-site-damaged.md"),
+        ]);
+      }
+      expect([restored().status, readFileSync(downloads, "utf8")]).toEqual([1, "check\n"]);
 
-    follow(REQUEST_REPAIR);
-    expect(run(env)).toContain(REPAIRED);
-    expect(task.bases(task.remote)).toEqual(["run-1", "run-2", "run-3", "run-4"]);
-    expect([restored().stdout === content, task.restic(task.remote, "check", "--read-data").status]).toEqual([true, 0]);
-    follow(REQUEST_REHEARSAL);
-    expect([REHEARSAL_DUE_FILE, "damaged-s3"].map((name) => existsSync(file(name)))).toEqual([true, false]);
-    run({ KEEP_LAST: "1" });
-    expect([folder.readStep("copied"), folder.readStep("check-failed"), task.bases(task.remote)]).toEqual([
-      expect.stringContaining(" run-5 "),
-      undefined,
-      ["run-5"],
-    ]);
-  });
+      follow(REQUEST_REPAIR);
+      expect(run(env)).toContain(REPAIRED);
+      expect(task.bases(task.remote)).toEqual(["run-1", "run-2", "run-3", "run-4"]);
+      expect([restored().stdout === content, task.restic(task.remote, "check", "--read-data").status]).toEqual([
+        true,
+        0,
+      ]);
+      follow(REQUEST_REHEARSAL);
+      expect([REHEARSAL_DUE_FILE, "damaged-s3"].map((name) => existsSync(file(name)))).toEqual([true, false]);
+      run({ KEEP_LAST: "1" });
+      expect([folder.readStep("copied"), folder.readStep("check-failed"), task.bases(task.remote)]).toEqual([
+        expect.stringContaining(" run-5 "),
+        undefined,
+        ["run-5"],
+      ]);
+    },
+  );
 
   test("off-site damage that the local repository cannot repair stays reported until a new S3 path is configured", () => {
     task.writeBaseBackup(randomBytes(2 ** 18));
@@ -129,7 +135,7 @@ describeUnless(resticMissing(), "maintenance", () => {
     expect(folder.readStep("check-failed")).toBeUndefined();
   });
 
-  test("an off-site check that cannot connect is neither damage nor a pass", () => {
+  test("a check of the off-site repository that cannot connect is reported as failed, without marking the repository as damaged", () => {
     task.intercept("restic", `case "$*" in *subset=*/28) echo "Fatal: connection refused" >&2; exit 1 ;; esac`);
     run();
     expect([existsSync(file("damaged-s3")), folder.readStep("checked"), folder.readStep("check-failed")]).toEqual([
@@ -139,7 +145,7 @@ describeUnless(resticMissing(), "maintenance", () => {
     ]);
   });
 
-  test("the last verified backup stays in both repositories, and in S3 when a new node applies retention", () => {
+  test("retention keeps the last verified backup locally and in S3, and still keeps it in S3 after the local volume is replaced", () => {
     const env = { KEEP_LAST: "1" };
     run(env);
     for (const name of ["verified-local", "verified-s3"]) writeFileSync(file(name), "run-1\n");

@@ -34,7 +34,7 @@ describeUnless(resticMissing(), "a backup run", () => {
   describe("on the data node", () => {
     const fallback = { NODE: "server-1", KEEP_LAST: "144" };
 
-    test("keeps the last two fallback backups and the earlier history locally, and all backups in S3", () => {
+    test("keeps only its last two backups and those made before the move to this node locally, and keeps all backups in S3", () => {
       expect(task.start().status).toBe(0);
       for (let n = 0; n < 4; n++) {
         task.nextRun();
@@ -46,7 +46,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       expect(usedMib(task.local)).toBeLessThan(10);
     });
 
-    test("stops storing a backup that reaches Postgres's reserve, and frees what it wrote", () => {
+    test("aborts when it reaches the disk space reserved for Postgres, and deletes the data that it wrote", () => {
       limitDisk(110);
       task.writeBaseBackup(randomBytes(64 * MIB));
       task.intercept("restic", `set -- --limit-upload=8192 "$@"`);
@@ -76,7 +76,7 @@ describeUnless(resticMissing(), "a backup run", () => {
     const storedWal = () => [task.local, task.remote].map((repository) => task.streamed(repository, OPEN_SEGMENT));
 
     test.each(["ended", "stalled"])(
-      "frees a disk that is full of WAL without losing any WAL, when the stream has %s",
+      "frees a disk that is full of streamed WAL by storing the WAL in both repositories first, when the WAL stream has %s",
       async (state) => {
         await stopMarkAt(inSeconds(-600));
         receiver.write(`wal/${segmentName(3)}`, "w".repeat(280 * MIB));
@@ -92,7 +92,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       },
     );
 
-    test("WAL that cannot be stored stays, until the operator discards it as the guide says", async () => {
+    test("keeps WAL on disk if there is no space to store it in the repository, until the operator discards it as the backup guide says", async () => {
       await stopMarkAt(inSeconds(-600));
       receiver.write(`wal/${segmentName(3)}`, "w".repeat(330 * MIB));
       limitDisk(370);
@@ -105,7 +105,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       expect([task.start({ RESERVE_MIB: "100" }).status, streamHas("wal")]).toEqual([0, false]);
     });
 
-    test("stores and copies WAL written after a stalled mark, and skips an unchanged stream", async () => {
+    test("stores and copies WAL that arrived after the recovery point stalled, and stores no snapshot of an unchanged WAL stream", async () => {
       await stopMarkAt(inSeconds(-600));
       for (const wal of ["1 row", "500 rows"]) {
         receiver.write(OPEN_SEGMENT, wal);
@@ -117,7 +117,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       expect(folder.readStep("stream-summary")).toBeUndefined();
     });
 
-    test("keeps the newest WAL, and still checks, after the clock has stepped forward and back", async () => {
+    test("keeps the newest WAL and still checks the repository after the clock has stepped forward and back", async () => {
       // Doubles: date and restic's snapshot time are ten minutes ahead.
       await stopMarkAt(inSeconds(600));
       task.intercept("date", `[ "$1" != +%s ] || exec echo $(($(date +%s) + 600))`);
@@ -137,7 +137,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       expect(folder.readStep("local")).not.toContain("pinned");
     });
 
-    test("takes a base backup if the mark is stuck in the future", async () => {
+    test("takes a new base backup if the WAL stream's recovery point is stuck at a time in the future", async () => {
       await stopMarkAt(inSeconds(600));
       expect([task.start().status, task.bases(task.local)]).toEqual([0, ["run-1", "run-2"]]);
     });

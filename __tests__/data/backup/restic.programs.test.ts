@@ -33,7 +33,7 @@ describeUnless(resticMissing(), "the repository", () => {
   const restic = (repository: string, ...args: string[]) => task.restic(repository, ...args);
   const snapshots = (repository: string) => task.snapshots(repository);
 
-  test("is created if missing, holds every part of a run, and is checked on the first day only", () => {
+  test("is created by the first backup run, which stores all parts of the backup and checks it; the next run does not repeat the check", () => {
     removeRepositories();
     expect(store()).toMatchObject({ status: 0, stdout: expect.stringContaining("creating an empty one") });
     expect(JSON.parse(folder.readStep("stored")!)).toMatchObject({
@@ -73,7 +73,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(snapshots(local())).toHaveLength(1);
   });
 
-  test("a rotated key replaces the previous one, locally and in S3, and existing snapshots remain", async () => {
+  test("accepts only the new encryption key after a key rotation, locally and in S3, and keeps its existing snapshots", async () => {
     expect(store(s3()).status).toBe(0);
     nextRun();
     const before = join(folder.root, "key-before");
@@ -109,7 +109,7 @@ describeUnless(resticMissing(), "the repository", () => {
     });
   });
 
-  test("a key that is re-rendered during a run does not affect that run", () => {
+  test("is still accessed with the original encryption key if Nomad rewrites the key file during a backup run", () => {
     const bin = join(folder.root, "bin");
     const real = spawnSync("sh", ["-c", "command -v restic"], { encoding: "utf8" }).stdout.trim();
     mkdirSync(bin);
@@ -122,7 +122,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(readdirSync(folder.root).filter((name) => name.startsWith("key."))).toEqual([]);
   });
 
-  test("a wrong key stores nothing, and the error identifies the key", () => {
+  test("gets no new snapshot if the encryption key is wrong, and the error names the key's secret (ops/backup)", () => {
     expect(store().status).toBe(0);
     nextRun();
     writeFileSync(join(folder.root, "key"), "another key\n");
@@ -165,7 +165,7 @@ describeUnless(resticMissing(), "the repository", () => {
       .sort((a, b) => statSync(b).size - statSync(a).size)[0];
   }
 
-  test("damage stays recorded until that part passes a check, and blocks pruning locally and in S3", () => {
+  test("stays marked as damaged until the damaged subset passes a restic check, and pruning is suspended locally and in S3 until then", () => {
     fill(randomBytes(2 ** 18).toString("base64"));
     expect(store(s3()).status).toBe(0);
     const file = largestPack();
@@ -234,7 +234,7 @@ describeUnless(resticMissing(), "the repository", () => {
     return { PATH: `${bin}:${process.env.PATH}` };
   }
 
-  test("a run past its interval limits the check to two minutes, and reports a check that times out", () => {
+  test("is checked for at most two minutes when the backup run has exceeded its interval, and a check that times out is reported", () => {
     expect(store({ ...withHangingCommand("check"), RUN_SECONDS: "-100000" }).status).toBe(0);
     expect([
       folder.readStep("stored"),
@@ -252,7 +252,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(seconds).toBeLessThanOrEqual(120);
   });
 
-  test("the stale lock of a run killed while pruning does not block the next run, which does wait for a live one", async () => {
+  test("is unlocked by the next backup run if a killed run left a stale lock, but a run waits while another run is still using it", async () => {
     expect(store().status).toBe(0);
     nextRun();
     fill("two");
@@ -289,7 +289,7 @@ describeUnless(resticMissing(), "the repository", () => {
     }
   });
 
-  test("a volume below its reserve stores nothing, and the error gives the fix", () => {
+  test("gets no new snapshot if free disk space is below the reserve, and the error says to free disk space", () => {
     const bin = join(folder.root, "bin");
     mkdirSync(bin);
     writeFileSync(join(bin, "df"), "#!/bin/sh\necho Filesystem\necho /dev/sda 100 99 1023 99% /backups\n", {
@@ -302,7 +302,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(folder.readStep("stored")).toBeUndefined();
   });
 
-  test("a changed repository is recorded by its id, and the operator's acceptance applies once", () => {
+  test("has its id recorded by each backup run, and the operator's accept-repository file for a replaced repository applies to one run only", () => {
     expect(store().status).toBe(0);
     const first = folder.readStep("repository");
     expect(first).toMatch(/^[0-9a-f]{64}\n$/);
@@ -320,7 +320,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(folder.readStep("accepted")).toBeUndefined();
   });
 
-  test("creates a matching off-site copy, and keeps it up to date", () => {
+  test("is copied to a new off-site repository, which later backup runs keep up to date", () => {
     removeRepositories();
     expect(store(s3())).toMatchObject({ status: 0 });
     expect([folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([
@@ -336,7 +336,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(restic(remoteRepository(), "check", "--read-data").status).toBe(0);
   });
 
-  test("after a total loss, the new local repository uses the S3 repository's chunker parameters, and S3 keeps the old backups", () => {
+  test("is recreated with the S3 repository's chunker parameters after the local volume is lost, and S3 keeps the old backups", () => {
     removeRepositories();
     expect(store(s3()).status).toBe(0);
     nextRun();

@@ -50,13 +50,13 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     return { PATH: `${bin}:${process.env.PATH}` };
   }
 
-  test("links and stores a stream although its mark and the key are replaced while they are read", () => {
+  test("links the stream to the base backup and stores it, even if mark.json and the restic key file are replaced while they are being read", () => {
     receiver = new ReceiverDouble(task.volume);
     task.intercept("cp", CP_LOSING_RACES);
     expect([run(), base(), folder.readStep("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
   });
 
-  test("a stream that lags behind an import is stored without a new base backup", async () => {
+  test("stores the stream without taking a new base backup when the stream lags because of a data import", async () => {
     receiver = new ReceiverDouble(task.volume);
     expect(run()).toBe("base");
     await receiver.stop();
@@ -68,7 +68,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     expect(run()).toBe("stream");
   });
 
-  test("stores Nomad's snapshot only if its revision is new or unknown, or the stored file cannot be used", () => {
+  test("stores Nomad's snapshot again only if its revision is new or unknown, or the previously stored copy cannot be reused", () => {
     receiver = new ReceiverDouble(task.volume);
     run();
     const store = (nomadRevision: string, content: string, env = {}) => {
@@ -84,7 +84,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     expect(store("b", "7", intercept("*--ignore-ctime*", "exit 1"))).toBe("7");
   });
 
-  test("takes a base backup, then stores only what changed, then takes a new base backup without a gap; S3 catches up", () => {
+  test("takes a base backup first, then stores only changes, then takes a new base backup without a gap in the WAL, and copies all to S3", () => {
     receiver = new ReceiverDouble(task.volume);
     receiver.addMirroredObject("1-old", 600);
     receiver.addMirroredObject("2-recent");
@@ -122,7 +122,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     }
   });
 
-  test("has trimmed no WAL if it is killed after storing a new base backup, and completes the work on restart", () => {
+  test("deletes no WAL if it is killed right after storing a new base backup, and finishes the run when it is restarted", () => {
     receiver = new ReceiverDouble(task.volume);
     run();
     task.nextRun();
@@ -139,13 +139,16 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
   test.each([
     [{ timeline: 2 }, "another Postgres cluster or timeline"],
     [{ startLsn: "1/0" }, "it began after the base backup"],
-  ])("does not link a stream with %j to the base backup, and warns", (identity, reason) => {
-    receiver = new ReceiverDouble(task.volume, identity);
-    expect(task.start().status).toBe(0);
-    expect(folder.readStep("stream-warning")).toContain(reason);
-    expect(task.snapshots(task.local).map((snapshot) => tag(snapshot, "stream:"))).toEqual([undefined]);
-    expect([existsSync(join(receiver.folder, "base")), files("wal").length]).toEqual([false, 4]);
-  });
+  ])(
+    "warns, and does not link the stream to the base backup, if the stream does not continue that backup: %j",
+    (identity, reason) => {
+      receiver = new ReceiverDouble(task.volume, identity);
+      expect(task.start().status).toBe(0);
+      expect(folder.readStep("stream-warning")).toContain(reason);
+      expect(task.snapshots(task.local).map((snapshot) => tag(snapshot, "stream:"))).toEqual([undefined]);
+      expect([existsSync(join(receiver.folder, "base")), files("wal").length]).toEqual([false, 4]);
+    },
+  );
 
   test("copies a lost data node's last WAL to S3 before attempting a base backup, and only then removes the stream's folder", async () => {
     receiver = new ReceiverDouble(task.volume);

@@ -62,15 +62,15 @@ test.each([
   "2026-01-01T00:00:00Z",
   "2026-12-31T01:02:03.5+05:30",
   "2026-03-01T22:00:00-08:00",
-])("parses the time %s", (time) => {
+])("the snapshot table converts restic's timestamp %s to epoch seconds", (time) => {
   expect(Number(snapshotTable([{ name: "a", time, tags: ["gvfx"] }])[0].split(" ")[1])).toBe(Date.parse(time) / 1000);
 });
 
-test("an empty listing, and snapshots of other programs, give no rows", () => {
+test("the snapshot table is empty if restic lists no snapshots, or only snapshots that other programs made", () => {
   expect([snapshotTable([]), snapshotTable([{ name: "a", time: iso(0), tags: ["gvfx-other"] }])]).toEqual([[], []]);
 });
 
-test("keeps one stream snapshot per base for keepWal, newest base first and each before its stream", () => {
+test("keeps the latest WAL snapshot of each base backup within the keepWal period, and lists them newest first, each after its base backup", () => {
   expect(keptSnapshots([...dailyBackups(4), streamSnapshot("d3", 3 * DAY + 2 * HOUR, "superseded")])).toEqual([
     "d3",
     "d3+",
@@ -79,13 +79,13 @@ test("keeps one stream snapshot per base for keepWal, newest base first and each
   ]);
 });
 
-test("keeps the base whose range contains the start of keepWal", () => {
+test("keeps an older base backup and its WAL if they are needed to restore to the start of the keepWal period", () => {
   expect(
     keptSnapshots([...dailyBackups(3), baseSnapshot("new", 3 * DAY + HOUR), streamSnapshot("new", 3 * DAY + 2 * HOUR)]),
   ).toEqual(["new", "new+", "d2", "d2+", "d1", "d1+"]);
 });
 
-test("keeps older bases by day and by week, without their streams", () => {
+test("keeps daily and weekly base backups that are older than the keepWal period, but not their WAL snapshots", () => {
   expect(keptSnapshots(dailyBackups(16), { keepWal: DAY, keepDaily: 3, keepWeekly: 3 })).toEqual([
     "d15",
     "d15+",
@@ -95,33 +95,33 @@ test("keeps older bases by day and by week, without their streams", () => {
   ]);
 });
 
-test("keepLast counts bases without a stream, until streams cover keepWal", () => {
+test("keeps the newest keepLast base backups that have no WAL, until backups with WAL cover the whole keepWal period", () => {
   const old = [legacySnapshot("a", 0), legacySnapshot("b", 600), baseSnapshot("c", 1200)];
   expect(keptSnapshots(old)).toEqual(["c", "b"]);
   expect(keptSnapshots([...old, ...dailyBackups(1)])).toEqual(["d0", "d0+", "c", "b"]);
   expect(keptSnapshots([...old, ...dailyBackups(2)])).toEqual(["d1", "d1+", "d0", "d0+"]);
 });
 
-test("fallback runs do not expire the streams before them", () => {
+test("newer base backups without a WAL stream do not cause the last base backup with WAL, or its WAL, to expire", () => {
   const fallback = [10, 11, 12].map((day) => baseSnapshot(`f${day}`, day * DAY));
   expect(keptSnapshots([...dailyBackups(1), ...fallback])).toEqual(["f12", "f11", "d0", "d0+"]);
 });
 
-test("a platform rebuilt after a month expires nothing", () => {
+test("the first backup of a platform that was rebuilt after a month of downtime does not cause the old backups to expire", () => {
   const rebuilt = [baseSnapshot("new", 30 * DAY, "2"), streamSnapshot("new", 30 * DAY + 600)];
   expect(keptSnapshots([...dailyBackups(2), ...rebuilt])).toEqual(["new", "new+", "d1", "d1+", "d0", "d0+"]);
 });
 
-test("the empty database of a rebuilt platform does not replace the day's backup", () => {
+test("backups of a rebuilt platform's empty database do not displace the old database's daily backup of the same day", () => {
   const empty = [1, 2, 3].map((n) => baseSnapshot(`e${n}`, n * HOUR, "2"));
   expect(keptSnapshots([baseSnapshot("real", 0), ...empty], { keepDaily: 1 })).toEqual(["e3", "e2", "real"]);
 });
 
-test("keeps a base while a stream's folder refers to it", () => {
+test("keeps an old base backup and its WAL snapshot while a WAL stream on disk still refers to that backup", () => {
   expect(keptSnapshots(dailyBackups(4), { keepWal: DAY, live: "d0 " })).toEqual(["d3", "d3+", "d0", "d0+"]);
 });
 
-test("always keeps the newest base, and an operator-tagged snapshot with its base", () => {
+test("always keeps the newest base backup, and any snapshot that an operator tagged keep together with its base backup", () => {
   const pinned = {
     ...streamSnapshot("d0", 2 * HOUR, "pinned"),
     tags: [...streamSnapshot("d0", 2 * HOUR).tags, "keep"],
@@ -130,7 +130,7 @@ test("always keeps the newest base, and an operator-tagged snapshot with its bas
   expect(keptSnapshots(all, { keepLast: 0, keepWal: 0 })).toEqual(["last", "d0", "audit", "pinned"]);
 });
 
-test("a stream snapshot whose base is in the other repository stays for keepWal", () => {
+test("keeps a WAL snapshot whose base backup is not in this repository for the keepWal period only", () => {
   expect(
     keptSnapshots([streamSnapshot("old", 0), streamSnapshot("recent", 3 * DAY), baseSnapshot("b", 4 * DAY)]),
   ).toEqual(["b", "recent+"]);
@@ -147,14 +147,14 @@ test("keeps the verified base backup with its stream; a base backup verified fro
   expect(keptSnapshots(dailyBackups(4), { ...policy, offSite: 1 })).toEqual(["d3", "d3+", "d1", "d1+", "d0", "d0+"]);
 });
 
-test("keeps the newest existing base that a tag names as verified, and a snapshot with that tag", () => {
+test("keeps the newest existing base backup that a verified-local tag names, and one snapshot that carries that tag", () => {
   const all = Object.entries({ a: "gone", b: "a", c: "b", d: "b", e: "gone", f: "gone" }).map(([name, verified], n) =>
     withTags(baseSnapshot(name, n), `verified-local:${verified}`),
   );
   expect(keptSnapshots(all, { keepLast: 1, verifiedLocal: "gone" })).toEqual(["f", "d", "b"]);
 });
 
-test("keeps the stream snapshot with the highest order tag, regardless of timestamps", () => {
+test("of two WAL snapshots of one base backup, keeps the one with the higher sequence number (order tag), regardless of timestamps", () => {
   const streams = [
     withTags(streamSnapshot("b", 900, "ahead"), "order:9"),
     withTags(streamSnapshot("b", 400, "newest"), "order:10"),

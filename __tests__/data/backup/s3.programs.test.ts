@@ -140,7 +140,7 @@ describeUnless(missingPrerequisite(), "the second copy in S3", () => {
   }, 120_000);
 
   describeUnless(outdatedResticReason(), "a missing bucket", () => {
-    test("is reported, and the first run after it is created catches up", async () => {
+    test("is reported as a failed off-site copy, and the first backup run after the bucket is created copies the missed backup", async () => {
       const late = { S3_REPOSITORY: `s3:${address}/created-late` };
       task.nextRun();
       expect([store("four", late).status, folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([

@@ -88,8 +88,8 @@ afterEach(() => {
   rmSync(root, { recursive: true });
 });
 
-describe("the status", () => {
-  test("is published on schedule, and at once for the first mark and the base", async () => {
+describe("the WAL stream's status", () => {
+  test("is published periodically, and immediately when the stream gets its first recovery point or its base backup", async () => {
     await supervisor.publishStatus();
     await tickUntil(2 + STREAM_REPORT_SECONDS, 1, () => {
       writeMark();
@@ -101,7 +101,7 @@ describe("the status", () => {
     expect(fixture.published.at(-1)).toEqual({ reportedAt: iso(), stream: "a", until: iso(), base: "run" });
   });
 
-  test("says why the mark does not advance", () => {
+  test("names the reason why the recovery point does not advance, such as a stalled task, an ended stream or an unreachable Postgres", () => {
     writeMark();
     seconds = 30;
     expect(supervisor.status().problem).toContain("task mirror");
@@ -118,8 +118,8 @@ describe("the status", () => {
   });
 });
 
-describe("a broken chain", () => {
-  test("is published at once, with its time and cause", async () => {
+describe("a break in the WAL chain", () => {
+  test("is published in the stream's status immediately, with its time and cause", async () => {
     await supervisor.publishStatus();
     write("broken", `${iso()} the slot is lost`);
     await supervisor.publishStatus();
@@ -132,14 +132,14 @@ describe("a broken chain", () => {
   });
 });
 
-describe("the lag", () => {
+describe("the lag of the WAL stream's recovery point", () => {
   const tick = () => supervisor.checkLag();
   const isLate = () => supervisor.status().late !== undefined;
 
   test.each([
     ["its window ends", 900, () => {}],
     ["the receiver fails", 500, () => write("problem", "the disk is full")],
-  ])("caused by an import is not reported until %s", async (_, until, change) => {
+  ])("is not reported as late while a data import causes it, until %s", async (_, until, change) => {
     writeMark();
     write(IMPORT_UNTIL_FILE, String(Date.parse(iso()) / 1_000 + 600));
     await tickUntil(300, 20, tick);
@@ -167,7 +167,7 @@ describe("the lag", () => {
   });
 
   test.each([undefined, "nomad"] as const)(
-    "is reported above maxLag, until the stream recovers (down: %s)",
+    "is reported as late from when it exceeds maxLag until the stream recovers, across a supervisor restart (service that is down: %s)",
     async (down) => {
       fixture.down = down;
       writeMark();
@@ -182,7 +182,7 @@ describe("the lag", () => {
     },
   );
 
-  test("counts from the end of the data plane's downtime, also for a stream without a mark", async () => {
+  test("is measured from when Postgres runs again after a stop, even if the stream has no recovery point yet", async () => {
     fixture.jobs[2] = { ...job("gvfx-postgres", "dead"), Stop: true };
     await tickUntil(600, 20, tick);
     fixture.jobs[2] = job("gvfx-postgres");
@@ -196,7 +196,7 @@ describe("the lag", () => {
 describe("a base backup", () => {
   const tick = () => (writeMark(), supervisor.ensureBaseBackup());
 
-  test("is forced once there is a mark, with backoff while runs leave no base", async () => {
+  test("is triggered once the WAL stream has a recovery point, and retried with backoff until a backup run produces one", async () => {
     await supervisor.ensureBaseBackup();
     await tickUntil(480, 30, tick);
     expect(fixture.forced).toEqual([30, 90, 210, 450]);
@@ -208,21 +208,24 @@ describe("a base backup", () => {
     expect(fixture.forced).toHaveLength(5);
   });
 
-  test.each(["pending", "running"])("is not forced while a run is %s", async (status) => {
-    fixture.jobs.push(job("gvfx-backup/periodic-1", status, "gvfx-backup"));
-    await tickUntil(60, 30, tick);
-    fixture.jobs[3].Status = "dead";
-    await tickUntil(90, 30, tick);
-    expect(fixture.forced).toEqual([90]);
-  });
+  test.each(["pending", "running"])(
+    "is not triggered by the supervisor while another backup run is %s",
+    async (status) => {
+      fixture.jobs.push(job("gvfx-backup/periodic-1", status, "gvfx-backup"));
+      await tickUntil(60, 30, tick);
+      fixture.jobs[3].Status = "dead";
+      await tickUntil(90, 30, tick);
+      expect(fixture.forced).toEqual([90]);
+    },
+  );
 
-  test("is not forced for a stream that has ended", async () => {
+  test("is not triggered by the supervisor for a WAL stream that has ended", async () => {
     write(`a/${STREAM_FILES.ended}`, "the disk is full");
     await tick();
     expect(fixture.forced).toEqual([]);
   });
 
-  test("is not forced when the runs cannot be listed, or the job is stopped", async () => {
+  test("is not triggered by the supervisor if Nomad cannot list the backup runs, or the backup job is stopped", async () => {
     fixture.down = "nomad";
     await expect(tick()).rejects.toThrow("503");
     fixture.down = undefined;

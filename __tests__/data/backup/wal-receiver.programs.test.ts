@@ -65,7 +65,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     return { reason: receiver.read(stream, "ended"), pages: receiver.read("broken") !== broken };
   }
 
-  test("starts a stream in an owner-only folder, and advances its mark while the server is idle", async () => {
+  test("starts a stream in a folder that only its owner can access, and advances the recovery point even while Postgres is idle", async () => {
     const first = await receiver.waitForNextMark();
     expect((await receiver.waitForNextMark()).time > first.time).toBe(true);
     expect(streamIdentitySchema.parse(JSON.parse(receiver.read(receiver.current, "stream.json")!))).toMatchObject({
@@ -78,7 +78,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(receiver.read("broken")).toBeUndefined();
   });
 
-  test("a mark covers all earlier commits, across segments, and never advances beyond the object mirror", async () => {
+  test("publishes a recovery point only with the WAL of all earlier commits, and never later than the time up to which objects are mirrored", async () => {
     nextSegment();
     write("before-the-mark");
     const committed = server.sql("SELECT pg_current_wal_flush_lsn()");
@@ -90,7 +90,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(receiver.mark()).toEqual(mark);
   });
 
-  test("the mark follows a clock that steps ten minutes forward and back, and keeps a record of the step", async () => {
+  test("moves the recovery point with a clock that steps ten minutes forward and back, and records the step across restarts", async () => {
     const future = new Date(Date.now() + 600_000).toISOString();
     receiver.writeObjectsUntil(future);
     await receiver.waitUntil("a mark in the future", () => receiver.mark()?.time === future);
@@ -102,7 +102,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect((await receiver.waitForNextMark()).step).toBe(step);
   });
 
-  test("resumes after its own restart, and after trimmed segments", () =>
+  test("continues the same stream after it is restarted, even if the oldest WAL segment was deleted meanwhile", () =>
     expectContinues(async () => {
       await receiver.stop();
       rmSync(join(wal(), readdirSync(wal()).sort()[0]));
@@ -116,7 +116,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       await server.start();
     }, "after-crash"));
 
-  test("a hung connection stops the mark, delays a shutdown only by the timeout, and is replaced", () =>
+  test("holds the recovery point while its connection hangs, then reconnects; a hung connection delays Postgres's shutdown by under 20 s", () =>
     expectContinues(async () => {
       const mark = receiver.mark();
       receiver.hangConnections();
@@ -133,7 +133,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       await server.start();
     }, "after-hang"));
 
-  test("pauses above the disk's reserve, says why, and resumes", () =>
+  test("pauses when free disk space nears the reserve, reports that the disk is nearly full, and resumes once there is space", () =>
     expectContinues(async () => {
       receiver.setFreeSpace(2_100);
       await receiver.waitUntil("the pause", () => /disk is nearly full/.test(receiver.read("problem") ?? ""));
@@ -143,7 +143,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       receiver.setFreeSpace(3_000);
     }, "after-pause"));
 
-  test("a frozen receiver blocks neither writes nor checkpoints, and pg_wal stays bounded, which breaks the chain", async () => {
+  test("blocks no writes or checkpoints while frozen; Postgres limits pg_wal, so the receiver reports a broken chain and starts a new stream", async () => {
     const ended = await expectNewStream(async () => {
       // The following calls block the event loop, so the proxy accepts no new connections either.
       receiver.hangConnections();
@@ -156,7 +156,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(slots()).toEqual([`${STREAM_SLOT_PREFIX}${receiver.current}`, WAL_SLOT]);
   });
 
-  test("a missing segment breaks the chain", async () => {
+  test("reports a broken WAL chain and starts a new stream if a received WAL segment is missing", async () => {
     const ended = await expectNewStream(async () => {
       nextSegment();
       nextSegment();
@@ -169,7 +169,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(ended).toEqual({ reason: expect.stringMatching(/segment \w{24} is missing/), pages: true });
   });
 
-  test("dropped slots break the chain", async () => {
+  test("reports a broken WAL chain and starts a new stream if its replication slots were dropped", async () => {
     const ended = await expectNewStream(async () => {
       await receiver.stop();
       await receiver.waitUntil("no WAL sender", () => server.sql("SELECT count(*) FROM pg_stat_replication") === "0");
@@ -179,7 +179,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(ended).toEqual({ reason: expect.stringContaining("no longer exist"), pages: true });
   });
 
-  test("after the backup volume is replaced, no old slot retains WAL, and the roles task drops the old stream's slot", async () => {
+  test("leaves no old replication slot retaining WAL after the backup volume is replaced, and the roles script drops the old stream's slot", async () => {
     await receiver.stop();
     rmSync(receiver.streams, { recursive: true });
     // Wait so that the new stream gets a different id: ids are timestamps with a resolution of one second.
@@ -191,7 +191,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(slots()).toEqual([`${STREAM_SLOT_PREFIX}${receiver.current}`, WAL_SLOT]);
   });
 
-  test("restores and their undo each get their own stream, also on the same timeline, and do not page", async () => {
+  test("starts a new stream after each database restore or undo, even on the same Postgres timeline, without raising an alert", async () => {
     const base = join(server.root, "base");
     const source = `host=127.0.0.1 port=${server.port} user=${BACKUP_ROLE}`;
     execFileSync("pg_basebackup", ["-d", source, "-D", base, "--checkpoint=fast", "--no-sync"], {

@@ -19,7 +19,7 @@ const TOKEN = "token of the operator";
 const secret = createHash("sha256").update("the instance's secret").digest();
 const instance = production.dataPlane.convexInstance;
 
-test("production's addresses are those of the tailnet, the lab's are published on this machine", () => {
+test("Convex is reached at tailnet addresses in production, and at ports published on localhost in the lab", () => {
   expect(convexAddress(connect(production), "nomad")).toBe("http://100.64.0.11:3210");
   expect(
     convexAddress(connect({ ...production, dataPlane: { ...production.dataPlane, node: "server-2" } }), "nomad"),
@@ -37,14 +37,14 @@ test("a port that the lab does not publish is reported with a fix", () => {
   expect(() => convexAddress(connect(without), "legacy")).toThrow(/ 3210 .* legacy.*lab\.published/);
 });
 
-test("legacy's key comes from the variable, and its instance name from the key", async () => {
+test("the legacy Convex's admin key is read from LEGACY_CONVEX_ADMIN_KEY, and its instance name is taken from that key", async () => {
   const key = computeAdminKey("legacy-instance", secret);
   const access = createConvexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: ` ${key}\n` }), "legacy");
   expect(await access.adminKey()).toBe(key);
   expect(await access.instanceName()).toBe("legacy-instance");
 });
 
-test("a variable that is not a valid key is refused without printing its value", async () => {
+test("a LEGACY_CONVEX_ADMIN_KEY that is not a valid admin key is refused without printing its value", async () => {
   const access = createConvexAccess(connect(production, { LEGACY_CONVEX_ADMIN_KEY: "hunter2-and-more" }), "legacy");
   await expect(access.adminKey()).rejects.toMatchObject({
     id: "no-admin-key",
@@ -53,7 +53,7 @@ test("a variable that is not a valid key is refused without printing its value",
   });
 });
 
-test("without a variable or a command, the error names both options", async () => {
+test("if neither an environment variable nor a command supplies the legacy admin key, the error names both options", async () => {
   const env = {
     ...production,
     legacy: { ...production.legacy, commands: { ...production.legacy.commands, convexAdminKey: undefined } },
@@ -113,7 +113,7 @@ describe("Vault", () => {
     if (key) secrets.set("data/convex-admin", { CONVEX_ADMIN_KEY: key, OTHER: "kept" });
   };
 
-  test("a key is derived from the secret, stored beside the existing fields, and read from there", async () => {
+  test("a Convex admin key is derived from the instance secret, stored without losing the Vault secret's other fields, and then read back", async () => {
     place();
     const made = await store().read();
     expect(made.stored).toBe(false);
@@ -128,14 +128,17 @@ describe("Vault", () => {
     ["of another secret", computeAdminKey(instance, createHash("sha256").update("the old one").digest())],
     ["of another instance", computeAdminKey("another", secret)],
     ["that is none", "nonsense"],
-  ])("a stored key %s is not used", async (_what, stale) => {
-    place(stale);
-    const { key, stored } = await store().read();
-    expect(stored).toBe(false);
-    expect(decryptAdminKey(key, secret)?.instance).toBe(instance);
-  });
+  ])(
+    "a stored Convex admin key %s is ignored, and a valid key is derived from the instance secret",
+    async (_what, stale) => {
+      place(stale);
+      const { key, stored } = await store().read();
+      expect(stored).toBe(false);
+      expect(decryptAdminKey(key, secret)?.instance).toBe(instance);
+    },
+  );
 
-  test("a caller that may read only the key uses it unchecked", async () => {
+  test("a token that may read the stored admin key but not the instance secret gets the key without validation", async () => {
     const key = computeAdminKey(instance, secret);
     place(key);
     secrets.set("data/convex", "denied");
@@ -144,7 +147,7 @@ describe("Vault", () => {
     await expect(store().read()).rejects.toThrow(problem("secret-denied", { path: "gvfx/data/convex" }));
   });
 
-  test("a missing secret, a missing token, a denied write and a concurrent change each report a fix", async () => {
+  test("the admin key store reports a specific error for a missing instance secret, a missing Vault token and a denied write", async () => {
     await expect(store().read()).rejects.toThrow(problem("no-secret", { path: "gvfx/data/convex" }));
     expect(() => store("")).toThrow(MissingCredential);
     place(computeAdminKey(instance, secret));

@@ -59,7 +59,7 @@ test("a key does not decrypt with one bit changed, or with another secret", () =
   );
 });
 
-test("two keys of the same second differ: a nonce is never used twice", () => {
+test("two admin keys generated in the same second differ, because each gets a new nonce", () => {
   expect(computeAdminKey("i", secret, 5)).not.toBe(computeAdminKey("i", secret, 5));
 });
 
@@ -76,15 +76,18 @@ test.each([
   expect(decryptAdminKey(text, secret)).toBeUndefined();
 });
 
-test.each(["", "ab", "zz".repeat(32), "ab".repeat(33)])("the secret %p is refused without being printed", (text) => {
-  const thrown = (() => {
-    try {
-      parseInstanceSecret(text);
-      return "";
-    } catch (error) {
-      return (error as Error).message;
-    }
-  })();
-  expect(thrown).toContain("INSTANCE_SECRET");
-  if (text.length > 2) expect(thrown).not.toContain(text);
-});
+test.each(["", "ab", "zz".repeat(32), "ab".repeat(33)])(
+  "the malformed instance secret %p is refused, and the error does not contain it",
+  (text) => {
+    const thrown = (() => {
+      try {
+        parseInstanceSecret(text);
+        return "";
+      } catch (error) {
+        return (error as Error).message;
+      }
+    })();
+    expect(thrown).toContain("INSTANCE_SECRET");
+    if (text.length > 2) expect(thrown).not.toContain(text);
+  },
+);

@@ -13,7 +13,7 @@ const candles = (gigabytes: number) => ({
 const needs = (...args: Parameters<typeof planImportCapacity>): number[] =>
   planImportCapacity(...args).fileSystems.map(({ neededBytes }) => neededBytes);
 
-test("volumes that each fit alone do not fit on one file system", async () => {
+test("the import's disk space check fails if volumes that would each fit on their own share one file system that is too small for all", async () => {
   const usage = await new StorageDouble().usage();
   const place = (fileSystem: (path: string) => string, freeBytes: number) => ({
     ...usage,
@@ -36,7 +36,7 @@ test("volumes that each fit alone do not fit on one file system", async () => {
   expect(problems(() => "sda1")).toEqual([expect.stringContaining("/srv/backup and /nomad/alloc")]);
 });
 
-test("the app's Postgres and existing data count, and space that erasing frees is credited", async () => {
+test("the disk space needed for an import includes the app's Postgres data and existing Convex data, minus what erasing Convex frees", async () => {
   const usage = await new StorageDouble().usage();
   const [data, backup] = needs(candles(1), usage);
   const [dataWithCopy, backupWithCopy] = needs({ ...candles(1), postgresBytes: GB }, usage);
@@ -46,7 +46,7 @@ test("the app's Postgres and existing data count, and space that erasing frees i
   expect(needs(candles(1), rehearsed, true)[0]).toBeCloseTo(data - 5 * GB, -1);
 });
 
-test("a risk to the WAL chain is announced for 5 GB, and not for 0.1 GB", async () => {
+test("the capacity plan warns that an import of 5 GB may break the backup's WAL chain, but not an import of 0.1 GB", async () => {
   const usage = await new StorageDouble().usage();
   expect([5, 0.1].map((size) => planImportCapacity(candles(size), usage).mayBreakWalChain)).toEqual([true, false]);
 });

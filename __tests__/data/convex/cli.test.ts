@@ -99,7 +99,7 @@ test.each([
   ["http://127.0.0.1:1", undefined],
   ["http://convex.service.consul:3210", undefined],
   ["https://convex.example", "http://127.0.0.1:2"],
-])("for %s, the CLI gets the proxy %s", async (address, proxy) => {
+])("with proxy variables set and Convex at %s, the Convex CLI is given the proxy %s", async (address, proxy) => {
   writeFileSync(join(folder, "convex", "script.js"), "");
   const variables = { ...VARIABLES, HTTP_PROXY: "http://127.0.0.1:2", https_proxy: "http://127.0.0.1:2" };
   const packageFolder = join(folder, "convex");
@@ -107,7 +107,7 @@ test.each([
   expect([call().env.HTTP_PROXY, call().env.https_proxy]).toEqual([proxy, proxy]);
 });
 
-test("an import replaces everything without prompting", async () => {
+test("an import runs the Convex CLI with --replace-all and -y, so it replaces all data without prompting", async () => {
   await cli("").importSnapshot("s.zip");
   expect(call().args).toEqual(["import", "--replace-all", "-y", join(process.cwd(), "s.zip")]);
 });
@@ -146,7 +146,7 @@ test("an untested CLI version is refused with a fix", async () => {
   await expect(cli("").importSnapshot("s.zip")).rejects.toThrow(/ 1\.48\.0 .*1\.49\.0 .*npm ci$/);
 });
 
-test("a deploy sees the functions, the settings and the app's packages except convex; the checkout is unchanged", async () => {
+test("a deploy runs in a temporary folder with the app's functions, convex.json and packages but our convex package, not in the checkout", async () => {
   const app = join(folder, "app");
   for (const path of ["src/convex", "node_modules/zod", "node_modules/convex"])
     mkdirSync(join(app, path), { recursive: true });
@@ -169,12 +169,15 @@ test("a deploy sees the functions, the settings and the app's packages except co
 test.each([
   ["../convex", /convex\.json .*\.\.\/convex/],
   ["missing/", / missing\/ /],
-])("functions in %s are refused", async (functions, message) => {
-  writeFileSync(join(folder, "convex.json"), JSON.stringify({ functions }));
-  await expect(cli("").deploy(folder)).rejects.toThrow(message);
-});
+])(
+  "a deploy is refused if the functions folder in convex.json is outside the app or missing: %s",
+  async (functions, message) => {
+    writeFileSync(join(folder, "convex.json"), JSON.stringify({ functions }));
+    await expect(cli("").deploy(folder)).rejects.toThrow(message);
+  },
+);
 
-test("an environment variable's value passes only through standard input", async () => {
+test("setting a Convex environment variable passes its value to the CLI through standard input, not in the arguments", async () => {
   const store = cli("");
   await store.setEnvironment({ TOKEN: "hunter2" });
   expect(call()).toMatchObject({ args: ["env", "set", "--force", "TOKEN"], stdin: "hunter2\n" });

@@ -86,13 +86,13 @@ test("a file that is not a snapshot is reported as such", async () => {
   await refused("no snapshot");
 });
 
-test("a target with data is refused without confirmation", async () => {
+test("an import into a Convex that already has data is refused without confirmation", async () => {
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   fake.tables.set("trades", [{ _id: "k1" }, { _id: "k2" }]).set("empty", []);
   await refused("a target with data");
 });
 
-test("with confirmation the target is replaced and then compared, which detects that the fake imported nothing", async () => {
+test("import --replace-everything imports into a Convex that has data, and exits with 1 if the result differs from the snapshot", async () => {
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   fake.tables.set("trades", [{ _id: "k1" }]);
   const { status, written } = await data(["import", file, "--to", "nomad", "--replace-everything", "--json"]);
@@ -102,7 +102,7 @@ test("with confirmation the target is replaced and then compared, which detects 
   expect(result.against.problems.map(({ place }) => place)).toEqual(expect.arrayContaining(["set_kinds", "trades"]));
 });
 
-test("numbers rewritten by a JSON tool are refused before the upload, unless the app itself writes them that way", async () => {
+test("import refuses a snapshot whose number types a JSON tool changed before uploading it, unless --accept-mixed-numbers is given", async () => {
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   const member = "set_ticks/documents.jsonl";
   file = await withLines(await unzip(file), member, (lines) =>
@@ -138,7 +138,7 @@ async function imports(path: string): Promise<void> {
   };
 }
 
-test("the imported data is compared with the snapshot, and matches", async () => {
+test("after a successful import, the command compares Convex's data with the snapshot and reports that they match", async () => {
   await writeDataset(file, { seed: 1, bytes: 20_000 });
   await imports(file);
   const args = ["import", file, "--to", "nomad"];
@@ -168,14 +168,14 @@ test("close-runs closes the running ingestion runs, and prints how many", async 
   expectSaid(args, await data(args));
 });
 
-test("the admin key is printed only on request", async () => {
+test("admin-key prints the Convex admin key only with --show", async () => {
   const quiet = await data(["admin-key"]);
   expect(quiet.status).toBe(0);
   expect(quiet.written + quiet.errorOutput).not.toContain(KEY.split("|")[1]);
   expect((await data(["admin-key", "--show"])).written).toBe(KEY);
 });
 
-test("the admin key is stored on request, once", async () => {
+test("admin-key --store stores the platform's admin key, and refuses to store the legacy Convex's key", async () => {
   const args = ["admin-key", "--store"];
   const said = await data(args);
   expect(said.stored).toEqual([KEY]);

@@ -25,10 +25,13 @@ test.each([
   ["advances every ten minutes", false, Array.from({ length: 30 }, (_, i) => repeat(600, trades(i * 500))).flat()],
   ["reports only table names", false, repeat(20_000, "Backing up trades")],
   ["reports no progress", false, repeat(20_000, undefined)],
-])("an export that %s is detected as failed: %s", (_, expected, messages) => {
-  const detector = new ExportFailureDetector();
-  expect(messages.some((message) => detector.observe(message) !== undefined)).toBe(expected);
-});
+])(
+  "from the progress messages of an export that %s, the detector decides whether it keeps failing: %s",
+  (_, expected, messages) => {
+    const detector = new ExportFailureDetector();
+    expect(messages.some((message) => detector.observe(message) !== undefined)).toBe(expected);
+  },
+);
 
 let polls: number;
 let canceled: string[];
@@ -65,13 +68,16 @@ function run(atPoll: (interrupt: () => void, cli: CliExportOptions) => object | 
   );
 }
 
-test.each([200, 404])("a failing export ends with its own error if canceling it answers %d", async (status) => {
-  cancelStatuses = [status];
-  await expect(run()).rejects.toThrow(problem("export-failing"));
-  expect(canceled).toEqual(["/api/export/cancel/own"]);
-});
+test.each([200, 404])(
+  "an export that keeps failing is canceled and reported as export-failing when the cancel request returns HTTP %d",
+  async (status) => {
+    cancelStatuses = [status];
+    await expect(run()).rejects.toThrow(problem("export-failing"));
+    expect(canceled).toEqual(["/api/export/cancel/own"]);
+  },
+);
 
-test("a cancellation that conflicts with a progress update is repeated", async () => {
+test("a request to cancel a failing export is retried if Convex answers 503 because of a concurrent progress update", async () => {
   cancelStatuses = [503];
   await expect(run()).rejects.toThrow(problem("export-failing"));
   expect(canceled).toEqual(["/api/export/cancel/own", "/api/export/cancel/own"]);
@@ -119,7 +125,7 @@ describe("after the CLI's status query has timed out", () => {
     expect([await resume("a.zip"), canceled]).toEqual(["snapshot", []]);
   });
 
-  test("a failed write fails the export", async () => {
+  test("the export fails if the downloaded snapshot cannot be written to disk", async () => {
     onPoll = () => completed;
     await expect(resume("missing/a.zip")).rejects.toMatchObject({
       code: "ENOENT",
@@ -128,7 +134,7 @@ describe("after the CLI's status query has timed out", () => {
   });
 
   test.each([{ state: "canceled" }, { ...completed, _id: "other" }])(
-    "nothing is downloaded if the latest export is %j",
+    "the CLI's error is rethrown if Convex's latest export was canceled or belongs to another client: %j",
     async (latest) => {
       onPoll = () => (polls > 5 ? latest : undefined);
       await expect(resume("b.zip")).rejects.toThrow("CLI failed");

@@ -15,7 +15,7 @@ jest.setTimeout(120_000);
   beforeAll(() => double.start());
   afterAll(() => double.close());
 
-  test("an interrupt cancels the export, so that the next one runs", async () => {
+  test("interrupting a stuck export cancels it in Convex, so that the next export can run", async () => {
     const access = double.access("legacy");
     const instance = new ConvexInstance(access);
     const run = (includeFiles: boolean, signal?: AbortSignal) =>

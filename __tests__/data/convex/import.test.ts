@@ -45,7 +45,7 @@ const nth = (line: string, n: number) => {
   return (requested: string) => requested === line && ++seen >= n;
 };
 
-test("a snapshot is uploaded in parts, confirmed and polled; nothing is left on disk", async () => {
+test("an import uploads the snapshot in parts, confirms it, polls until it completes, and leaves no progress file", async () => {
   await expect(run()).resolves.toEqual({
     importId: "import1",
     written: content.length,
@@ -77,7 +77,7 @@ test("an upload resumes from a progress file whose last line is truncated, and i
   expect(fake.imports[0].content.equals(content)).toBe(true);
 });
 
-test("a transient error is retried within one run", async () => {
+test("a part upload whose connection drops once is retried, and the import succeeds without being started again", async () => {
   fake.cutAfter = (() => {
     let cuts = 0;
     return (line: string) => line === "POST /api/import/upload_part" && cuts++ < 1;
@@ -101,7 +101,7 @@ test("a part is sent again when the backend's object store fails", async () => {
   expect(fake.imports.map(({ content: got }) => got.equals(content))).toEqual([true]);
 });
 
-test("a different file with the same name does not resume the upload", async () => {
+test("an interrupted upload starts from the beginning if the snapshot file now has different content under the same name", async () => {
   fake.cutBefore = nth("POST /api/import/upload_part", 3);
   await expect(run()).rejects.toThrow();
   fake.cutBefore = () => false;
@@ -128,7 +128,7 @@ test("after an interrupt during the backend's import, the next run polls that im
   expect(fake.imports).toHaveLength(1);
 });
 
-test("after an interrupt before the confirmation, the upload is not repeated", async () => {
+test("an import that was interrupted between the upload and the confirmation request resumes without uploading again", async () => {
   fake.cutBefore = (line) => line === "POST /api/perform_import";
   await expect(run()).rejects.toThrow();
   fake.cutBefore = () => false;
@@ -137,7 +137,7 @@ test("after an interrupt before the confirmation, the upload is not repeated", a
   expect(parts()).toBe(0);
 });
 
-test("a backend that is too busy to respond is waited for, but not for ever", async () => {
+test("polling the import's status tolerates nine consecutive timeouts of a busy backend, and fails on the tenth", async () => {
   const timeout = new Unreachable("timeout", "no response within 1m", true);
   const runWithTimeouts = (count: number) => {
     const instance = fake.instance({});
@@ -157,13 +157,13 @@ test("a status query that exceeds Convex's time limit is repeated, but not for e
   await expect(run()).rejects.toThrow("Function execution timed out");
 });
 
-test("a confirmation still counts when its response was lost", async () => {
+test("an import completes, and is performed only once, if the response to its confirmation request is lost", async () => {
   fake.cutAfter = (line) => line === "POST /api/perform_import";
   await expect(run()).resolves.toMatchObject({ importId: "import1" });
   expect(fake.performed).toBe(1);
 });
 
-test("a target that may not be replaced is refused before anything is sent", async () => {
+test("an import is refused before anything is uploaded if the target Convex has data that the caller does not allow replacing", async () => {
   fake.tables.set("trades", [{ _id: "k1" }]).set("empty", []);
   fake.store("f1", Buffer.from("x"));
   const seen: unknown[] = [];
@@ -202,7 +202,7 @@ test("a failed import reports why, and the next run starts again", async () => {
   await expect(run()).resolves.toMatchObject({ importId: "import2", how: "imported" });
 });
 
-test("a file that became shorter is not imported", async () => {
+test("an import fails if the snapshot file was truncated after it was validated", async () => {
   const whole = snapshot();
   truncateSync(whole.path, PART + 1);
   await expect(

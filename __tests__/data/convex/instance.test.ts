@@ -6,7 +6,7 @@ afterEach(() => fake.close());
 
 const rows = (count: number) => Array.from({ length: count }, (_, i) => ({ _id: `k${i}`, n: BigInt(i) }));
 
-test("tables are counted, waiting until the backend's counts are ready", async () => {
+test("counting the documents of each table retries until the backend's counts are ready", async () => {
   fake.tables.set("b", rows(2)).set("a", []);
   fake.uncountedFor = 3;
   expect([...(await fake.instance().counts())]).toEqual([
@@ -16,7 +16,7 @@ test("tables are counted, waiting until the backend's counts are ready", async (
   expect(fake.requested.filter((line) => line.includes("tableSize"))).toHaveLength(5);
 });
 
-test("a backend that never counts its tables is reported as unavailable", async () => {
+test("counting documents fails as unavailable if the backend's table summaries never become ready", async () => {
   fake.tables.set("a", []);
   fake.uncountedFor = Infinity;
   await expect(fake.instance().count("a")).rejects.toMatchObject({
@@ -48,7 +48,7 @@ test("a page that is too large is requested again with fewer rows, and no row is
   expect(ids).toEqual(rows(700).map(({ _id }) => _id));
 });
 
-test("a refused key is reported with the side and a fix, but without the key", async () => {
+test("the error for a rejected admin key suggests gvfx data admin-key for that deployment, and does not contain the key", async () => {
   const wrong = KEY.slice(0, -1) + (KEY.endsWith("0") ? "1" : "0");
   const failure = await fake
     .instance({ key: wrong })
@@ -59,7 +59,7 @@ test("a refused key is reported with the side and a fix, but without the key", a
   expect((failure as Error).message).not.toContain(wrong);
 });
 
-test("a key that is echoed in a response is redacted", async () => {
+test("the error for a failed admin request names the status and the path, and does not contain the admin key", async () => {
   const failure = await fake
     .instance()
     .admin(`/api/import/upload_part?uploadToken=none&partNumber=1`, new Uint8Array(3))
@@ -85,7 +85,7 @@ test("a query is retried while the backend's database is down", async () => {
   await expect(fake.instance().tables()).resolves.toEqual(["a"]);
 });
 
-test("undeployed functions are distinguished from failing functions", async () => {
+test("calling a Convex function that is not deployed fails with the specific reason no-function", async () => {
   fake.deployed = false;
   await expect(fake.instance().call("query", "storage:getFileUrl", { storageId: "x" })).rejects.toMatchObject({
     reason: "no-function",

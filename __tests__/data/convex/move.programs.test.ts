@@ -45,7 +45,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("a data set with every value type survives a round trip through our upload and the CLI's, byte for byte", async () => {
+  test("a data set with every value type is unchanged after gvfx imports it, and it is exported and imported again with the Convex CLI", async () => {
     const set = await validateSnapshot(file("set.zip"));
     expect(set.problems).toEqual([]);
     const { written } = await importSnapshot(at(legacy, "legacy"), set, { recordFolder: file("imports") });
@@ -90,7 +90,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     );
   });
 
-  test("a comparison with the running backend finds no difference, and after one write finds that row", async () => {
+  test("comparing a snapshot with the Convex that imported it finds no difference, and finds exactly the new row after one insert", async () => {
     const report = await validateSnapshot(file("there.zip"));
     const snapshot = await openSnapshot(file("there.zip"));
     const check = () => compareSnapshotWithInstance(report, snapshot, at(nomad, "nomad"), { samples: 5 });
@@ -115,7 +115,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     await snapshot.close();
   });
 
-  test("runs left running are closed by the app's function, and nothing else differs", async () => {
+  test("ingestion runs imported with the status running are closed through the app's mutation, and all other data matches the snapshot", async () => {
     const there = at(legacy, "legacy");
     await there.call("mutation", "ingestion_runs:create", {
       source_type: "bingx",

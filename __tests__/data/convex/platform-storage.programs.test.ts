@@ -98,7 +98,7 @@ describeUnless(missing, "the platform's storage", () => {
     rmSync(root, { recursive: true, force: true });
   });
 
-  test("reads the disks and sizes, and fails for a missing volume", async () => {
+  test("reports the free disk space and the sizes of Postgres and the object store, and fails if a volume's folder is missing", async () => {
     const { disks, postgresBytes, convexDatabaseBytes, objectBytes } = await storage.usage();
     expect(disks.postgres.fileSystem).toBe(disks.objectstore.fileSystem);
     expect(Math.min(disks.backup.freeBytes, objectBytes, postgresBytes - convexDatabaseBytes)).toBeGreaterThan(0);
@@ -123,7 +123,7 @@ describeUnless(missing, "the platform's storage", () => {
     ]);
   });
 
-  test("import mode raises max_wal_size and resets it, but leaves the operator's own value", async () => {
+  test("import mode raises Postgres's max_wal_size and resets it afterwards, but does not change a value that the operator set", async () => {
     write(`gvfx-backup/${STREAMS_FOLDER}/file`, "");
     const cycle = async () => {
       const values = [];
@@ -138,7 +138,7 @@ describeUnless(missing, "the platform's storage", () => {
     expect(await cycle()).toEqual(["2GB", "2GB", "2GB"]);
   });
 
-  test("an archive's upload resumes, and a damaged one is discarded", async () => {
+  test("resumes a partial upload of an export archive, and deletes the uploaded file if its checksum is wrong", async () => {
     const text = "rows ".repeat(2e6);
     write("export.zip", text);
     const keep = () => storage.keepArchive({ file: join(root, "export.zip"), sha256: hash("sha256", text) }, "m1.zip");
@@ -150,7 +150,7 @@ describeUnless(missing, "the platform's storage", () => {
     expect(readFileSync(join(root, "gvfx-archive/m1.zip"), "utf8") === text).toBe(true);
   });
 
-  test("erases nothing unless the platform's Convex runs on the node", async () => {
+  test("refuses to erase Convex's data if the platform's Convex container is not running on the node", async () => {
     await expect(storage.eraseConvex()).rejects.toThrow(/no container of gvfx-convex/);
     expect(convexTables()).toBe("1");
   });

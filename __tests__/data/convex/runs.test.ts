@@ -23,7 +23,7 @@ const run = (id: string, fields = {}) => ({
   ...fields,
 });
 
-test("only running runs are closed, with their counts and who closed them", async () => {
+test("only unfinished ingestion runs with the status running are closed; they keep their counts and are marked as closed by data import", async () => {
   fake.tables.set("ingestion_runs", [
     run("a"),
     run("b", { status: "succeeded", finished_at: "t" }),
@@ -46,12 +46,12 @@ test("only running runs are closed, with their counts and who closed them", asyn
   expect(await closeRunningIngestionRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
 });
 
-test("a run without an id is reported, not skipped", async () => {
+test("a running ingestion run that has no id field cannot be closed, and is listed in the result", async () => {
   fake.tables.set("ingestion_runs", [run("a", { id: undefined })]);
   expect(await closeRunningIngestionRuns(fake.instance())).toEqual({ closed: 0, withoutId: ["k-a"] });
 });
 
-test("the app's functions are needed only when there is a run to close, and are then reported if missing", async () => {
+test("closing ingestion runs fails on undeployed app functions only if there is a run to close, and names the missing function", async () => {
   fake.deployed = false;
   expect(await closeRunningIngestionRuns(fake.instance())).toEqual({ closed: 0, withoutId: [] });
   fake.tables.set("ingestion_runs", [run("a")]);
@@ -61,7 +61,7 @@ test("the app's functions are needed only when there is a run to close, and are 
   });
 });
 
-test("a run closed by the import is distinguished from a run changed by another client", async () => {
+test("an ingestion run counts as closed by the import only if it was running and differs only in the fields that closing sets", async () => {
   const before = run("a");
   const closed = {
     ...before,

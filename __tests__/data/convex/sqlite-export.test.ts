@@ -34,16 +34,19 @@ test.each<[LegacyConvexBackend, string[]]>([
   [sqlite(), ["runs"]],
   [{ store: "unknown" }, ["runs"]],
   [{ store: "server" }, ["candles", "runs"]],
-])("estimating the data size on the backend %j reads only the tables %j", async (backend, tables) => {
-  const instance = convex(backend, { candles: 3_000_000, runs: 10_000 });
-  const size = await estimateDataSize(instance, await instance.counts());
-  expect(instance.read).toEqual(tables);
-  expect(size.documents).toBe(3_010_000);
-  expect(size.convexBytes).toBeGreaterThan(3e7);
-});
+])(
+  "the data size estimate avoids reading large tables that may be in SQLite: with the backend %j it reads only %j",
+  async (backend, tables) => {
+    const instance = convex(backend, { candles: 3_000_000, runs: 10_000 });
+    const size = await estimateDataSize(instance, await instance.counts());
+    expect(instance.read).toEqual(tables);
+    expect(size.documents).toBe(3_010_000);
+    expect(size.convexBytes).toBeGreaterThan(3e7);
+  },
+);
 
 test.each([0, 999, 1_000, 1_001, 12_345])(
-  "for a table of %i rows, the export plan counts the remaining rows as reloaded on every page after the first",
+  "the estimate for exporting a SQLite table of %i rows counts all remaining rows as read again for each page after the first",
   async (rows) => {
     let reloaded = 0;
     for (let left = rows - 1_000; left > 0; left -= 1_000) reloaded += left;
@@ -58,19 +61,22 @@ test("an export that would take quadratic time is refused, and is accepted with 
   await expect(requireSafeSqliteTableScan(convex(sqlite({ exportPageSize }), rows), {})).resolves.toBeUndefined();
 });
 
-test.each([1e9, undefined])("with %s bytes available, an export needs --accept-low-memory", async (availableBytes) => {
-  const instance = convex(sqlite({ availableBytes, exportPageSize: 1e7 }), { runs: 5, candles: 3_000_000 });
-  await expect(requireSafeSqliteTableScan(instance, {})).rejects.toThrow(
-    /3000000 rows of candles .*--accept-low-memory/,
-  );
-  await expect(requireSafeSqliteTableScan(instance, { acceptLowMemory: true })).resolves.toBeUndefined();
-  expect(instance.read).toEqual([]);
-});
+test.each([1e9, undefined])(
+  "an export of a large SQLite table is refused without --accept-low-memory if available memory is too low or unknown (%s bytes)",
+  async (availableBytes) => {
+    const instance = convex(sqlite({ availableBytes, exportPageSize: 1e7 }), { runs: 5, candles: 3_000_000 });
+    await expect(requireSafeSqliteTableScan(instance, {})).rejects.toThrow(
+      /3000000 rows of candles .*--accept-low-memory/,
+    );
+    await expect(requireSafeSqliteTableScan(instance, { acceptLowMemory: true })).resolves.toBeUndefined();
+    expect(instance.read).toEqual([]);
+  },
+);
 
 describe("exporting 1 GB on a 16 GB Mac", () => {
   const check = (backend: object) => requireSafeSqliteTableScan(convex(sqlite(backend), { candles: 2_100_000 }), {});
 
-  test("needs only a restart with a larger page size if 14 GB of memory are available", async () => {
+  test("is accepted once Convex is restarted with a larger export page size, if 14 GB of memory are available", async () => {
     await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(/SIZE=4200000 [^;]* GiB in total\. /);
     await expect(check({ mac: "process", availableBytes: 14e9, exportPageSize: 4_200_000 })).resolves.toBeUndefined();
   });
@@ -78,18 +84,21 @@ describe("exporting 1 GB on a 16 GB Mac", () => {
   test.each([
     ["process", /restart.*; also .*startup disk/],
     ["container", /restart.*; also give Docker's virtual machine/],
-  ])("with 5 GB available to the %s, the fix is both a restart and more memory", async (mac, fix) => {
-    await expect(check({ mac, availableBytes: 5e9 })).rejects.toThrow(fix);
-  });
+  ])(
+    "is refused if only 5 GB are available to Convex's %s, and the error suggests both a restart and more memory",
+    async (mac, fix) => {
+      await expect(check({ mac, availableBytes: 5e9 })).rejects.toThrow(fix);
+    },
+  );
 
   describe("in Docker's virtual machine of 8 GB", () => {
     const started = { mac: "container", exportPageSize: 4_200_000, heldBytes: 5.3e9, availableBytes: 2e9 };
 
-    test("the suggested fix is MALLOC_ARENA_MAX=1, not more memory", async () => {
+    test("the export is refused for low memory, and the error suggests MALLOC_ARENA_MAX=1 instead of more memory", async () => {
       await expect(check(started)).rejects.toThrow(/MALLOC_ARENA_MAX=1 [^;]*$/);
     });
 
-    test("with MALLOC_ARENA_MAX=1, the backend's own memory counts as available", async () => {
+    test("with MALLOC_ARENA_MAX=1, memory that Convex already holds counts as available for the export", async () => {
       await expect(check({ ...started, singleArena: true })).resolves.toBeUndefined();
       await expect(check({ ...started, singleArena: true, availableBytes: 0 })).rejects.toThrow(/Fix: give Docker/);
     });
@@ -109,7 +118,7 @@ test.each([
   },
 );
 
-test("a backend on a database server is not limited, and one that cannot be inspected gets a warning", async () => {
+test("the SQLite export check passes a Convex that uses a database server, and only warns if the backend cannot be inspected", async () => {
   const say = jest.fn();
   await requireSafeSqliteTableScan(convex({ store: "server" }, { candles: 1e9 }), { say });
   expect(say).not.toHaveBeenCalled();
@@ -117,7 +126,7 @@ test("a backend on a database server is not limited, and one that cannot be insp
   expect(say).toHaveBeenCalledWith(expect.stringMatching(/^Warning: .*no route/));
 });
 
-test("the move's preflight reports both low memory and a too small export page size", async () => {
+test("the data move's preflight check reports both low memory and an export page size that is too small", async () => {
   const plan = await planSqliteExport(convex(sqlite({ availableBytes: 1e9 }), { candles: 3_000_000 }));
   expect(await problems((fixture) => void (fixture.sqlite = plan))).toEqual([
     expect.stringContaining("--accept-low-memory"),
@@ -125,7 +134,7 @@ test("the move's preflight reports both low memory and a too small export page s
   ]);
 });
 
-test("reloaded rows lengthen legacy's exports in the estimate, and not the platform's", () => {
+test("rows that SQLite reads repeatedly lengthen only the steps that export from the legacy Convex in the estimate of the trading halt", () => {
   const steps = (reloadedRows?: number) =>
     estimateTradingHalt(refineDataSize({ convexBytes: 1e8, reloadedRows }), Duration.seconds(1), []).steps;
   const longer = steps(1e7).filter(({ seconds }, index) => seconds > steps()[index].seconds);

@@ -68,7 +68,7 @@ function fixture() {
   };
 }
 
-test("counts, samples, files and artefacts match on both sides, and anything that cannot be checked is listed", async () => {
+test("comparing a snapshot with an identical Convex finds no problem in counts, rows, files or model artefacts, and lists what is uncheckable", async () => {
   const result = await fixture().check();
   expect(result.problems).toEqual([]);
   expect(result.files).toEqual({ inSnapshot: 2, inInstance: 2, whole: 2, bytes: MODEL.length + 4 });
@@ -92,7 +92,7 @@ test("counts, samples, files and artefacts match on both sides, and anything tha
   });
 });
 
-test("without the app's functions, files are looked up by their metadata in the snapshot", async () => {
+test("stored files are reported as problems if the app's functions are not deployed and the snapshot has no URL for the files", async () => {
   const { check } = fixture();
   fake.deployed = false;
   // Neither the instance nor this snapshot has a URL for the files, so none may count as intact.
@@ -163,7 +163,7 @@ test.each<[string, (w: ReturnType<typeof fixture>) => void, RegExp]>([
     ({ artifacts }) => void Object.assign(artifacts[0], { artifact_size_bytes: 1 }),
     /^model_artifacts m1: .*artifact_size_bytes .*1$/,
   ],
-])("reports a mismatch: %s", async (_what, spoil, expected) => {
+])("comparing the snapshot with the imported data reports a mismatch and a fix: %s", async (_what, spoil, expected) => {
   const w = fixture();
   spoil(w);
   const { problems } = await w.check();
@@ -171,7 +171,7 @@ test.each<[string, (w: ReturnType<typeof fixture>) => void, RegExp]>([
   for (const { fix } of problems) expect(fix.length).toBeGreaterThan(20);
 });
 
-test("a run closed by the import is accepted; a run changed by another client is not", async () => {
+test("the comparison with the snapshot accepts an ingestion run that the import closed, but reports one that another client changed", async () => {
   const closed = fixture();
   Object.assign(closed.runs[0], {
     status: "failed",
@@ -185,7 +185,7 @@ test("a run closed by the import is accepted; a run changed by another client is
   expect((await closed.check()).problems).toMatchObject([{ place: "ingestion_runs r1" }]);
 });
 
-test("many problems of one kind are counted instead of listed", async () => {
+test("the comparison with the snapshot lists the first five mismatches of one kind, and only counts the rest", async () => {
   const w = fixture();
   for (const trade of w.trades) Object.assign(trade, { price: 0 });
   const { problems } = await w.check();
@@ -199,7 +199,7 @@ test.each([
   ["sqlite", 200_000, 1],
   ["server", 2_100_000, 1],
 ])(
-  "on the store %s, a table of %i rows has its count checked and %i sample rows compared",
+  "with Convex's database type %s, a table of %i rows has its count checked and %i sample rows compared with the snapshot",
   async (store, rows, compared) => {
     const candles = [{ _id: "c1", _creationTime: 1.5 }];
     const { snapshot, report } = memorySnapshot({ candles }, []);
@@ -217,10 +217,17 @@ test.each([
   ["legacy", 200_000, "today"],
   ["legacy", 2_100_000, undefined],
   ["nomad", 2_100_000, "today"],
-])("the newest of %s's %i ingestion runs is read as %s", async (side, rows, startedAt) => {
-  fake.tables.set("ingestion_runs", [{ _id: "r1", _creationTime: 1.5, started_at: "today" }]);
-  const instance = fake.instance();
-  Object.assign(instance.access, { side }, side === "legacy" && { inspectBackend: async () => ({ store: "sqlite" }) });
-  jest.spyOn(instance, "count").mockResolvedValue(rows);
-  expect(await createConvexAdminClient({ instance } as never, {} as never).newestRun()).toBe(startedAt);
-});
+])(
+  "the newest ingestion run is read unless its table is large and in SQLite: on %s with %i runs, the start time is %s",
+  async (side, rows, startedAt) => {
+    fake.tables.set("ingestion_runs", [{ _id: "r1", _creationTime: 1.5, started_at: "today" }]);
+    const instance = fake.instance();
+    Object.assign(
+      instance.access,
+      { side },
+      side === "legacy" && { inspectBackend: async () => ({ store: "sqlite" }) },
+    );
+    jest.spyOn(instance, "count").mockResolvedValue(rows);
+    expect(await createConvexAdminClient({ instance } as never, {} as never).newestRun()).toBe(startedAt);
+  },
+);

@@ -54,11 +54,11 @@ test.each<[string, Value, Value]>([
   ["a list and an object", [], {}],
   ["lists in another order", [1n, 2n], [2n, 1n]],
   ["an int64 beyond 2^53 and its neighbour", 9007199254740993n, 9007199254740992n],
-])("values compare as different: %s", (_what, left, right) => {
+])("two similar Convex values are not considered equal: %s", (_what, left, right) => {
   expect(isSameConvexValue(left, right)).toBe(false);
 });
 
-test("NaN equals NaN, and a nested difference names its field", () => {
+test("comparing Convex values treats NaN as equal to NaN, and reports a nested difference by its top-level field", () => {
   expect(isSameConvexValue([NaN], [NaN])).toBe(true);
   expect(
     listDifferingFields(
@@ -77,6 +77,9 @@ test("numbers inside strings stay text; an integer too large for int64 is a floa
   });
 });
 
-test.each(["[1]", "1", "", '{"a":', "null"])("%p is not a document", (line) => {
-  expect(() => parseExportedDocument(line)).toThrow(SyntaxError);
-});
+test.each(["[1]", "1", "", '{"a":', "null"])(
+  "parsing the export line %p throws a SyntaxError, because it is not a JSON object",
+  (line) => {
+    expect(() => parseExportedDocument(line)).toThrow(SyntaxError);
+  },
+);

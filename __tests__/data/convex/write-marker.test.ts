@@ -39,7 +39,7 @@ beforeAll(() => new Promise<void>((done) => server.listen(0, "127.0.0.1", done))
 afterAll(() => new Promise((done) => server.close(done)));
 beforeEach(() => void ([log, fileIds, status, served, echoesCursor] = [["old", "old"], ["f1"], 200, 0, false]));
 
-test("exactly the documents and files written after the marker are reported", async () => {
+test("exactly the tables, including file storage, that were written after a checkpoint in Convex's change log are reported", async () => {
   const marker = await createChangeLogCheckpoint(instance());
   expect(await findTablesWrittenSince(instance(), marker)).toEqual([]);
   log.push("trades", "candles");
@@ -47,18 +47,18 @@ test("exactly the documents and files written after the marker are reported", as
   expect(await findTablesWrittenSince(instance(), marker)).toEqual(["_storage", "candles", "trades"]);
 });
 
-test("a log that cannot be read is an error, not an absence of writes", async () => {
+test("looking for writes since a checkpoint fails if Convex's change log cannot be read, instead of reporting no writes", async () => {
   const marker = await createChangeLogCheckpoint(instance());
   status = 404;
   await expect(findTablesWrittenSince(instance(), marker)).rejects.toThrow(/404/);
 });
 
-test("creating a marker reads no change, although the backend's clock is ahead", async () => {
+test("creating a checkpoint in Convex's change log downloads no log entries, even if the backend's clock is ahead", async () => {
   await createChangeLogCheckpoint(instance());
   expect(served).toBe(0);
 });
 
-test("a backend that does not report the end of its log yields no marker", async () => {
+test("creating a checkpoint fails if Convex does not report the end of its change log", async () => {
   echoesCursor = true;
   await expect(createChangeLogCheckpoint(instance())).rejects.toThrow(/end of its change log/);
 });

@@ -61,7 +61,7 @@ test("even the smallest data set contains every Convex value type", async () => 
   expect(KINDS.filter(([, pattern]) => !pattern.test(text)).map(([kind]) => kind)).toEqual([]);
 });
 
-test("the app's tables make a valid snapshot", async () => {
+test("a data set generated with the trading app's candle and trade tables is a valid Convex snapshot", async () => {
   const path = temporary();
   await writeDataset(path, { seed: 1, bytes: 50_000, tables: APP_TABLES });
   const { problems, tables } = await validateSnapshot(path);
@@ -74,7 +74,7 @@ test("without files, the data set looks like an export without file storage", as
   expect([...(await unzip(path)).keys()].filter((name) => name.startsWith("_storage"))).toEqual([]);
 });
 
-test("a float's text round-trips, has a dot or an exponent, and matches ryu's format", () => {
+test("a serialized float parses back to the same value, always has a dot or an exponent, and matches the format of Rust's ryu library", () => {
   fc.assert(
     fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
       const text = serializeFloat(value);
@@ -98,6 +98,6 @@ test("a float's text round-trips, has a dot or an exponent, and matches ryu's fo
   );
 });
 
-test("fields are written in the order in which Convex keeps them", () => {
+test("a serialized object has its fields sorted in byte order, as in Convex", () => {
   expect(serializeValue({ b: 1n, a: 1, Z: [true, null], _x: "é" })).toBe('{"Z":[true,null],"_x":"é","a":1.0,"b":1}');
 });

@@ -6,7 +6,7 @@ import { GUIDE } from "./support/guide";
 const { backup } = environment.dataPlane;
 const GIB = 2 ** 30;
 
-test("the guide's table is the forecast for the default settings", () => {
+test("the disk space table in the guide matches the computed forecast for the default backup settings", () => {
   const rows = [...GUIDE.matchAll(/^\|[^|]+\| (\d+) \| (\d+) \|/gm)];
   const columns = [TRIMMED_GROWTH_DAYS, 365].map((days) => {
     const { dataNode, backupNode } = forecastDisk(5 * GIB, backup, REFERENCE_RATES, days);
@@ -20,8 +20,11 @@ test.each([
   ["the defaults", {}, 20, 8],
   ["the least retention", { keepWal: Duration.hours(1), keepDaily: 0, keepWeekly: 0 }, 3, 2],
   ["two base backups a day", { baseEvery: Duration.hours(12), keepDaily: 0, keepWeekly: 0 }, 16, 7.5],
-])("with %s, the repository holds the retained base backups and days of WAL", (_, changes, bases, walDays) => {
-  // A database of one byte shares nothing between base backups.
-  const rates = { growthPerDay: Size.mebibytes(0), walPerDay: Size.gibibytes(1), compression: { data: 1, wal: 1 } };
-  expect(forecastDisk(1, { ...backup, ...changes }, rates).backupNode.repository).toBe(bases + walDays * GIB);
-});
+])(
+  "with %s, the forecast size of the backup repository is the sum of the retained base backups and days of WAL",
+  (_, changes, bases, walDays) => {
+    // A database of one byte shares nothing between base backups.
+    const rates = { growthPerDay: Size.mebibytes(0), walPerDay: Size.gibibytes(1), compression: { data: 1, wal: 1 } };
+    expect(forecastDisk(1, { ...backup, ...changes }, rates).backupNode.repository).toBe(bases + walDays * GIB);
+  },
+);

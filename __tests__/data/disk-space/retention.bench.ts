@@ -108,13 +108,16 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-test.each(["total", "repository", "runCopy"] as const)("%s peaks within 20 % of the forecast", (figure) => {
-  const { repository, stream, runCopy } = forecast.backupNode;
-  const expected = { repository, runCopy, total: repository + stream + runCopy }[figure];
-  const peak = Math.max(...days.map(({ base }) => base[figure]));
-  say(`${figure}: peak ${mib(peak)}, forecast ${mib(expected)} (${((peak / expected) * 100).toFixed(0)} %)`);
-  expect(Math.abs(peak / expected - 1)).toBeLessThanOrEqual(0.2);
-});
+test.each(["total", "repository", "runCopy"] as const)(
+  "the backup node's peak disk usage (%s) is within 20 % of the forecast",
+  (figure) => {
+    const { repository, stream, runCopy } = forecast.backupNode;
+    const expected = { repository, runCopy, total: repository + stream + runCopy }[figure];
+    const peak = Math.max(...days.map(({ base }) => base[figure]));
+    say(`${figure}: peak ${mib(peak)}, forecast ${mib(expected)} (${((peak / expected) * 100).toFixed(0)} %)`);
+    expect(Math.abs(peak / expected - 1)).toBeLessThanOrEqual(0.2);
+  },
+);
 
 test.each(["total", "repository"] as const)("the weekly peak of the %s disk usage levels off", (figure) => {
   const [earlier, last] = [LEVEL_DAY, DAYS].map((day) => week(day, figure)[6]);
@@ -127,18 +130,28 @@ describe.each([
   ["cpuSeconds", 1.25],
   ["wallSeconds", 1.5],
 ] as const)("the weekly median %s", (figure, margin) => {
-  test.each(["base", "stream"] as const)("of a %s run does not grow", (kind) => {
-    const [early, last] = [EARLY_DAY, DAYS].map((day) => week(day, figure, kind)[3]);
-    say(
-      `${kind} run, ${figure}: weekly median ${early.toFixed(2)} on day ${EARLY_DAY}, ${last.toFixed(2)} on day ${DAYS}`,
-    );
-    expect(last / early).toBeLessThanOrEqual(margin);
-  });
+  test.each(["base", "stream"] as const)(
+    "of a %s backup run stays within its margin as the repository ages",
+    (kind) => {
+      const [early, last] = [EARLY_DAY, DAYS].map((day) => week(day, figure, kind)[3]);
+      say(
+        `${kind} run, ${figure}: weekly median ${early.toFixed(2)} on day ${EARLY_DAY}, ${last.toFixed(2)} on day ${DAYS}`,
+      );
+      expect(last / early).toBeLessThanOrEqual(margin);
+    },
+  );
 });
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])("seeded point %i restores exactly", async (number) => {
-  const { time, tables } = points[number - 1];
-  const report = await node.restore("--to", time);
-  expect(report).toMatchObject({ verdict: "proven", recoveryPoint: time, tables: expect.arrayContaining([...tables]) });
-  say(`${time}: ${tables.reduce((sum, { rows }) => sum + rows, 0)} rows restored with equal hashes`);
-});
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
+  "a point-in-time restore to randomly chosen time number %i gives exactly the rows that existed then",
+  async (number) => {
+    const { time, tables } = points[number - 1];
+    const report = await node.restore("--to", time);
+    expect(report).toMatchObject({
+      verdict: "proven",
+      recoveryPoint: time,
+      tables: expect.arrayContaining([...tables]),
+    });
+    say(`${time}: ${tables.reduce((sum, { rows }) => sum + rows, 0)} rows restored with equal hashes`);
+  },
+);

@@ -5,7 +5,7 @@ import { environment, pinned } from "../../jobs/support/example-environment";
 
 const job = backupRehearsalJob(environment, pinned);
 
-test("a rehearsal stays off the data node, and runs one throttled task at a time", () => {
+test("the restore rehearsal job never runs on the data node, and runs one task at a time with CPU and memory limits", () => {
   expect(job.group.constraints).toContainEqual(notOnNode(environment.dataPlane.node));
   expect(job.group.tasks.map(({ hook }) => hook)).toEqual(["prestart", undefined, "prestart", "poststop"]);
   expect(renderJob(job).TaskGroups[0].Tasks.slice(0, 3)).toMatchObject(
@@ -13,14 +13,14 @@ test("a rehearsal stays off the data node, and runs one throttled task at a time
   );
 });
 
-test("the restored copy is deleted however the run ends", () => {
+test("the rehearsal job deletes the restored data in a poststop task, so it is deleted even after a failure", () => {
   expect(job.group.tasks[3]).toMatchObject({
     hook: "poststop",
     entrypoint: ["/bin/rm", "-rf", "/alloc/data/restored"],
   });
 });
 
-test("the task that runs restored data has neither secrets nor the backup volume", () => {
+test("the rehearsal task that starts Postgres on the restored data has no access to secrets or to the backup volume", () => {
   const { mount, vaultRole, callsNomad, templates } = job.group.tasks[1];
   expect([mount, vaultRole, callsNomad]).toEqual([undefined, undefined, undefined]);
   expect(templates!.filter(({ data }) => data.includes("{{"))).toEqual([]);

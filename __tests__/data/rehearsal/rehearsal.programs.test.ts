@@ -110,7 +110,7 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test("passes from the local repository, and finds a damaged off-site pack until that is repaired", async () => {
+  test("passes for the local repository, and fails for the off-site repository until its damaged pack file is repaired", async () => {
     store();
     cpSync(at("volume/restic"), at("volume/s3"), { recursive: true });
     const [pack] = readdirSync(at("volume/s3/data"), { recursive: true, encoding: "utf8" })
@@ -163,7 +163,7 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(readFileSync(at("volume/verified-local"), "utf8")).toBe("a\n");
   });
 
-  test("replays the commits from before a clock step, although their times are after the mark's", async () => {
+  test("replays commits made before the clock stepped back, although their timestamps are later than the recovery point", async () => {
     const time = "2020-01-01T00:00:00.000Z";
     damage(inStream("mark.json"), (content) => {
       const { lsn } = JSON.parse(String(content));
@@ -175,7 +175,7 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(status()!.localFailure).toMatch(/names convex-files\/u-4/);
   });
 
-  test("passes a base backup of an earlier release, which has no tags and no stream", async () => {
+  test("succeeds for a base backup made by an earlier release, which has no tags and no WAL stream", async () => {
     const { startedAt } = backup.seal();
     backup.store(at("volume/restic"), KEY);
     await rehearse();
@@ -197,14 +197,17 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(status()!.localFailure).toMatch(/a rehearsal needs \d+ MiB/);
   });
 
-  test.each(["fetch", "database"])("whose %s task is killed reports that, and is repeated", async (killed) => {
-    store();
-    await rehearse({ killed });
-    expect(status()!.localFailure).toContain(`${killed}: it was killed`);
-    expect(await rehearse({ killed: "database" })).toBe("local");
-  });
+  test.each(["fetch", "database"])(
+    "records a failure if its %s task is killed, and is attempted again in the next run",
+    async (killed) => {
+      store();
+      await rehearse({ killed });
+      expect(status()!.localFailure).toContain(`${killed}: it was killed`);
+      expect(await rehearse({ killed: "database" })).toBe("local");
+    },
+  );
 
-  test("waits for the first backup, but fails if a verified repository has vanished", async () => {
+  test("is skipped while no backup exists yet, but fails if a previously verified repository has disappeared", async () => {
     expect(await rehearse()).toBeUndefined();
     put(at("volume/verified-local"), "a\n");
     await rehearse();

@@ -34,7 +34,7 @@ async function countForcedRuns(polls = 5) {
   return forced.length;
 }
 
-test("each base backup is rehearsed once", async () => {
+test("the trigger starts one restore rehearsal for each new base backup", async () => {
   expect(await countForcedRuns()).toBe(0);
   write("stream/1/base", "a");
   await trigger.startIfDue();
@@ -46,14 +46,14 @@ test("each base backup is rehearsed once", async () => {
 });
 
 test.each(["stream/1/base", "rehearsal-due"])(
-  "the trigger stops forcing rehearsals after two runs that ignore %s",
+  "the trigger gives up after starting two rehearsal runs that leave the rehearsal due (cause: the file %s)",
   async (cause) => {
     write(cause, "a");
     expect(await countForcedRuns()).toBe(2);
   },
 );
 
-test("a rehearsal request forces one run per repository, although the first run removes the request file", async () => {
+test("a rehearsal-due file starts two rehearsal runs, one per repository, although the first run removes the file", async () => {
   write("rehearsal-due");
   await trigger.startIfDue();
   rmSync(join(volume, "rehearsal-due"));
@@ -68,7 +68,7 @@ test.each([JOBS.backup, JOBS.backupRehearsal])("no rehearsal is forced while %s 
   expect(await countForcedRuns(1)).toBe(1);
 });
 
-test("a stopped job is not forced", async () => {
+test("the trigger starts no rehearsal while the rehearsal job is stopped in Nomad", async () => {
   write("stream/1/base", "a");
   jobs[0].Stop = true;
   expect(await countForcedRuns()).toBe(0);

@@ -26,12 +26,12 @@ async function setUp(...args: Parameters<typeof twoNodes>): Promise<void> {
 }
 afterEach(() => nodes.remove());
 
-test("an undo with nothing to undo leaves no claim", async () => {
+test("restore --undo with nothing to undo exits with 2, stops no job, and leaves no claim (lock) behind", async () => {
   await setUp();
   expect([await restore(...UNDO), stored(), nodes.calls]).toEqual([2, [], []]);
 });
 
-test("restore and undo stop jobs only in a declared downtime, and --start ends their claim", async () => {
+test("a restore and an undo declare downtime in their claim (lock) before they stop jobs, and restore --start releases the claim", async () => {
   const steps = new Set<string | undefined>();
   await setUp(() => steps.add(stored()[0].downtime?.step));
   for (const args of [IN_PLACE, UNDO]) {
@@ -45,18 +45,21 @@ test("restore and undo stop jobs only in a declared downtime, and --start ends t
 test.each([
   ["a restore", IN_PLACE],
   ["an undo", UNDO],
-])("%s that fails and restarts the jobs leaves the claims as they were", async (_name, args) => {
-  const stop = jest.fn();
-  await setUp(stop);
-  if (args === UNDO) expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 0]);
-  stop.mockImplementation(() => {
-    throw new Error("Nomad is down");
-  });
-  expect([await restore(...args), stored()]).toEqual([2, []]);
-  await (await claimsIn(kv).take("restore", "restore")).suspend();
-  const earlier = stored();
-  expect([await restore(...args), stored()]).toEqual([2, earlier]);
-});
+])(
+  "%s that fails while stopping the jobs leaves no new claim (lock), and keeps an earlier restore's claim",
+  async (_name, args) => {
+    const stop = jest.fn();
+    await setUp(stop);
+    if (args === UNDO) expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 0]);
+    stop.mockImplementation(() => {
+      throw new Error("Nomad is down");
+    });
+    expect([await restore(...args), stored()]).toEqual([2, []]);
+    await (await claimsIn(kv).take("restore", "restore")).suspend();
+    const earlier = stored();
+    expect([await restore(...args), stored()]).toEqual([2, earlier]);
+  },
+);
 
 test("after a restore to another node, the data plane can be deployed, and the app cannot start before that", async () => {
   await setUp(undefined, "server-2");
@@ -75,7 +78,7 @@ test("a restore and its undo halt trading before they swap a volume", async () =
   expect(isOldInPlace).toEqual([true, false]);
 });
 
-test("an undo that fails in its swap does not restart the API", async () => {
+test("if restore --undo fails while swapping the volumes, the API stays stopped and the error suggests restore --start", async () => {
   await setUp();
   expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 0]);
   nodes.onRecordHalt = () => {
@@ -107,19 +110,22 @@ test("--start halts trading after the data plane is up, and before the API start
 test.each([
   ["the kill switch", WITHOUT_KILL_SWITCH, 1],
   ["the gateways", WITHOUT_GATEWAYS, 0],
-])("without %s, neither --start nor a deploy starts the API", async (_name, halt, statusWithYes) => {
-  await setUp();
-  await restore(...IN_PLACE);
-  nodes.halt = halt;
-  expect([await restore("--start"), nodes.stopped.has("gvfx-api")]).toEqual([1, true]);
-  await expect(claimsIn(kv).takeForDeploy(["app"])).rejects.toThrow("a restore in place");
-  expect([await restore("--start", "--yes"), nodes.stopped.has("gvfx-api")]).toEqual([
-    statusWithYes,
-    statusWithYes !== 0,
-  ]);
-});
+])(
+  "if trading cannot be halted through %s after a restore, neither restore --start nor a deploy starts the API",
+  async (_name, halt, statusWithYes) => {
+    await setUp();
+    await restore(...IN_PLACE);
+    nodes.halt = halt;
+    expect([await restore("--start"), nodes.stopped.has("gvfx-api")]).toEqual([1, true]);
+    await expect(claimsIn(kv).takeForDeploy(["app"])).rejects.toThrow("a restore in place");
+    expect([await restore("--start", "--yes"), nodes.stopped.has("gvfx-api")]).toEqual([
+      statusWithYes,
+      statusWithYes !== 0,
+    ]);
+  },
+);
 
-test("without Consul, --confirm or --yes lets a restore run to its end", async () => {
+test("when Consul is unavailable for the claim (lock), an in-place restore proceeds with --confirm, and restore --start only with --yes", async () => {
   await setUp();
   const actual = jest.requireActual<{ takeClaimOrConfirmSkip: typeof takeClaimOrConfirmSkip }>(
     "../../../scripts/procedure/open-claims",

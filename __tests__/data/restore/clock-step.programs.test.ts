@@ -73,7 +73,7 @@ function postdateCommits(path: string): number {
     expect(report.warnings.some((warning) => warning.includes("stepped back"))).toBe(to !== "before");
   });
 
-  test("a rehearsal fails on a mark in the future, and reports the newer commits", async () => {
+  test("a restore rehearsal fails if the recovery point is in the future, and reports the commits that are newer than it", async () => {
     put(live("mark.json"), JSON.stringify(marks.ahead));
     const { code, report } = await restore("--rehearse");
     expect([code, report.verdict]).toEqual([1, "not proven"]);

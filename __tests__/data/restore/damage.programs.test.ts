@@ -47,26 +47,26 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
   });
   afterEach(() => readdirSync(at("server-1")).forEach((name) => rmSync(at("server-1", name), { recursive: true })));
 
-  test("a plain restore ends at the mark, and names the --accept-damage option that restores the newer commits", async () => {
+  test("a restore without options stops at the last recovery point, and names the --accept-damage value that also restores later commits", async () => {
     const { report } = await restore();
     expect(report).toMatchObject({ verdict: "proven", checked: ["tables", "indexes", "page checksums"] });
     expect(orders(report)).toBe(140);
     expect(report.warnings).toContainEqual(matching(/502 newer commits.*--accept-damage missing-objects,unmarked-wal/));
   });
 
-  test("damage that --accept-damage does not list is refused", async () => {
+  test("a restore fails if it finds a kind of damage that --accept-damage does not list, and the value all is refused", async () => {
     const { code, report } = await restore("--accept-damage", "unmarked-wal");
     expect({ code, report }).toMatchObject({ code: 1, report: { problems: [matching(/row lost/)] } });
     expect(report.next).toContainEqual(matching(/--accept-damage missing-objects,unmarked-wal$/));
     expect(await restore("--accept-damage", "all")).toMatchObject({ code: 2, errors: matching(/"all"/) });
   });
 
-  test("restoring a stream snapshot with --accept-damage recovers all 640 rows", async () => {
+  test("restoring a stored WAL snapshot with --accept-damage also recovers the rows committed after the last recovery point", async () => {
     const report = await restoreDamaged(BOTH, "--snapshot", snapshot);
     expect([orders(report), report.replay!.source, report.damage!.affected]).toEqual([640, snapshot, AFFECTED]);
   });
 
-  test("the live stream yields all 640 rows, and an in-place restore needs the same --accept-damage", async () => {
+  test("restoring the live WAL stream with --accept-damage recovers all rows, and putting that data in place needs the same option", async () => {
     const report = await restoreDamaged(BOTH);
     expect([orders(report), report.replay!.source, report.damage!.affected]).toEqual([640, "live", AFFECTED]);
     const inPlace = ["--in-place", "--snapshot", base, "--to", mark.time, "--confirm", "production"];
@@ -82,7 +82,7 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
 
 suite(`a base backup lacks an object that a row names${missing}`, () => {
   useNodes();
-  test("accepting missing-objects restores the remaining data and reports the damage", async () => {
+  test("a restore with --accept-damage missing-objects restores the remaining data, and reports the missing object and its row", async () => {
     const backup = makeBackup(at());
     const manifest = backup.seal();
     rmSync(join(backup.root, "alloc/data/objects/convex-files/instance/u-2"));

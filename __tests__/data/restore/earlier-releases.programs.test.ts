@@ -72,7 +72,7 @@ for (const release of RELEASES) {
       expect(released.tables).toMatchObject([{ rows: jobs.hasStream ? 200 : 100 }]);
     }, 300_000);
 
-    test("passes the rehearsal job", async () => {
+    test("a backup made by the earlier release passes the current release's restore rehearsal job", async () => {
       expect(await runRehearsalJob(at("backups"), services.url)).toBe("local");
       expect(Object.keys(services.variable!.Items).sort()).toEqual([
         "localLastSuccess",
@@ -81,7 +81,7 @@ for (const release of RELEASES) {
       ]);
     });
 
-    test("restores exactly after this release's jobs have used its repository, as do later writes", async () => {
+    test("the earlier release's backup and later writes both restore exactly after the current release has backed up to the same repository", async () => {
       const tables = placeOrders();
       jobs = new BackupJobs(CHECKOUT, postgres, services.url);
       await jobs.backUp();

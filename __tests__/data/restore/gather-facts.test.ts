@@ -38,7 +38,7 @@ test("requests are retried while Nomad's servers forward them to a lost leader",
   expect(electing.counted.requested).toBe(3);
 });
 
-test("an error that a retry cannot fix is reported at once", async () => {
+test("a Nomad error that a retry cannot fix, such as a denied permission, is reported after one request", async () => {
   for (const said of [
     "rpc error: Permission denied",
     "rpc error: ACL token not found",
@@ -62,7 +62,7 @@ test("the wait for a leader is limited to the duration of an election, and an in
   expect(interrupted.counted.requested).toBe(1);
 });
 
-test("a lab without its data node is restored from the remaining node's backups, and the trading jobs are stopped", () => {
+test("the restore plan for a lab that lost its data node uses the remaining node's backups, and stops only the worker and the API", () => {
   const env = variantOfLab("lab-without-server-1");
   expect([env.name, env.dataPlane.node, env.dataPlane.initializeEmptyVolumes]).toEqual(["lab", "server-2", false]);
   const nodes = [{ name: "server-1", silent: "connection refused" }, node("server-2")];

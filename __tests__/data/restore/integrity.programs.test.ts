@@ -5,7 +5,7 @@ import { describeUnless } from "../../systems/terraform/support/terraform";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/support/postgres-server";
 
 describeUnless(postgresMissing(), "the integrity checks", () => {
-  test("leave the installed extensions unchanged, and fail when they cannot run", async () => {
+  test("of a restored Postgres leave each database's installed extensions unchanged, and fail if the server is not available", async () => {
     const server = await PostgresServer.create();
     const env = { PATH: POSTGRES_PATH, PGHOST: server.root, PGPORT: String(server.port), PGDATA: server.data };
     const run = (script: string, ...args: string[]): number | null =>

@@ -97,7 +97,7 @@ test("the node that a job is pinned to is read from both Nomad's job and the pla
   expect(findPinnedNodeName(rendered.Job ?? rendered)).toBe("server-1");
 });
 
-test("lists each job with its state and node", async () => {
+test("lists each data-plane and trading job with its state in Nomad and the node that it is pinned to", async () => {
   expect(await jobs.facts()).toEqual([
     { id: "gvfx-postgres", state: "running", node: "server-1" },
     { id: "gvfx-objectstore", state: "absent", node: undefined },
@@ -107,7 +107,7 @@ test("lists each job with its state and node", async () => {
   ]);
 });
 
-test("a stop ends when no allocation is left, and a job that keeps running is reported", async () => {
+test("stopping a job waits until none of its allocations runs, and fails if one is still running at the timeout", async () => {
   allocations = [[allocation("a1", "running", { DesiredStatus: "stop" })], [allocation("a1", "complete")]];
   await jobs.stop("gvfx-postgres", Duration.seconds(30));
   expect(job?.Stop).toBe(true);
@@ -131,7 +131,7 @@ test("backup runs in progress are stopped, and finished ones are left alone", as
   );
 });
 
-test("a stopped backup is waited for while it copies, and not for its report", async () => {
+test("stopping a backup run waits for its database task to end, but not for its pending report task", async () => {
   listed = [{ ID: "gvfx-backup/periodic-2", Status: "running" }];
   const task = (State: string) => ({ State, Failed: false, Restarts: 0, Events: [] });
   const run = (database: string) => {
@@ -144,12 +144,12 @@ test("a stopped backup is waited for while it copies, and not for its report", a
   expect(await jobs.stopBackups(Duration.ms(10))).toEqual(["gvfx-backup/periodic-2"]);
 });
 
-test("a stop does not wait for an allocation on a lost node", async () => {
+test("stopping a job does not wait for an allocation on a lost node", async () => {
   allocations = [[allocation("a1", "unknown", { DesiredStatus: "stop" })]];
   await jobs.stop("gvfx-worker", Duration.ms(10));
 });
 
-test("after the loss of the data node, the API is not drained and that node is not waited for", async () => {
+test("after the data node is lost, stopping the API kills its remaining allocations without draining, and does not wait for the lost node", async () => {
   const onLost = allocation("a1", "running", { DesiredStatus: "stop", NodeName: "server-1" });
   allocations = [[onLost, allocation("a2", "running", { DesiredStatus: "stop", NodeName: "server-2" })]];
   await expect(jobs.stop("gvfx-api", Duration.ms(10))).rejects.toThrow(problem("job-still-runs"));
@@ -159,7 +159,7 @@ test("after the loss of the data node, the API is not drained and that node is n
   expect(signalled).toEqual(['a2 {"Signal":"SIGKILL"}']);
 }, 20_000);
 
-test("a start registers the job as it was, and waits for a new allocation that its deployment found healthy", async () => {
+test("starting a stopped job registers it again unchanged, and waits until a new allocation is healthy", async () => {
   job = { ...pinned("server-1"), Stop: true };
   const old = allocation("old", "running", { DeploymentStatus: { Healthy: true } });
   allocations = [

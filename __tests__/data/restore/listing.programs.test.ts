@@ -120,7 +120,7 @@ jest.setTimeout(120_000);
     return { code: process.exitCode, out: out.join("\n"), errors: errors.join("\n"), contacted };
   }
 
-  test("shows the range up to the live mark, and starts restic once when the manifests are cached", async () => {
+  test("data backups shows the recoverable range up to the WAL stream's latest recovery point, and runs restic once if manifests are cached", async () => {
     const expected = {
       source: { kind: "local", node: "server-2" },
       total: 2,
@@ -136,16 +136,19 @@ jest.setTimeout(120_000);
     }
   });
 
-  test.each(["server-1", "server-2"])("does not wait for the lost node when dataPlane.node is %s", async (dataNode) => {
-    const { code, out, errors } = await gvfx(["backups"], { dataNode, lost: "server-1" });
-    expect({ code, out, errors }).toEqual({
-      code: 0,
-      out: expect.stringContaining("2024-11-26T03:00:00Z to 2024-11-26T03:14:00Z"),
-      errors: expect.stringContaining("server-1 does not answer"),
-    });
-  });
+  test.each(["server-1", "server-2"])(
+    "data backups lists the backups and warns about an unreachable server-1 when dataPlane.node is %s",
+    async (dataNode) => {
+      const { code, out, errors } = await gvfx(["backups"], { dataNode, lost: "server-1" });
+      expect({ code, out, errors }).toEqual({
+        code: 0,
+        out: expect.stringContaining("2024-11-26T03:00:00Z to 2024-11-26T03:14:00Z"),
+        errors: expect.stringContaining("server-1 does not answer"),
+      });
+    },
+  );
 
-  test("of two repositories, the one with the newest recovery point is read; an unreadable one on the backup node is an error", async () => {
+  test("the repository with the newest recovery point is used if two nodes have one; an unreadable repository on the backup node is an error", async () => {
     cpSync(at("repository"), at("server-1/gvfx-backup/restic"), { recursive: true });
     const { out } = await gvfx(["restore", "--plan", "--json"], { dataNode: "server-2" });
     expect(JSON.parse(out).plan.request).toMatchObject({
@@ -162,25 +165,28 @@ jest.setTimeout(120_000);
     ["--time", "--node"],
     ["--to", "--to"],
     ["--time", "--to"],
-  ])("%s takes a time and %s a node; a time outside the range is refused", async (time, node) => {
-    const { out } = await gvfx([
-      "restore",
-      "--plan",
-      "--json",
-      time,
-      "2024-11-26 10:05:00.123456+07",
-      node,
-      "server-2",
-    ]);
-    expect(JSON.parse(out).plan.request).toMatchObject({
-      target: "server-2",
-      point: { replay: { to: "2024-11-26T03:05:00.123Z", source: { kind: "snapshot" } } },
-    });
-    expect(await gvfx(["restore", time, "2024-11-26T02:00Z"])).toMatchObject({
-      code: 2,
-      errors: expect.stringMatching(/recoverable: 2024-11-26T03:00:00Z to .*\nFix: /),
-    });
-  });
+  ])(
+    "data restore accepts a time in %s and a node in %s, and refuses a time outside the recoverable range",
+    async (time, node) => {
+      const { out } = await gvfx([
+        "restore",
+        "--plan",
+        "--json",
+        time,
+        "2024-11-26 10:05:00.123456+07",
+        node,
+        "server-2",
+      ]);
+      expect(JSON.parse(out).plan.request).toMatchObject({
+        target: "server-2",
+        point: { replay: { to: "2024-11-26T03:05:00.123Z", source: { kind: "snapshot" } } },
+      });
+      expect(await gvfx(["restore", time, "2024-11-26T02:00Z"])).toMatchObject({
+        code: 2,
+        errors: expect.stringMatching(/recoverable: 2024-11-26T03:00:00Z to .*\nFix: /),
+      });
+    },
+  );
 
   test.each([
     ["2024-11-26 03:05"],
@@ -190,11 +196,14 @@ jest.setTimeout(120_000);
     [UNTIL, "--at", "1h"],
     [UNTIL, "--time", "2024-11-26T03:01Z"],
     [UNTIL, "--node", "witness"],
-  ])("--to %s is refused before any node is contacted", async (...args) => {
-    expect(await gvfx(["restore", "--to", ...args])).toMatchObject({
-      code: 2,
-      contacted: [],
-      errors: expect.stringContaining("\nFix: "),
-    });
-  });
+  ])(
+    "data restore refuses an invalid time or conflicting options before it contacts any node: --to %s",
+    async (...args) => {
+      expect(await gvfx(["restore", "--to", ...args])).toMatchObject({
+        code: 2,
+        contacted: [],
+        errors: expect.stringContaining("\nFix: "),
+      });
+    },
+  );
 });

@@ -5,7 +5,7 @@ import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetc
 import { RunFolder } from "../backup/support/run-folder";
 
 test.each(["cat", "tar"])(
-  "the open segment is copied although the receiver renames it just before %s reads it",
+  "a restore copies the partial WAL segment even if the WAL receiver renames it just before %s reads it",
   (program) => {
     const folder = new RunFolder();
     try {

@@ -65,21 +65,21 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   const lockBriefly = (): string => `${lock()}; (sleep 4; rm ${locks()}/*) >/dev/null 2>&1 & :`;
   const unpack = (archive: Buffer): string => execFileSync("tar", ["-xOf", "-"], { input: archive, encoding: "utf8" });
 
-  test("a restore on the same node waits for the lock", () => {
+  test("a restore on the repository's node waits until an exclusive restic lock is released, and then succeeds", () => {
     const result = runScript(buildRestoreSnapshotScript(repository(), latest, at("restored")), lockBriefly());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(readFileSync(at("restored/file"), "utf8")).toBe(CONTENT);
     expect(readFileSync(at("reads"), "utf8")).not.toContain("--no-lock");
   });
 
-  test("a restore on another node waits for the lock, and the streamed archive contains only the snapshot", () => {
+  test("a restore to another node waits until an exclusive restic lock is released, and streams an archive with only the snapshot's data", () => {
     const result = runScript(buildDumpSnapshotScript(repository(), latest), lockBriefly());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(unpack(result.stdout)).toBe(CONTENT);
     expect(readFileSync(at("reads"), "utf8")).not.toContain("--no-lock");
   });
 
-  test("a lock that is never released is ignored, and stays in place", () => {
+  test("a restore reads the repository despite a restic lock that is never released, and does not remove that lock", () => {
     const result = runScript(buildDumpSnapshotScript(repository(), latest), lock());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(unpack(result.stdout)).toBe(CONTENT);
@@ -100,12 +100,15 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   test.each([
     ["on the same node", () => buildRestoreSnapshotScript(repository(), { id: "0123abcd" }, at("missing"))],
     ["on another node", () => buildDumpSnapshotScript(repository(), { id: "0123abcd" })],
-  ])("any other error fails a restore %s, without a second attempt", (_where, script) => {
-    expect(runScript(script())).toMatchObject({ status: 1, stderr: expect.stringContaining("0123abcd") });
-    expect(readFileSync(at("reads"), "utf8").trim().split("\n")).toHaveLength(1);
-  });
+  ])(
+    "a restore %s fails without a retry on a restic error that is not about a lock, such as an unknown snapshot",
+    (_where, script) => {
+      expect(runScript(script())).toMatchObject({ status: 1, stderr: expect.stringContaining("0123abcd") });
+      expect(readFileSync(at("reads"), "utf8").trim().split("\n")).toHaveLength(1);
+    },
+  );
 
-  test("a wrong key is reported", () => {
+  test("a restore with the wrong repository key fails with an error that names BACKUP_KEY", () => {
     const result = runScript(buildDumpSnapshotScript(repository("another key"), latest));
     expect(result).toMatchObject({ status: 1, stderr: expect.stringContaining("BACKUP_KEY") });
   });

@@ -67,7 +67,7 @@ describe("commands", () => {
   );
 
   test.each(changing)(
-    "%s takes over from a dead run, removes what that run left running, and releases the mutex",
+    "%s with --take-over takes the restore mutex from a dead run, removes that run's containers, and releases the mutex",
     async (_name, command) => {
       turnOf(DEAD);
       nodes.container("gvfx-restore-postgres-7", DEAD);
@@ -77,7 +77,7 @@ describe("commands", () => {
     },
   );
 
-  test("--take-over refuses any run but the holder, and refuses a path", async () => {
+  test("--take-over refuses an id other than that of the run holding the restore mutex, and a file path given as an id", async () => {
     turnOf(DEAD);
     expect(await nodes.gvfx("restore", ...IN_PLACE, "--take-over", newId())).toMatchObject({
       code: 1,
@@ -93,13 +93,13 @@ describe("commands", () => {
     expect(nodes.calls).toEqual([]);
   });
 
-  test("a mutex that has no holder but was not released is refused with a fix", async () => {
+  test("a restore is refused, with a fix, if the mutex folder exists but names no holder", async () => {
     mkdirSync(nodes.at(OWNER));
     await nodes.restores("a turn that is nobody's", IN_PLACE);
     expect(nodes.calls).toEqual([]);
   });
 
-  test("the mutex names this machine while it is held, and is released even when the work fails", async () => {
+  test("the restore mutex records the operator's host name while it is held, and is released even if the command fails", async () => {
     let seen: readonly string[] = [];
     meanwhile = () => (seen = turn().map((run) => `${run} ${readFileSync(nodes.at(OWNER, run), "utf8")}`));
     expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({ code: 0 });
@@ -118,7 +118,7 @@ describe("commands", () => {
     ["a restore in place", IN_PLACE],
     ["an undo", UNDO],
   ])(
-    "%s that was taken over renames and starts nothing more, and leaves the mutex to the other run",
+    "%s whose mutex another run takes over renames no volume, starts no job, and does not release that mutex",
     async (_name, command) => {
       const other = newId();
       meanwhile = (job) => job === "gvfx-postgres" && renameSync(nodes.at(OWNER, turn()[0]), nodes.at(OWNER, other));
@@ -152,7 +152,7 @@ describe("scripts", () => {
       expect([winners[0].id, undefined, dead]).toContain(parseLockOwner(lines)?.run);
   });
 
-  test("a run that was taken over does not release the other's mutex, and a folder that cannot be created is reported", async () => {
+  test("a run whose restore mutex was taken over can neither release it nor run scripts; failing to create the mutex folder is an error", async () => {
     const [first, second] = [run(), run()];
     await nodes.sh(buildAcquireLockScript(first, "here now"));
     await nodes.sh(buildAcquireLockScript({ ...second, takenOver: first.id }, "there later"));
@@ -174,7 +174,7 @@ describe("scripts", () => {
     ).toMatchObject({ status: 1, complaint: expect.stringContaining(OWNER) });
   });
 
-  test("cleanup covers the run itself and the run it took over; other runs' containers and secrets stay", async () => {
+  test("cleanup removes the containers and secrets of this restore run and of the run that it took over, but not those of other runs", async () => {
     const [mine, taken, other] = [newId(), newId(), newId()];
     const secrets = [mine, taken, other].map((id) => `/dev/shm/gvfx-restore.${id}.abcdef`);
     try {
@@ -193,7 +193,7 @@ describe("scripts", () => {
     }
   });
 
-  test("every container and every folder of secrets carries its run's id", async () => {
+  test("every container and secrets folder that a restore creates is labelled with the id of the restore run", async () => {
     const id = newId();
     expect(
       (await nodes.sh(prefixScriptWithRunId({ id }, wrapRemoteShellScript('echo "$secrets"', { key: "k" })))).lines,

@@ -14,7 +14,7 @@ const problems = (planned: RestorePlanningResult): string =>
 const OTHER = { run: "aaaaaaaaaaaa", host: "laptop", since: "2026-11-26T02:00:00.000Z" };
 const BESIDE = ["fetch", "check-files", "prove-database", "load-objects", "prove-references", "mark-proven"];
 
-test("a side-by-side restore verifies and keeps the data, and suggests the --in-place command", () => {
+test("a side-by-side restore verifies the restored data, keeps it beside the live data, and suggests the --in-place command", () => {
   const planned = planRestore(facts({ jobs: undefined }), request());
   expect(kinds(planned)).toEqual(BESIDE);
   expect(planned).toMatchObject({
@@ -29,7 +29,7 @@ test("a side-by-side restore verifies and keeps the data, and suggests the --in-
   });
 });
 
-test("a rehearsal removes the data it verified; missing images are pulled first", () => {
+test("the plan for a restore rehearsal pulls missing images first, and removes the restored data after verifying it", () => {
   expect(
     kinds(
       planRestore(
@@ -58,7 +58,7 @@ test("in place: everything is verified before a job is stopped, and Postgres is 
   });
 });
 
-test("data that was already restored and verified is put in place unchanged, so an interrupted restore resumes", () => {
+test("an in-place restore reuses data that was already restored and verified, without fetching or verifying it again", () => {
   const nodes = [
     node("server-1", {
       restored: [{ path: FOLDER, shortId: "01234567", state: "proven", begun: false }],
@@ -78,7 +78,7 @@ test("data that was already restored and verified is put in place unchanged, so 
   );
 });
 
-test("a dead run's mutex is taken over; on a node other than the target it blocks nothing", () => {
+test("a restore is planned despite another run's mutex if --take-over names that run, or if the mutex is not on the target node", () => {
   expect(
     kinds(
       planRestore(
@@ -92,7 +92,7 @@ test("a dead run's mutex is taken over; on a node other than the target it block
   ).toEqual(BESIDE);
 });
 
-test("files are transferred on the same node, through this machine, or from S3", () => {
+test("the plan fetches the backup locally on the same node, streams it through the operator's machine to another node, or reads it from S3", () => {
   const way = (changes: Partial<RestoreRequest>) =>
     (planRestore(facts(), request(changes)) as { plan: { steps: readonly RestoreStep[] } }).plan.steps[0];
   expect(way({})).toMatchObject({ way: "stream" });
@@ -100,7 +100,7 @@ test("files are transferred on the same node, through this machine, or from S3",
   expect(way({ from: { kind: "s3" } })).toMatchObject({ way: "s3" });
 });
 
-test("after the loss of the data node, jobs pinned to it are left alone, and the next step is a deploy", () => {
+test("after the data node is lost, an in-place restore starts no jobs, and tells the operator to deploy the data plane next", () => {
   const gone = facts({
     dataNode: "server-2",
     nodes: [{ name: "server-1", silent: "no route to host" }, node("server-2")],
@@ -238,11 +238,11 @@ const refusals: readonly (readonly [string, Partial<RestoreFacts>, Partial<Resto
     /server-1.*docker rm --force gvfx-restore-minio-7/,
   ],
 ];
-test.each(refusals)("refused: %s", (_name, changed, wanted, message) => {
+test.each(refusals)("planning a restore is refused with the cause and a fix: %s", (_name, changed, wanted, message) => {
   expect(problems(planRestore(facts(changed), request(wanted)))).toMatch(new RegExp(message.source, "s"));
 });
 
-test("all blockers are reported at once", () => {
+test("planning a restore reports all problems that block it at once, not only the first", () => {
   const bad = facts({
     nodes: [node("server-1", { freeBytes: 0, missingPrograms: ["tar"] }), node("server-2", { hasRepository: false })],
     jobs: { unknown: "no token" },
@@ -250,7 +250,7 @@ test("all blockers are reported at once", () => {
   expect((planRestore(bad, request({ mode: "in-place" })) as { problems: unknown[] }).problems).toHaveLength(4);
 });
 
-test("for any facts, jobs stop only after verification, data-plane jobs start again, trading jobs do not, and only a rehearsal removes data", () => {
+test("every restore plan swaps volumes only in place, restarts stopped data-plane jobs but no trading jobs, and deletes data only in a rehearsal", () => {
   const silent = fc.constant("no answer");
   const anyNode = (name: string) =>
     fc.oneof(

@@ -31,7 +31,7 @@ function describePoint({ id: [digit], replay }: RestorePoint): string {
   return `${digit}+${replay.source.kind === "live" ? "live" : replay.source.id[0]}@${(+replay.to - +minute(0)) / 60_000}`;
 }
 
-test("the default recovery point is the live stream's mark", () => {
+test("without options, a restore uses the newest base backup and the latest recovery point of the live WAL stream", () => {
   expect(choose({})).toEqual({
     id: id("c"),
     time: minute(261),
@@ -63,7 +63,7 @@ test.each<[RestorePointSelector, string]>([
   [{ snapshot: "cccc" }, "c"],
   [{ snapshot: "2222" }, "a+2@150"],
   [{ snapshot: "bbbb", to: minute(261) }, "b+3@261"],
-])("the selector %j chooses the recovery point %s", (selector, expected) => {
+])("the restore options %j select the restore point %s (base backup+WAL source@minute)", (selector, expected) => {
   expect(describePoint(choose(selector))).toBe(expected);
 });
 
@@ -97,7 +97,7 @@ test.each<[string, BackupCatalog, string]>([
   expect(describePoint(choose({}, catalog))).toBe(expected);
 });
 
-test("where two histories overlap, the later one is chosen, and --snapshot selects the other", () => {
+test("if two WAL streams both cover the requested time, the later stream is chosen, unless --snapshot names the other's base backup", () => {
   const catalog = listing([base("a", "s1", 0), base("b", "s2", 40)], live("s1", "a", 50), live("s2", "b", 70));
   expect(describePoint(choose({ to: minute(45) }, catalog))).toBe("b+live@45");
   expect(describePoint(choose({ to: minute(45), snapshot: "aaaa" }, catalog))).toBe("a+live@45");
@@ -118,7 +118,7 @@ test.each<RestorePointSelector>([
   expect(() => choose(selector)).toThrow(/2026-11-26T01:40:00Z to 2026-11-26T02:30:00Z\nFix: /);
 });
 
-test("an unknown backup is refused with a list of the existing ones", () => {
+test("selecting a backup that does not exist or an ambiguous id is refused, and the error says which backups exist", () => {
   const extent = { oldest: CATALOG.bases[3], newest: CATALOG.bases[0] };
   expect(() => choose({ at: minute(9) })).toThrow(problem("no-backup-so-old", extent));
   expect(() => choose({ snapshot: "ffff" })).toThrow(problem("no-such-backup", { snapshot: "ffff", ...extent }));
@@ -129,7 +129,7 @@ test("an unknown backup is refused with a list of the existing ones", () => {
   expect(() => choose({}, listing([]))).toThrow(problem("no-backups", { namespace: "gvfx" }));
 });
 
-test("of the sources that end at a stalled mark, the newest is chosen, because it has the most WAL", () => {
+test("if several copies of a WAL stream end at the same recovery point, the newest copy is chosen, because it has the most WAL", () => {
   const stored = [
     base("a", "s1", 0),
     streamSnapshot("1", "s1", "a", 9),
@@ -139,7 +139,7 @@ test("of the sources that end at a stalled mark, the newest is chosen, because i
   expect(describePoint(choose({}, listing(stored, live("s1", "a", 9))))).toBe("a+live@9");
 });
 
-test("unmarked WAL is replayed only after a stream's last mark", () => {
+test("replaying WAL beyond the recovery point is allowed only if the selected point is the last one of its stream", () => {
   const check = (selector: RestorePointSelector) => () =>
     requireLastRecoveryPointOfStream(CATALOG, choose(selector), selector);
   for (const selector of [{}, { to: minute(275) }, { at: minute(180) }, { snapshot: "4444" }])
@@ -179,7 +179,7 @@ describe("after the clock stepped back from minute 61 to 51", () => {
     expect(describePoint(choose(selector, listing([...before, ...after])))).toBe(expected);
   });
 
-  test("a stream that is being received is newer than any backup in the future", () => {
+  test("the live WAL stream is chosen as the newest restore point, even if a backup has a timestamp in the future", () => {
     const catalog = listing([...before, snapshot("b", 61)], live("s1", "a", 53));
     expect(describePoint(choose({}, { ...catalog, at: minute(53) }))).toBe("a+live@53");
   });

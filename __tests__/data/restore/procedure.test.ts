@@ -31,7 +31,7 @@ const run = (
     gvfx: "gvfx",
   });
 
-test("in place: the data is verified, then swapped between stop and start, and the report has the findings", async () => {
+test("an in-place restore verifies the data, swaps it in, restarts the data plane, and reports the recovery point and row counts", async () => {
   const operations = new OperationsDouble();
   const execution = await run(operations, "in-place");
   expect(execution).toMatchObject({
@@ -71,7 +71,7 @@ test("a rehearsal reports the recovery point as too old when it is older than th
   expect(formatReport(at("2026-11-26T03:17:00Z"), [])).toMatch(/16 min 30 s/);
 });
 
-test("a restore that ends with an error prints FAILED, and keeps the JSON verdict of earlier releases", async () => {
+test("a restore that ends with an error prints FAILED, and its JSON verdict is still 'broke off' as in earlier releases", async () => {
   const execution = await run(new OperationsDouble({}, "fetch"), "beside");
   const report = buildRestoreReport(env, plan("beside"), execution, new Date(), new Date());
   expect(report.verdict).toBe("broke off");
@@ -123,15 +123,18 @@ const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[
     /k1.*_storage.*\b6\b.*convex-files\/u-1.*\b5\b/,
   ],
 ];
-test.each(defects)("verification fails: %s", async (_name, changes, message) => {
-  const operations = new OperationsDouble(changes);
-  const execution = await run(operations, "in-place");
-  expect(execution.outcome).toBe("not-proven");
-  expect(execution.problems.join("\n")).toMatch(message);
-  expect(execution.next.join("\n")).toMatch(/data backups$/);
-  expect(operations).toMatchObject({ data: "old", running: true });
-  expect(operations.done).not.toContain("mark-proven");
-});
+test.each(defects)(
+  "an in-place restore leaves the live data and jobs untouched if verification finds a defect: %s",
+  async (_name, changes, message) => {
+    const operations = new OperationsDouble(changes);
+    const execution = await run(operations, "in-place");
+    expect(execution.outcome).toBe("not-proven");
+    expect(execution.problems.join("\n")).toMatch(message);
+    expect(execution.next.join("\n")).toMatch(/data backups$/);
+    expect(operations).toMatchObject({ data: "old", running: true });
+    expect(operations.done).not.toContain("mark-proven");
+  },
+);
 
 test("a volume that is still in use is not renamed, and the data plane restarts on its unchanged data", async () => {
   const operations = new OperationsDouble({ volumeUsers: async () => ["gvfx-postgres container x"] });
@@ -143,7 +146,7 @@ test("a volume that is still in use is not renamed, and the data plane restarts 
   expect((await run(stuck, "in-place")).next.join("\n")).toMatch(/data restore --start/);
 });
 
-test("a failure in any step reports what remains, never swaps under a running server, and leaves nothing of a rehearsal", async () => {
+test("a failure in any restore step prints the next steps and cleans up; a failed rehearsal also removes its restored data", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.constantFrom("beside" as const, "in-place" as const, "rehearse" as const),
@@ -167,7 +170,7 @@ test("a failure in any step reports what remains, never swaps under a running se
   );
 });
 
-test("a resumed swap that fails before its renames starts no job on the mixed data", async () => {
+test("a restore that resumes a half-done volume swap and fails again starts no job on the mix of old and restored data", async () => {
   for (const failAt of ["stop-backups", "stop-jobs", "prove-idle", "swap"]) {
     const operations = new OperationsDouble({}, failAt);
     const execution = await run(operations, "in-place", undefined, true);
@@ -178,13 +181,13 @@ test("a resumed swap that fails before its renames starts no job on the mixed da
   }
 });
 
-test("a rehearsal whose cleanup failed prints a command for its node that preserves the retained volumes", async () => {
+test("a rehearsal that cannot remove its data prints a cleanup command for its node that keeps the volumes from before earlier restores", async () => {
   expect((await run(new OperationsDouble({}, "remove"), "rehearse")).next.join("\n")).toMatch(
     /data restore --discard-old --beside --node server-2 --confirm production/,
   );
 });
 
-test("an interrupt before the swap ends the restore; an interrupt after the jobs stop does not leave the data plane down", async () => {
+test("an interrupt before the volume swap ends the restore with the old data, and no interrupt leaves the data plane stopped", async () => {
   const stop = new AbortController();
   const early = new OperationsDouble({ verifyDatabase: async () => (stop.abort(), FINGERPRINT) });
   expect(await run(early, "in-place", stop.signal)).toMatchObject({ outcome: "interrupted" });

@@ -15,7 +15,7 @@ test("lists only the platform's backups, newest first, whatever their time zone"
   expect(bases.map((each) => each.id)).toEqual(["c", "a", "b"].map(id));
 });
 
-test("output that is not a list is never treated as an empty repository", () => {
+test("restic output that is not a valid snapshot list is an error, and is not treated as an empty repository", () => {
   const parse = (...lines: string[]) => parseBackupListing(lines, "server-2", "gvfx");
   expect(parse("snapshots null").bases).toEqual([]);
   for (const lines of [[], ["snapshots Fatal: no"], ['snapshots [{"id":"xyz","time":"","hostname":""}]']])
@@ -76,7 +76,7 @@ test.each<[string, BackupCatalog, [string, number, number][]]>([
   );
 });
 
-test("both printed ends of a range are inside it", () => {
+test("a recoverable time range is rounded inwards for printing, so both printed times can be restored", () => {
   const range = (from: string, until: string): string =>
     formatRange({
       from: new Date(`2026-11-26T00:00:${from}Z`),

@@ -16,7 +16,7 @@ afterEach(() => nodes.remove());
 
 const IN_PLACE = ["--in-place", "--snapshot", "01234567", "--confirm", "production"];
 
-test("verified data is put in place without the repository, its key or MinIO's key", async () => {
+test("an in-place restore of already verified data needs neither the backup repository, nor its key, nor MinIO's credentials", async () => {
   expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({
     code: 0,
     errorOutput: "",
@@ -39,14 +39,17 @@ const RELEASED_REPLAY = { stream: "s1", base: "run", source: { kind: "live", nod
 test.each([
   ["10bdb83 and 6530c7e", "", RELEASED_RECORD, []],
   ["4f862bd", "-20261126T040000000Z", { ...RELEASED_RECORD, replay: RELEASED_REPLAY }, ["--time", TO]],
-])("a folder with the record format of %s is put in place", async (_release, suffix, record, time) => {
-  nodes.put("gvfx-restore-01234567/backup/point.json", JSON.stringify(record));
-  renameSync(nodes.at("gvfx-restore-01234567"), nodes.at(`gvfx-restore-01234567${suffix}`));
-  expect(await nodes.gvfx("restore", ...IN_PLACE, ...time)).toMatchObject({ code: 0, errorOutput: "" });
-  expect(existsSync(nodes.at("gvfx-postgres/new"))).toBe(true);
-});
+])(
+  "an in-place restore accepts a verified folder whose point.json was written by release %s",
+  async (_release, suffix, record, time) => {
+    nodes.put("gvfx-restore-01234567/backup/point.json", JSON.stringify(record));
+    renameSync(nodes.at("gvfx-restore-01234567"), nodes.at(`gvfx-restore-01234567${suffix}`));
+    expect(await nodes.gvfx("restore", ...IN_PLACE, ...time)).toMatchObject({ code: 0, errorOutput: "" });
+    expect(existsSync(nodes.at("gvfx-postgres/new"))).toBe(true);
+  },
+);
 
-test("an interrupted swap also resumes without the repository", async () => {
+test("an in-place restore resumes an interrupted volume swap without access to the backup repository", async () => {
   writeFileSync(nodes.at("gvfx-restore-01234567/stamp"), "T1\n");
   expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({ code: 0, errorOutput: "" });
   expect(existsSync(nodes.at("gvfx-postgres.before-restore-T1/old"))).toBe(true);
@@ -56,11 +59,14 @@ test.each([
   ["the newest without a repository", []],
   ["one of a moment without a repository", ["--at", "2026-11-26T03:30Z"]],
   ["fewer digits than a command prints, without a repository", ["--snapshot", "0123456"]],
-])("selecting %s is refused, and the error names the option that needs no repository", async (scene, which) => {
-  await nodes.restores(scene, ["--in-place", ...which, "--confirm", "production"]);
-  expect(nodes.calls).toEqual([]);
-  expect(existsSync(nodes.at("gvfx-postgres/old"))).toBe(true);
-});
+])(
+  "an in-place restore that needs the unavailable repository to select a backup is refused, and suggests --snapshot: %s",
+  async (scene, which) => {
+    await nodes.restores(scene, ["--in-place", ...which, "--confirm", "production"]);
+    expect(nodes.calls).toEqual([]);
+    expect(existsSync(nodes.at("gvfx-postgres/old"))).toBe(true);
+  },
+);
 
 test.each([
   ["without a record", () => rmSync(nodes.at("gvfx-restore-01234567/backup/point.json"))],
@@ -77,13 +83,16 @@ test.each([
   ],
   ["whose manifest cannot be read", () => writeFileSync(nodes.at("gvfx-restore-01234567/backup/manifest.json"), "{}")],
   ["that is not proven", () => writeFileSync(nodes.at("gvfx-restore-01234567/gvfx-restore"), "unfinished\n")],
-])("a folder %s is not put in place without the repository", async (_name, damage) => {
-  damage();
-  await nodes.restores("neither a repository nor a record", IN_PLACE);
-  expect(nodes.calls).toEqual([]);
-});
+])(
+  "when the backup repository is unavailable, an in-place restore refuses a restored folder %s",
+  async (_name, damage) => {
+    damage();
+    await nodes.restores("neither a repository nor a record", IN_PLACE);
+    expect(nodes.calls).toEqual([]);
+  },
+);
 
-test("a record reads back as written, and is selected by the id prefix that commands print", () => {
+test("the record of a restored backup is parsed as it was written, and is found by an id prefix of at least eight digits", () => {
   const record: RestorePointWithSource = { point: POINT, from: { kind: "s3" }, manifest: manifest() };
   const base64 = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64");
   expect(

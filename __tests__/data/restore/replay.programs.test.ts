@@ -86,7 +86,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     put(live("mark.json"), JSON.stringify(mark));
   });
 
-  test("restores a dropped table and database, and swaps in only data verified for the same time", async () => {
+  test("recovers a dropped table and database, and an in-place restore reuses verified data only if it was restored to the same time", async () => {
     const time = beforeDrop.toISOString();
     const { code, report, errors } = await restore("--to", time);
     expect({ code, errors, report }).toMatchObject({
@@ -121,7 +121,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     expect(existsSync(object("u-4"))).toBe(false);
   });
 
-  test("the newest point of an idle database is the live mark", async () => {
+  test("of an idle database reaches the live WAL stream's latest recovery point, although no commit is that recent", async () => {
     const { code, report, errors } = await restore("--rehearse");
     expect({ code, errors, report }).toMatchObject({
       code: 0,
@@ -143,7 +143,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     expect(scan(beforeDrop, ([, partial]) => corrupt(partial))).toEqual(scan(beforeDrop));
   });
 
-  test("a mark inside a WAL record can be reached, and a time before the first commit resolves to the base backup's end", () => {
+  test("the WAL scan accepts a recovery point inside a WAL record, and a time before the first commit resolves to the base backup's end", () => {
     const newest = new Date(mark.time);
     const cut = ([, partial]: string[]): void =>
       writeFileSync(partial, readFileSync(partial).subarray(0, parseInt(insideRecord.slice(-6), 16)));
@@ -151,7 +151,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     expect(scan(afterBase).lsn).toBeUndefined();
   });
 
-  test("a live folder that was trimmed for a newer base backup is refused", () => {
+  test("copying the live WAL stream fails if its older WAL was deleted for a newer base backup, and the error says to repeat the command", () => {
     const to = new Date(mark.time);
     const replay = {
       stream: STREAM,

@@ -31,7 +31,7 @@ describe("a stream", () => {
       postgres,
     );
 
-  test("must continue its base backup up to the target", () => {
+  test("of WAL is accepted for replay only if it has the base backup's cluster and timeline, and reaches the target time", () => {
     expect(parse({}, {})).toEqual(mark);
     expect(() => parse({ timeline: 2 }, {})).toThrow(/timeline 2/);
     expect(() => parse({ systemIdentifier: "1" }, {})).toThrow(/cluster 1,/);
@@ -40,7 +40,7 @@ describe("a stream", () => {
     expect(() => parse({}, { lsn: 5 })).toThrow(/mark.json is damaged/);
   });
 
-  test("is refused when its scan did not finish, or the base backup is newer than the target", () => {
+  test("of WAL is refused for replay if scanning it did not finish, or the base backup has a commit after the target time", () => {
     expect(() => parseReplayEnd([], postgres, mark, TO)).toThrow(/missing or corrupt/);
     expect(() => parseReplayEnd(["next 0/02000100 2026-11-26T04:00:00.000001Z"], postgres, mark, TO)).toThrow(
       /base backup holds a commit/,
@@ -66,7 +66,7 @@ describe("mirrored objects", () => {
       TO,
     );
 
-  test("the newest version up to the target replaces the base backup's", () => {
+  test("the newest mirrored version of an object up to the target time replaces the version in the base backup", () => {
     const old = { bucket: "convex-files", size: 1, sha256: "0".repeat(64) };
     const chosen = choose(version(0, "b"), version(-1, "a"), version(1, "c"), version(1, "d", "i/later"));
     expect(
@@ -83,7 +83,7 @@ describe("mirrored objects", () => {
     ]);
   });
 
-  test("an object that is missing, changed, undescribed or outside its bucket is a problem", () => {
+  test("an object is reported as a problem if its file is missing or changed, its metadata is missing, or its key points outside the bucket", () => {
     const { lines, files } = version(0, "a");
     expect(choose({ lines, files: [files[0]] }).problems).toEqual([
       expect.stringMatching(/convex-files\/i\/a is missing/),
@@ -96,7 +96,7 @@ describe("mirrored objects", () => {
   });
 });
 
-test("a plan's folder and follow-up command carry the target time", () => {
+test("a point-in-time restore includes the target time in its folder name and in the suggested --in-place command", () => {
   const requested = request({ point: { ...POINT, replay: REPLAY } });
   const { plan } = planRestore(facts(), requested) as { plan: RestorePlan };
   expect(plan.folder).toBe(`${FOLDER}-20261126T040000000Z`);
@@ -105,7 +105,7 @@ test("a plan's folder and follow-up command carry the target time", () => {
   );
 });
 
-test("only a former data node that does not answer counts as lost", () => {
+test("the restore plan treats the former data node as lost only if it is unreachable", () => {
   const stop = (former: ReturnType<typeof facts>["nodes"][number]): unknown => {
     const moved = facts({ dataNode: "server-2", nodes: [former, node("server-2")] });
     const { plan } = planRestore(moved, request({ mode: "in-place", target: "server-2" })) as { plan: RestorePlan };

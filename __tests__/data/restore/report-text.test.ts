@@ -1,7 +1,7 @@
 import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
 import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
 
-test("the report lists the app's tables after any number of Convex's system tables", () => {
+test("the restore report lists the app's tables even if 60 Convex system tables come before them", () => {
   const names = [...Array.from({ length: 60 }, (_, index) => `_system_${index}`), "ingestion_runs"];
   const report = {
     verdict: "proven",

@@ -176,7 +176,7 @@ const root = (node: string): string => join(folder, node);
     transcript("restore", args, await gvfx("restore", ...args), id, scene);
   const report = (text: string): RestoreReport => JSON.parse(text) as RestoreReport;
 
-  test("backups are listed with what they hold", async () => {
+  test("data backups lists the stored backups with their contents, and data restore refuses an unknown snapshot id", async () => {
     mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
     const id = store();
     const listed = await gvfx("backups");
@@ -210,7 +210,7 @@ const root = (node: string): string => join(folder, node);
     ).toEqual(["rehearse.json", "rehearse.txt"]);
   });
 
-  test("restores side by side on the other node, then in place, undoes that, and discards the retained volumes", async () => {
+  test("a backup is restored beside the live data and then in place, --undo brings the old data back, and --discard-old deletes the leftovers", async () => {
     mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
     const id = store();
     for (const volume of ["gvfx-postgres", "gvfx-objectstore"]) {
@@ -296,7 +296,7 @@ const root = (node: string): string => join(folder, node);
     expect(readFileSync(join(root("server-1"), "gvfx-objectstore/old"), "utf8")).toBe("old data");
   });
 
-  describe("an interrupted swap", () => {
+  describe("an in-place restore that was interrupted between swapping the two volumes", () => {
     const at = (...path: string[]): string => join(root("server-1"), ...path);
     // Simulates a kill after the first volume: Postgres has the restored data, and the object store the old data.
     beforeEach(() => {
@@ -313,14 +313,14 @@ const root = (node: string): string => join(folder, node);
       writeFileSync(at("gvfx-restore-01234567/stamp"), "T1\n");
     });
 
-    test("starts nothing on the mixed data, and discards none of it", async () => {
+    test("makes --start and --discard-old refuse, so no job starts on mixed data and no old data is deleted", async () => {
       await restores("started half in place", ["--start"]);
       expect(running).toEqual([]);
       await restores("discarded half in place", DISCARD);
       expect(existsSync(at("gvfx-postgres.before-restore-T1/old"))).toBe(true);
     });
 
-    test("is undone, and the data it had put in place becomes a verified folder again", async () => {
+    test("is reverted by --undo, which moves the restored volume back into the verified restore folder", async () => {
       expect(await gvfx("restore", ...UNDO)).toMatchObject({ code: 0, errorOutput: "" });
       expect([
         existsSync(at("gvfx-postgres/old")),
@@ -379,7 +379,7 @@ const root = (node: string): string => join(folder, node);
       return gvfx("restore", "--rehearse", "--json");
     }
 
-    test("detects a Postgres byte that differs from what the server sent", async () => {
+    test("a restore rehearsal fails if one byte of a Postgres file differs from the backup manifest", async () => {
       const { code, said } = await rehearseWith(
         "postgres/global/pg_control",
         (content) => Buffer.concat([content.subarray(0, -1), Buffer.from([content.at(-1)! ^ 1])]),
@@ -392,7 +392,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("detects a row whose file was not copied", async () => {
+    test("a restore rehearsal fails if a row refers to a stored file that is missing from the backup", async () => {
       const { code, said } = await rehearseWith("objects/convex-files/instance/u-2", () => undefined, true);
       expect(code).toBe(1);
       expect(report(said)).toMatchObject({
@@ -401,7 +401,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("detects an object that differs from the inventory", async () => {
+    test("a restore rehearsal fails if an object's content differs from the backup's object inventory", async () => {
       const { code, said } = await rehearseWith(
         "objects/convex-files/instance/u-1",
         () => Buffer.from("b model"),
@@ -411,7 +411,7 @@ const root = (node: string): string => join(folder, node);
       expect(report(said).problems).toEqual([expect.stringMatching(/objects\/convex-files\/instance\/u-1 /)]);
     });
 
-    test("detects missing WAL that keeps Postgres from becoming consistent", async () => {
+    test("a restore rehearsal fails if the backup lacks WAL that Postgres needs to become consistent", async () => {
       const wal = readdirSync(file("postgres/pg_wal")).find((name) => /^[0-9A-F]{24}$/.test(name))!;
       const { code, said } = await rehearseWith(`postgres/pg_wal/${wal}`, () => undefined, true);
       expect(code).toBe(1);
@@ -421,7 +421,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("reports a wrong repository key", async () => {
+    test("a restore rehearsal reports that the key does not open the backup repository", async () => {
       mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
       backup.store(join(root("server-2"), "gvfx-backup", "restic"), "another key");
       await restores("another key than the repository's", ["--rehearse"]);

@@ -45,7 +45,7 @@ function put(path: string, content = path): void {
 }
 const names = (): string[] => readdirSync(root).sort();
 
-test("a secret is available byte for byte while the script runs, and is removed however it ends", () => {
+test("a remote restore script can read its secret byte for byte from a private file, which is removed even if the script fails", () => {
   const secret = 'it\'s $HOME `id` \\ "two"';
   const seen = sh(
     wrapRemoteShellScript('cat "$secrets/key"; printf "\\n%s\\n" "$secrets"; stat -c %a "$secrets/key"; fail "no"', {
@@ -60,7 +60,7 @@ test("a secret is available byte for byte while the script runs, and is removed 
   expect(existsSync(seen.lines[1])).toBe(false);
 });
 
-test("all cleanups run, and the first failure's exit status is kept", () => {
+test("a remote restore script that fails still runs its cleanup, and keeps its own exit status if the cleanup fails too", () => {
   put("left");
   expect(sh(wrapRemoteShellScript("exit 7", {}, `rm ${quoted(join(root, "left"))}; false`)).status).toBe(7);
   expect(names()).toEqual([]);
@@ -90,7 +90,7 @@ test("files with spaces or Unicode in their names are hashed; a name with a back
   });
 });
 
-test("a folder that no restore created is never removed; an interrupted restore's folder is", () => {
+test("the restore scripts never delete a folder that no restore created, but do clear the folder of an interrupted restore", () => {
   const folder = join(root, "gvfx-restore-1");
   put("gvfx-restore-1/mine");
   expect(sh(wrapRemoteShellScript(buildPrepareFolderCommands(folder)))).toMatchObject({
@@ -118,7 +118,7 @@ describe("in place", () => {
     expect(sh(buildMarkVerifiedScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
   });
 
-  test("verified data is arranged in the jobs' layout, and its manifest and backup id are kept", () => {
+  test("verified data is arranged as the volumes that the jobs mount, and the backup's manifest and id are stored beside it", () => {
     expect(readFileSync(join(folder(), "gvfx-restore"), "utf8")).toBe("proven\n");
     expect(readdirSync(folder()).sort()).toEqual(["backup", "gvfx-restore", "volumes"]);
     expect(readFileSync(join(folder(), "volumes/gvfx-postgres/pgdata/PG_VERSION"), "utf8")).toBe("17\n");
@@ -128,7 +128,7 @@ describe("in place", () => {
     ]).toEqual(["{}", { id: POINT.id, time: "2026-11-26T03:00:10.000Z", from: RESTORED.from }]);
   });
 
-  test("a swap interrupted after one volume resumes with the same names, and nothing is lost", () => {
+  test("a volume swap that was interrupted between two renames resumes with the same timestamp suffix, and can still be undone", () => {
     // As if killed between the two renames of the first volume.
     writeFileSync(join(folder(), "stamp"), "T1\n");
     sh(`mv gvfx-postgres gvfx-postgres.before-restore-T1`);
@@ -164,7 +164,7 @@ describe("in place", () => {
     expect(existsSync(join(root, "gvfx-objectstore/new"))).toBe(true);
   });
 
-  test("a first restore that was killed between any two renames is undone", () => {
+  test("an undo reverts a restore that was killed during its volume swap, even if one of the old volumes was empty", () => {
     rmSync(join(root, "gvfx-objectstore"), { recursive: true });
     mkdirSync(join(root, "gvfx-objectstore"));
     writeFileSync(join(folder(), "stamp"), "T1\n");
@@ -186,7 +186,7 @@ describe("in place", () => {
     });
   });
 
-  test("a swap with missing volumes renames nothing, and a folder with missing volumes never counts as verified", () => {
+  test("if a restored volume is missing, the swap renames nothing and the restore folder cannot be marked as verified", () => {
     rmSync(join(folder(), "volumes/gvfx-objectstore"), { recursive: true });
     expect(sh(buildSwapVolumesScript(root, folder(), "T1"))).toMatchObject({
       status: 1,
@@ -204,7 +204,7 @@ describe("in place", () => {
     expect(readFileSync(join(folder(), "gvfx-restore"), "utf8")).toBe("unfinished\n");
   });
 
-  test("nothing is discarded while a swap is half done, and retained volumes survive the removal of the restored folder", () => {
+  test("discarding old data is refused during a half-done swap, and discarding only side-by-side restores keeps the pre-restore volumes", () => {
     put("gvfx-postgres.before-restore-T0/old");
     writeFileSync(join(folder(), "stamp"), "T1\n");
     expect(sh(buildDiscardOldDataScript(root))).toMatchObject({
@@ -217,7 +217,7 @@ describe("in place", () => {
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-postgres", "gvfx-postgres.before-restore-T0"]);
   });
 
-  test("an interrupted undo resumes", () => {
+  test("an undo that was interrupted after one volume reverts the remaining volume when it is run again", () => {
     sh(buildSwapVolumesScript(root, folder(), "T1"));
     writeFileSync(join(root, ".gvfx-restore-undo"), "U1 T1\n");
     sh("mv gvfx-postgres gvfx-postgres.undone-U1; mv gvfx-postgres.before-restore-T1 gvfx-postgres");
@@ -235,7 +235,7 @@ describe("in place", () => {
     expect(existsSync(join(root, "gvfx-postgres/old")) && existsSync(join(root, "gvfx-objectstore/old"))).toBe(true);
   });
 
-  test("an empty volume is not retained, and the only copy of the data is never discarded", () => {
+  test("the swap keeps no copy of an empty volume, and a pre-restore volume is not discarded if the live volume is missing", () => {
     rmSync(join(root, "gvfx-postgres/old"));
     sh(buildSwapVolumesScript(root, folder(), "T1"));
     expect(names()).toEqual(["gvfx-objectstore", "gvfx-objectstore.before-restore-T1", "gvfx-postgres"]);
@@ -251,7 +251,7 @@ describe("in place", () => {
     expect(existsSync(join(root, "gvfx-objectstore.before-restore-T1/old"))).toBe(true);
   });
 
-  test("discarding removes what restores left, and nothing else", () => {
+  test("discarding old data removes restore folders and pre-restore volumes, but not the live volumes or unrelated folders", () => {
     put("gvfx-restore-mine/photo");
     put("gvfx-postgres.before-restore-T0/old");
     expect(sh(buildDiscardOldDataScript(root)).status).toBe(0);

@@ -20,7 +20,7 @@ const stream = (
   options: { readonly signal?: AbortSignal; readonly onBytes?: (count: number) => void } = {},
 ) => streamBetweenNodes({ from: node("server-2"), script, to: node("server-1"), command }, { program, ...options });
 
-test("every byte arrives and is counted; the receiver's command may hold any quote", async () => {
+test("a transfer between nodes delivers and counts every byte, even if the receiving command contains quotes", async () => {
   let reportedBytes = 0;
   const file = join(folder, 'it\'s a "file"');
   const total = await stream("head -c 3000000 /dev/zero; printf 'end'", `cat >'${file.replaceAll("'", `'\\''`)}'`, {
@@ -52,11 +52,11 @@ describe("tar exits at the archive's end marker, while the sender is still runni
   });
 });
 
-test("a receiver that fails ends the sender too", async () => {
+test("a transfer between nodes stops the sender and reports the receiver's error if the receiver fails", async () => {
   await expect(stream("yes", "echo 'no space left on device' >&2; exit 1")).rejects.toThrow("no space left on device");
 });
 
-test("the error of a receiver that closes its input first and prints it a moment later is reported", async () => {
+test("a transfer between nodes reports the receiver's error even if the receiver closes its input before printing it", async () => {
   await expect(stream("yes", "exec <&-; sleep 0.5; echo 'no space left on device' >&2; exit 1")).rejects.toThrow(
     "no space left on device",
   );

@@ -26,7 +26,7 @@ describe("--to", () => {
     ["2026-11-26T03:00:00,5+00:00", "03:00:00.500"],
     [" 2026-11-26 03:00:00.5 UTC\r\n", "03:00:00.500"],
     ["2026-11-26 03:00:00 +0000 UTC", "03:00:00.000"],
-  ])("takes %j", (text, utc) => {
+  ])("parses the timestamp %j and converts it to UTC", (text, utc) => {
     expect(parseRecoveryTime(text, NOW).toISOString()).toBe(`2026-11-26T${utc}Z`);
   });
 
@@ -38,7 +38,7 @@ describe("--to", () => {
     "2026-11-26 03:00 UTC+7",
     "2026-11-26 03:00+25:00",
     "2026-11-26 03:00 PM UTC",
-  ])("refuses %j because of its time zone", (text) =>
+  ])("refuses the timestamp %j because its time zone is missing or not supported", (text) =>
     expect(() => parseRecoveryTime(text, NOW)).toThrow(problem("no-time-zone", { text })),
   );
 
@@ -46,7 +46,7 @@ describe("--to", () => {
     expect(() => parseRecoveryTime(text, NOW)).toThrow(problem("no-time", { text }));
   });
 
-  test("refuses the future", () => {
+  test("refuses a time in the future", () => {
     expect(() => parseRecoveryTime("2026-11-26T12:00:01Z", NOW)).toThrow(problem("future-time"));
   });
 

@@ -51,7 +51,7 @@ const manifestFacts = (text: string, files = FILES) => ({
 describe("Postgres files", () => {
   const text = backupManifest();
 
-  test("pass when they match the manifests, which list neither WAL nor files written later", () => {
+  test("pass verification if they match the backup manifests; WAL and files written after the backup need not be listed", () => {
     expect(findPostgresFileProblems(text, found(), manifestFacts(text))).toEqual([]);
     const more = [
       ...FILES,
@@ -73,11 +73,11 @@ describe("Postgres files", () => {
     ["a missing file", () => [FILES[1]], /postgres\/base\/1\/1 /],
     ["a cut file", () => [{ path: "base/1/1", content: "on" }, FILES[1]], /base\/1\/1 .*\b2\b.*\b3\b/],
     ["a file too many", () => [...FILES, { path: "base/1/2", content: "two" }], /base\/1\/2 /],
-  ] as const)("%s is found and named", (_name, change, message) =>
+  ] as const)("fail verification with an error that names the file: %s", (_name, change, message) =>
     expect(changed(() => [...change()])).toMatch(message),
   );
 
-  test("a modified manifest, one without strong checksums and an invalid one are refused", () => {
+  test("fail verification if backup_manifest was modified, uses weak checksums or is invalid", () => {
     const tampered = text.replace(sha256("one"), sha256("two"));
     expect(
       findPostgresFileProblems(tampered, found([{ path: "base/1/1", content: "two" }, FILES[1]]), manifestFacts(text)),
@@ -92,7 +92,7 @@ describe("Postgres files", () => {
     expect(() => parseManifestHashAlgorithm("{}")).toThrow(problem("no-postgres-manifest"));
   });
 
-  test("a link does not count as a file", () => {
+  test("fail verification if the backup contains an entry that is not a regular file, such as a tablespace link", () => {
     expect(
       findPostgresFileProblems(text, { ...found(), others: ["pg_tblspc/16384"] }, manifestFacts(text)).join("\n"),
     ).toContain("pg_tblspc/16384");
@@ -119,7 +119,7 @@ describe("objects", () => {
     others: [],
   });
 
-  test("pass when they match the inventory and the manifest", () => {
+  test("restored objects pass verification if they match the backup's object inventory and manifest", () => {
     expect(findInventoryProblems(inventory, buckets)).toEqual([]);
     expect(
       findRestoredObjectProblems(
@@ -133,7 +133,7 @@ describe("objects", () => {
     ).toEqual([]);
   });
 
-  test("each difference is named", () => {
+  test("verification names each changed, extra or missing object, and reports an inventory that differs from the manifest", () => {
     const problems = findRestoredObjectProblems(
       inventory.lines,
       there([
@@ -156,7 +156,7 @@ describe("objects", () => {
     expect(() => parseObjectInventory([lines[0], '{"bucket":1}'])).toThrow(/objects\.jsonl line 2/);
   });
 
-  test("a row is matched to its object by key suffix, size and hash; a package by key alone", () => {
+  test("a row's reference to a stored object is matched by key suffix, size and hash, or by key alone if the row has no size or hash", () => {
     const reference = (changes: Partial<ObjectStoreReference>): ObjectStoreReference => ({
       table: "_storage",
       id: "k",
@@ -190,7 +190,7 @@ describe("objects", () => {
   });
 });
 
-test("a fingerprint is parsed, with sizes and hashes in either layout", () => {
+test("the database fingerprint output is parsed into tables and object references, with or without sizes and hashes; other output is an error", () => {
   const base64 = createHash("sha256").update("one").digest("base64");
   const line = (value: object): string => JSON.stringify(value);
   const fingerprint = parseFingerprint([
@@ -226,7 +226,7 @@ test("a fingerprint is parsed, with sizes and hashes in either layout", () => {
   expect(() => parseFingerprint([])).toThrow(problem("no-fingerprint"));
 });
 
-test("a node's output, the manifests of several points, and hashes are parsed", () => {
+test("the output of the remote scripts is parsed into a node's state, the manifests of several backups, and file hashes", () => {
   const check = parseNodeFacts("server-1", "/srv/gvfx", [
     "missing docker",
     "free 1000",

@@ -55,7 +55,7 @@ async function expectSaid(command: string, args: readonly string[], scene = ""):
 }
 
 test.each(["convex-export-2026-08.zip", "streamed.zip"])(
-  "validate: %s, as a backend streams it, is valid",
+  "validate: exits 0 for %s, a zip in the streamed format that a Convex backend writes",
   async (name) => {
     expect(await run("validate", join(OF_CONVEX, name))).toMatchObject({ code: 0, err: "" });
   },
@@ -88,7 +88,7 @@ const CHANGES: readonly ((line: string) => string)[] = [
   (line) => line.replace(/("_creationTime":\d+)\.\d+/, "$1"),
 ];
 
-test("validate: exits 1 with the location and a fix for each planted defect in a line, also as JSON", async () => {
+test("validate: exits 1 and gives the location and a fix for each malformed document line, in text and in JSON output", async () => {
   const files = await unzip(sound);
   const [own, others] = [ticks, "set_kinds/documents.jsonl"].map((member) => linesIn(files, member));
   const lines = [
@@ -104,7 +104,7 @@ test("validate: exits 1 with the location and a fix for each planted defect in a
   expect([code, (JSON.parse(out) as SnapshotValidationReport).problems.length]).toEqual([1, lines.length - 1]);
 });
 
-test("validate: exits 1 for each planted defect in a zip member", async () => {
+test("validate: exits 1 and reports each file in the snapshot's zip that is missing, unexpected or changed", async () => {
   const files = await unzip(sound);
   const [missing, shorter] = [...files.keys()].filter((name) => name.startsWith("_storage/kg2")).slice(2);
   const rows = linesIn(files, "_tables/documents.jsonl");
@@ -127,7 +127,7 @@ test("validate: exits 1 for each planted defect in a zip member", async () => {
   await expectSaid("validate", [await without("_storage")], "exported without files");
 });
 
-test("validate: exits 1 for a snapshot rewritten by a JSON tool, detected by a _creationTime and by its fields", async () => {
+test("validate: exits 1 for a snapshot in which a JSON tool turned floats into integers, in _creationTime and in other fields", async () => {
   const path = await withLines(await unzip(sound), ticks, (lines) =>
     lines
       .map((line) => JSON.stringify(JSON.parse(line)))

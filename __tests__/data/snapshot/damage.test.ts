@@ -77,7 +77,7 @@ test("any changed byte is detected and located, unless it does not affect the co
   );
 });
 
-test("any truncation is found", async () => {
+test("validation reports exactly one problem for a snapshot file that is truncated at any length", async () => {
   await fc.assert(
     fc.asyncProperty(fc.nat(bytes.length - 1), async (length) => {
       expect(await problemsOf(bytes.subarray(0, length))).toHaveLength(1);
@@ -108,7 +108,7 @@ test("any inserted or removed bytes are detected", async () => {
 const tables = ["set_kinds", "set_nested", "set_ticks"].map((name) => `${name}/documents.jsonl`);
 const anyLine = fc.tuple(fc.constantFrom(...tables), fc.nat());
 
-test("any duplicated line is detected with both locations, although the archive is valid", async () => {
+test("validation reports a duplicated document line with both of its locations, although the zip archive itself is valid", async () => {
   await fc.assert(
     fc.asyncProperty(anyLine, fc.constantFrom(...tables), async ([member, pick], target) => {
       const lines = linesIn(files, member);

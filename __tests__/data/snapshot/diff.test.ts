@@ -17,7 +17,7 @@ const ticks = "set_ticks/documents.jsonl";
 const differing = (diffs: readonly TableDiff[]): TableDiff[] =>
   diffs.filter(({ added, removed, changed }) => added + removed + changed > 0);
 
-test("equal tables are read once, however many ids they have", async () => {
+test("comparing identical snapshots reads each table once, even if its ids exceed the id table's memory limit", async () => {
   const bytesRead = async (options: DiffOptions): Promise<number> => {
     let bytes = 0;
     const step = { ...silentProgress.step(""), advance: (n: number) => void (bytes += n) };
@@ -43,7 +43,7 @@ test("a snapshot equals a reordered copy of itself, files included", async () =>
 });
 
 test(
-  "any documents that were added, removed and changed are counted exactly and named, in one pass or in many",
+  "the diff counts and names exactly the added, removed and changed documents, also when a memory limit forces several passes",
   async () => {
     const lines = linesIn(files, ticks);
     await fc.assert(

@@ -15,7 +15,7 @@ function duplicates(ids: readonly string[]): Set<string> {
   return twice;
 }
 
-test("acts as a set over as many passes as the memory limit requires, holding each id at the end of exactly one pass", () => {
+test("the id hash table finds all duplicate ids, in several passes if memory is limited, and holds each id in exactly one pass", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(1_500), { maxLength: 50 }), fc.constantFrom(16_384, 512, 64), (repeated, mostSlots) => {
       const ids = [...Array.from({ length: 600 }, (_, i) => `id${i}`), ...repeated.map((i) => `id${i}`)];
@@ -39,7 +39,7 @@ test("acts as a set over as many passes as the memory limit requires, holding ea
   );
 });
 
-test("no two of many ids share a fingerprint, or half of one", () => {
+test("50,000 random document ids all have different fingerprints, even when only 53 of the bits are compared", () => {
   const random = new SeededRandom(9);
   const seen = new Set<number>();
   const count = 50_000;
@@ -50,7 +50,7 @@ test("no two of many ids share a fingerprint, or half of one", () => {
   expect(seen.size).toBe(count);
 });
 
-test("values and marks stay with their ids as the table grows", () => {
+test("the id hash table keeps each id's stored value and visited flag correct when it grows", () => {
   const table = new DocumentIdHashTable({ values: true });
   for (let i = 0; i < 30_000; i++) {
     table.add(...print(`id${i}`));

@@ -59,7 +59,7 @@ test("every valid Convex document is accepted, and its _id is found", () => {
   );
 });
 
-test("a mutated line is accepted only if it is JSON, and refused only if it is not JSON or violates the notation", () => {
+test("the scanner accepts a randomly edited line only if it is a JSON object, and refuses an object only if it breaks Convex's export format", () => {
   const changes = fc.array(
     fc.tuple(fc.nat(), fc.constantFrom(...'{}[]",:0123456789.-+eE\\u$tfn \t\n', "\u0001", "é")),
     { minLength: 1, maxLength: 3 },
@@ -84,7 +84,7 @@ test("a mutated line is accepted only if it is JSON, and refused only if it is n
   );
 });
 
-test("number types are tracked per field, at any depth", () => {
+test("the scanner counts int64 values, whole floats and fractional floats for each field, including nested fields", () => {
   const own = new DocumentScanner();
   for (const line of [
     '{"a":1,"b":{"c":[1.5,2.0,{"d":7}]},"e":-0.0}',
@@ -103,7 +103,7 @@ test("number types are tracked per field, at any depth", () => {
   ]);
 });
 
-test("Convex's notation for special values is accepted", () => {
+test("the scanner accepts Convex's $float, $bytes and $integer encodings of special values", () => {
   expect(
     scan(
       '{"a":{"$float":"AAAAAAAA+H8="},"b":{"$bytes":""},"c":{"$integer":"//////////8="},"d":{"$float":"AAAAAAAAAIA="}}',

@@ -28,7 +28,7 @@ async function check(checkers: LineBlockChecker, blocks: readonly Buffer[]): Pro
   }
 }
 
-test("a thread pool gives the same results per block as the main thread, and resets after the totals are read", async () => {
+test("checking documents in a thread pool gives the same results as on the main thread, and reading the totals resets them", async () => {
   const files = await unzip(await smallDataset(2));
   const blocks = ["set_kinds", "set_nested", "set_ticks"].map((table) => files.get(`${table}/documents.jsonl`)!);
   blocks.push(Buffer.from('{"_id":"x"}\nno\n'));
@@ -37,7 +37,7 @@ test("a thread pool gives the same results per block as the main thread, and res
   expect(await check(new ThreadPoolChecker(2), blocks)).toEqual(own);
 });
 
-test("a thread that ends early causes an error instead of a hang", async () => {
+test("reading the totals from a thread pool whose worker has ended throws an error instead of hanging", async () => {
   const checkers = new ThreadPoolChecker(1);
   await checkers.close();
   await expect(checkers.totals()).rejects.toThrow(problem("thread-ended"));

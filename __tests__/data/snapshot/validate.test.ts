@@ -25,7 +25,7 @@ test("a valid snapshot has no problems, and its counts, sizes and hash are repor
   expect(report.sha256).toBe(createHash("sha256").update(readFileSync(sound)).digest("hex"));
 });
 
-test("digests depend on every document, but not on their order", async () => {
+test("a table's digest changes when one document changes, but not when the documents are reordered", async () => {
   const digest = async (path: string): Promise<string> =>
     (await validateSnapshot(path)).tables.find(({ name }) => name === "set_ticks")!.digest;
   const own = await digest(sound);
@@ -35,7 +35,7 @@ test("digests depend on every document, but not on their order", async () => {
   ).not.toBe(own);
 });
 
-test("a snapshot rewritten by a JSON tool is refused because of its fields, unless the app writes them that way", async () => {
+test("a snapshot whose fields mix integers and floats after a JSON tool rewrote it is invalid, unless acceptMixedNumbers is set", async () => {
   const path = await withLines(files, ticks, (lines) =>
     lines
       .map((line) => JSON.stringify(JSON.parse(line)))

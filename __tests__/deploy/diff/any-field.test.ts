@@ -83,7 +83,7 @@ test("the diff correctly describes a random change to each field of each job", (
     expectTruth(fields[index], n);
 });
 
-test("a second constraint on an attribute does not appear to change the first", () => {
+test("adding or removing one of two job constraints on the same attribute is described as that, not as a change of the other", () => {
   const job = (...names: string[]) => ({
     Constraints: names.map((RTarget) => ({ LTarget: "class", Operand: "!=", RTarget })),
   });
@@ -92,7 +92,7 @@ test("a second constraint on an attribute does not appear to change the first", 
   expect(diff(job("witness"), {})).toBe("it need no longer run where class != witness");
 });
 
-test("a secret in a settings file is not shown", () => {
+test("the diff names the changed settings in a job's template files without showing their secret values", () => {
   const job = (secret: string) => ({
     Templates: [
       { DestPath: "local/a.json", EmbeddedTmpl: JSON.stringify({ token: secret, url: `https://a:${secret}@b` }) },

@@ -47,9 +47,9 @@ test.each([
   "settings.json: mode advise to act",
   /contains the pairs.*Fix: .* release$/m,
   /new image without its Convex functions.*Fix: .* release$/m,
-])("the diff says %s", (text) => expect(diff).toMatch(text));
+])("after edits to a real checkout, the output of gvfx review diff contains %s", (text) => expect(diff).toMatch(text));
 
-test("a removed witness constraint is refused, without advice to skip the validation", async () => {
+test("synthesis fails if jobs lose the constraint that keeps them off the witness node, and the error does not suggest skipValidation", async () => {
   checkout.edit("constructs/nomad/render.ts", (text) => text.replace("group.constraints.map", "[].map"));
   const { status, stderr } = await checkout.run("node scripts/synth.cjs");
   expect([status, stderr]).toEqual([1, expect.stringContaining("witness")]);

@@ -93,7 +93,7 @@ test("plans only the named stacks, in dependency order, and refuses an unknown o
   expect(await diffs("no such stack", ["apps"])).toEqual([]);
 });
 
-test("with a change: exit status 2, and the comment is written too", async () => {
+test("diff exits with 2 when there is a change, and --comment writes the pull request comment with the revision", async () => {
   const comment = join(folder, "comment.md");
   await diffs("a tuned pair", ["app", "--comment", comment, "--revision", "1a2b3c4"], {
     app: change(
@@ -202,7 +202,7 @@ describe("no secret is shown", () => {
   });
 });
 
-test("text from a plan can neither mention users nor end a list in the comment", async () => {
+test("text from a plan is escaped in the pull request comment, so it cannot mention users or inject Markdown or HTML", async () => {
   const comment = join(folder, "comment.md");
   await gvfxDiff(["app", "--comment", comment], {
     app: change(
@@ -217,7 +217,7 @@ test("text from a plan can neither mention users nor end a list in the comment",
   expect(text).toContain("@&#8203;everyone \\# \\<img src=x\\> \\| \\`");
 });
 
-test("an overlong comment is truncated, says by how much, and keeps the red items", async () => {
+test("a pull request comment over GitHub's size limit is truncated, says how many items are omitted, and keeps the destructive changes", async () => {
   const comment = join(folder, "comment.md");
   const many = Array.from(
     { length: 2_000 },
@@ -245,7 +245,7 @@ test("an overlong comment is truncated, says by how much, and keeps the red item
 });
 
 describe("--from reads plans that another program made", () => {
-  test("a stack without a file has no change", async () => {
+  test("a stack that has no plan file in the folder is shown as unchanged", async () => {
     writeFileSync(
       join(folder, "app.json"),
       JSON.stringify(change("nomad_namespace", "x", ["create"], null, { name: "x" })),
@@ -275,7 +275,7 @@ describe("--from reads plans that another program made", () => {
     await diffs("from a folder without a plan", ["app", "--from", folder]);
   });
 
-  test("a plan file from --save is not mistaken for no changes", async () => {
+  test("a binary .tfplan file written by --save is refused, instead of being treated as no changes", async () => {
     writeFileSync(join(folder, "app.tfplan"), "PK");
     await diffs("from what --save keeps", ["app", "data-plane", "--from", folder]);
   });
@@ -283,14 +283,14 @@ describe("--from reads plans that another program made", () => {
   test.each([
     ["no JSON, of which nothing is repeated", '{"API_TOKEN": hunter2'],
     ["another JSON", '{"resource_changes": 7}'],
-  ])("%s is refused", async (scene, text) => {
+  ])("a file that is not a Terraform JSON plan is refused: %s", async (scene, text) => {
     writeFileSync(join(folder, "app.json"), text);
     await diffs(scene, ["app", "--from", folder]);
   });
 });
 
-describe("the plan's file", () => {
-  test("is private before and after Terraform writes it; without changes nothing is shown", async () => {
+describe("the saved Terraform plan file", () => {
+  test("has mode 0600 before and after Terraform writes it, and terraform show is skipped if the plan has no changes", async () => {
     const file = join(folder, "plans", "app.tfplan");
     const modes: number[] = [];
     const ran: string[] = [];
@@ -305,7 +305,7 @@ describe("the plan's file", () => {
     expect(ran).toEqual(["plan", "show", "plan"]);
   });
 
-  test("is kept where --save says, and nowhere else", async () => {
+  test("is kept in the folder given with --save, and is not left on disk without that option", async () => {
     const planner = () => async (_stack: string, file: string) => {
       await savePlan(async () => ({ status: 0, output: "" }), file);
       return undefined;

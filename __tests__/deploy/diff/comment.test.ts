@@ -50,7 +50,7 @@ function outsideFences(text: string): string[] {
   return outside;
 }
 
-test("a code fence is longer than any fence in its content", () => {
+test("an error in the pull request comment is wrapped in a code fence longer than any fence that the error contains", () => {
   const problem = "Error: a\n```\n# no heading\n`````text\n@everyone\n``````";
   const text = comment(failed("app", problem));
   expect(text).toContain(`\n\`\`\`\`\`\`\`text\n${problem}\n\`\`\`\`\`\`\`\n`);
@@ -79,7 +79,7 @@ test("an overlong comment starts with excerpts of the destructive changes and fa
   expect(length(text)).toBeGreaterThan(MOST * 0.95);
 });
 
-test("text cannot start a list, heading, link, entity or reference", () => {
+test("text in the pull request comment is escaped so that it cannot form a list, heading, link, HTML entity, mention or issue reference", () => {
   expect(comment(planned("app", [{ words: ["- a", "2. b", "===", "&lt;b> [c](d) <!-- e", "gvfx#12 @f"] }]))).toContain(
     [
       "  - \\- a",

@@ -105,10 +105,11 @@ const CHANGES: Plans = [
   ],
 ];
 
-test.each(CHANGES)("a provider's plan counts as a change, with exit status 2: %s", async (_what, plan) =>
-  expect((await renderDiff(plan)).status).toBe(2),
+test.each(CHANGES)(
+  "the diff exits with 2 (changes) for a plan with an unusual kind of change: %s",
+  async (_what, plan) => expect((await renderDiff(plan)).status).toBe(2),
 );
-test("the diffs of the providers' plans match the transcript", () =>
+test("the diff output for plans with unusual changes, such as tainted, drifted or deferred resources, matches the transcript", () =>
   expectDiffTranscript("what providers plan", CHANGES));
 
 const NO_PLANS: Plans = [
@@ -121,8 +122,9 @@ const NO_PLANS: Plans = [
   ],
 ];
 
-test.each(NO_PLANS)("%s is refused, not treated as a plan without changes", async (_what, plan) =>
-  expect((await renderDiff(plan)).status).toBe(1),
+test.each(NO_PLANS)(
+  "the diff exits with 1 for input that is not a supported Terraform plan, instead of reporting no changes: %s",
+  async (_what, plan) => expect((await renderDiff(plan)).status).toBe(1),
 );
 test("the error for input that is not a plan says what input to give instead", () =>
   expectDiffTranscript("what is no plan", NO_PLANS));
@@ -179,10 +181,11 @@ describe("in a job, no secret is shown", () => {
     expect(diff.text).not.toContain("hunter");
     expect(diff.status).toBe(2);
   });
-  test("still shows what changes", () => expectDiffTranscript("secrets in a job", JOBS));
+  test("the diff still describes what changes in the job while it hides the secret values", () =>
+    expectDiffTranscript("secrets in a job", JOBS));
 });
 
-test("a set member that forces a replacement is named only if it is not secret", async () => {
+test("the diff names the attribute that forces a resource's replacement, without the key of a sensitive set member", async () => {
   const replacedBy = (path: readonly unknown[], after_sensitive: object) =>
     renderDiff(
       planWith(
@@ -199,7 +202,7 @@ test("a set member that forces a replacement is named only if it is not secret",
   expect((await replacedBy(["keys", { id: 1 }, "size"], {})).text).toMatch(/ keys\.size /);
 });
 
-test("shows where two long values with a common prefix differ, splits no character, and names invisible ones", async () => {
+test("the diff shows where two long values with a common prefix differ, without splitting a character, and escapes invisible characters", async () => {
   const values = (before: string, after: string) =>
     renderDiff(planWith(change("x", ["update"], { value: before }, { value: after })));
   expect((await values(`${"🔴".repeat(100)}old`, `${"🔴".repeat(100)}new`)).text).toContain(

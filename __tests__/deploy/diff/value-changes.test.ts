@@ -7,14 +7,14 @@ const template = (path: string, ...lines: string[]): string =>
   `{{ with secret "${path}" }}${lines.join("\n")}\n{{ end }}`;
 const read = (key: string): string => `${key}={{ .Data.data.${key} | toJSON }}`;
 
-test("lines that only read a new secret are not counted as other changes", () => {
+test("template lines that are added only to read a new secret are described as reading that secret, and not also counted as added lines", () => {
   const before = template("kv/data/api", read("A"));
   expect(describeTemplateChange("env", before, `${before}\n${template("kv/data/ops", read("B"))}`)).toEqual([
     "reads secret kv/ops (B)",
   ]);
 });
 
-test("other changed lines are counted, and their content is not shown", () => {
+test("changed template lines that do more than read a secret are described by their number, without showing their content", () => {
   const before = template("kv/data/api", read("A"), "MODE=paper");
   const after = template("kv/data/api", read("A"), read("B"), "MODE=live", "PLAIN=hunter2");
   expect(describeTemplateChange("env", before, after)).toEqual([
@@ -23,7 +23,7 @@ test("other changed lines are counted, and their content is not shown", () => {
   ]);
 });
 
-test("a changed line is counted even if it reads a secret that moved", () => {
+test("a template line whose text changed is counted as changed even if the secret that it reads also moved to another path", () => {
   const url = (host: string): string => `URL=postgres://app:{{ .Data.data.A }}@${host}/db`;
   expect(describeTemplateChange("env", template("kv/data/a", url("one")), template("kv/data/b", url("two")))).toEqual([
     "no longer reads secret kv/a (A)",
@@ -40,7 +40,7 @@ test.each([
   ["17-bookworm", "17-alpine3.22", /sort text differently/],
   ["17-bookworm", "latest", /names no major version/],
 ])(
-  "a live plan from Postgres %s to %s is flagged as dangerous only if the images may be incompatible",
+  "a plan that changes the Postgres image from %s to %s is flagged as dangerous only if the two may have incompatible data",
   (from, to, danger) => {
     const job = (digest: string) => ({
       jobspec: JSON.stringify({
