@@ -10,18 +10,21 @@ const describePin = (source: string | null) =>
   describeImageAdvisory({ ...UNPINNED_IMAGES, minio: { digest: `sha256:${"1".repeat(64)}`, source } }, "gvfx");
 
 test.each(["RELEASE.2025-09-07T16-13-09Z", "RELEASE.2026-10-26T00-00-00Z", "RELEASE.2026-11-09T00-00-00Z-amd64"])(
-  "a pin of %s gets the README's upgrade command",
+  "an object store image pinned to the vulnerable %s gets a warning with the changelog's upgrade command",
   (source) => {
     const [resolve] = /images resolve .*/.exec(readCommands("CHANGELOG.md", "Upgrade the object store"))!;
     expect(describePin(source)).toContain(`Fix: gvfx ${resolve} &&`);
   },
 );
 
-test.each([SILO.tag, "RELEASE.2027-01-02T00-00-00Z", null])("a pin of %s gets no warning", (source) => {
-  expect(describePin(source)).toBeUndefined();
-});
+test.each([SILO.tag, "RELEASE.2027-01-02T00-00-00Z", null])(
+  "an object store image pinned to %s gets no vulnerability warning",
+  (source) => {
+    expect(describePin(source)).toBeUndefined();
+  },
+);
 
-test("status prints the warning, and stays healthy", () => {
+test("gvfx status prints the warning about a vulnerable object store image, but does not count it as a problem", () => {
   const imageAdvisory = describePin("RELEASE.2026-10-26T00-00-00Z");
   const warned = status({}, { imageAdvisory });
   expect(formatPlatformStatus(warned)).toContain("SN-2026-020");
@@ -34,10 +37,13 @@ test.each([
   ["Convex", CONVEX_POLICY],
   ["the backup", BACKUP_POLICY],
   ["the off-site guide", JSON.parse(guidePolicy)],
-])("the policy of %s has only fields that Silo accepts, and no bare ARN", (_, policy) => {
-  expect(policy).toEqual({ Version: "2012-10-17", Statement: expect.arrayContaining([expect.anything()]) });
-  for (const statement of policy.Statement) {
-    expect(Object.keys(statement).join()).toMatch(/^Effect,Action,Resource(,Condition)?$/);
-    for (const resource of [statement.Resource].flat()) expect(resource).toMatch(/^arn:aws:s3:::[^/]/);
-  }
-});
+])(
+  "the S3 policy for %s has only fields that the Silo object store accepts, and every resource ARN names a bucket",
+  (_, policy) => {
+    expect(policy).toEqual({ Version: "2012-10-17", Statement: expect.arrayContaining([expect.anything()]) });
+    for (const statement of policy.Statement) {
+      expect(Object.keys(statement).join()).toMatch(/^Effect,Action,Resource(,Condition)?$/);
+      for (const resource of [statement.Resource].flat()) expect(resource).toMatch(/^arn:aws:s3:::[^/]/);
+    }
+  },
+);

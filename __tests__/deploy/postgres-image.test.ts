@@ -9,7 +9,7 @@ import { environment, pinned } from "../jobs/support/example-environment";
 
 const CHANGE = { from: "postgres@old", to: "postgres@new" };
 
-test("only a plan that changes the deployed job's image is checked", () => {
+test("a plan counts as a Postgres image change only if it changes the deployed job's image, not if it creates or moves the job", () => {
   const job = (digest: string, node = "server-1") => {
     const env = { ...environment, dataPlane: { ...environment.dataPlane, node } };
     return { jobspec: renderJobJson(postgresJob(env, { ...pinned, postgres: { digest, source: null } })) };
@@ -54,14 +54,20 @@ test.each([
   ["18.1-1.pgdg12+1", "postgres-major-changed", "17", "18"],
   ["16.9", "postgres-major-changed", "17", "16"],
   ["17.6-1.pgdg13+1", "postgres-collation-changed", "Debian 12", "Debian 13"],
-])("without SSH, the registry's metadata refuses %s", async (version, id, current, planned) => {
-  await expect(reviewInRegistry(version)).rejects.toMatchObject({ id, data: { current, planned } });
-});
+])(
+  "without SSH to the data node, registry metadata is enough to refuse Postgres %s, whose major version or collation differs",
+  async (version, id, current, planned) => {
+    await expect(reviewInRegistry(version)).rejects.toMatchObject({ id, data: { current, planned } });
+  },
+);
 
 test.each([
   ["17.6-1.pgdg12+1", /^The new Postgres image keeps/],
   ["17.6", /^Warning: the collation version .*Permission denied/],
   [undefined, /^Warning: the major and collation version/],
-])("without SSH, %s is deployed, with a warning for what is unknown", async (version, message) => {
-  expect(await reviewInRegistry(version)).toMatch(message);
-});
+])(
+  "without SSH to the data node, a Postgres image of version %s is accepted, with a warning if its compatibility cannot be checked",
+  async (version, message) => {
+    expect(await reviewInRegistry(version)).toMatch(message);
+  },
+);

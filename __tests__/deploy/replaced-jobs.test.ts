@@ -1,6 +1,6 @@
 import { stopReplacedSystemJobs } from "../../scripts/deploy/replaced-jobs";
 
-test("only a replaced system job is stopped, and the apply waits until its tasks have exited", async () => {
+test("of the Nomad jobs that a plan replaces, only system jobs are stopped before the apply, which waits until their tasks have exited", async () => {
   const types: Record<string, string> = { gateway: "system", api: "service" };
   const statuses = ["running", "complete"];
   const nomad = {

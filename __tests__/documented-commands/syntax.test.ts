@@ -4,7 +4,7 @@ import { refusal } from "./support/parse-commands";
 
 const whyNot = (commands: readonly Omit<WrittenCommand, "place">[]) => commands.map(refusal);
 
-test("every command that a text mentions is accepted by its CLI", () => {
+test("every command mentioned in the docs, runbooks and messages is valid syntax for its CLI", () => {
   const commands = everyCommand();
   expect(commands.length).toBeGreaterThan(500);
   const refused = commands.flatMap((command) => {
@@ -23,7 +23,7 @@ test.each<[planted: string, why: RegExp]>([
   ["start it with: npm run labb", /no script labb/],
   ["start it with: npm run lab --owner legacy", /come after --/],
   ["see: GVFX_ENV=stagging npm run gvfx -- doctor", /"stagging" is not an environment/],
-])("a sentence with a wrong command is found: %s", (planted, why) => {
+])("the command syntax check detects the invalid command in the sentence: %s", (planted, why) => {
   expect(whyNot(commandsIn(planted, false))).toEqual([expect.stringMatching(why)]);
 });
 

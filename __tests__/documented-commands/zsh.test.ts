@@ -81,7 +81,7 @@ test("commands between backticks can be pasted into zsh on macOS", () => {
 const findCommands = (message: string) =>
   message.match(new RegExp(`(?<![-\\w\`/.])${START}(?:(?![,.;:?] |[.?]$| \\()[^\`\\n])*`, "gm")) ?? [];
 
-test("commands in messages can be pasted into zsh on macOS", () => {
+test("commands quoted in the source code's messages can be pasted into zsh on macOS", () => {
   const commands = texts
     .filter(({ place }) => !place.includes(".md:"))
     .flatMap(({ place, text }) => findCommands(text).map((command) => ({ place, text: command })));
@@ -89,7 +89,7 @@ test("commands in messages can be pasted into zsh on macOS", () => {
   expect(listUnsafe(commands)).toEqual([]);
 });
 
-test("the fixes that commands print can be pasted into zsh on macOS", () => {
+test("the 'Fix:' and 'Next:' commands in the CLI's recorded output can be pasted into zsh on macOS", () => {
   const lines = String(execFileSync("grep", ["-rhE", "Fix: |Next: |npm run gvfx", "__tests__/command/transcripts"]));
   expect(listUnsafe(findCommands(lines).map((text) => ({ place: "a transcript", text })))).toEqual([]);
 });

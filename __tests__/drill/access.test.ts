@@ -21,7 +21,7 @@ const granted = (known: readonly string[], address = ""): string[] =>
     .filter((attempt) => attempt.granted)
     .map(({ to, port }) => `${to.name}:${port}`);
 
-test("a user reaches the app, and an unrelated tag reaches nothing", () => {
+test("the tailnet policy grants users only DNS and the app's ports, and grants a device with an unrelated tag nothing", () => {
   expect(granted([PRODUCTION.tailnet.userGroup])).toEqual([
     ...["server-1", "server-2"].flatMap((node) => [53, 3000, 8787].map((port) => `${node}:${port}`)),
     "legacy:3000",
@@ -38,7 +38,7 @@ test("a machine has the grants of all its tags, and only the data node exposes t
   expect(granted(first.known, first.address)).not.toContain("server-2:5432");
 });
 
-test("plans no connection between two machines outside the platform, and also probes ports that no grant covers", () => {
+test("the access drill skips connections between two non-platform machines, and also probes ports that no grant covers", () => {
   const consul = machines.find(({ name }) => name === "consul-1")!;
   expect(new Set(planConnectionAttempts(policy, consul, machines).map(({ to }) => to.name))).toEqual(
     new Set(["server-1", "server-2", "legacy"]),
@@ -98,7 +98,7 @@ describe("the command", () => {
     expect([said.status, said.written]).toEqual([1, expect.stringMatching(/Inconclusive.*\nFix: /)]);
   });
 
-  test("reports an open port without a grant, even if all connections of the first round timed out", async () => {
+  test("reports an open port that the policy does not grant, even if every connection timed out on the first probe pass", async () => {
     const busy = vantage("device", "group:gvfx-users", [...app, ...legacy, "100.127.0.11:5432"]);
     let rounds = 0;
     const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> =>
@@ -138,7 +138,7 @@ describe("connections", () => {
   };
   const tried = (...targets: string[]) => findReachableTargets(here, targets, none);
 
-  test("both an open and a closed port count as reachable", async () => {
+  test("the TCP probe counts both an open port and one that refuses the connection as reachable", async () => {
     const server = createServer().listen(0, "127.0.0.1");
     await new Promise((done) => server.once("listening", done));
     const open = `127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -154,12 +154,12 @@ describe("connections", () => {
     await expect(findReachableTargets(bare, ["127.0.0.1:9"], none)).rejects.toThrow(/tried 0 of 1 .*no-such-program/);
   });
 
-  test("an attempt that fails on the machine itself is not a denied connection", async () => {
+  test("a probe that fails locally before sending anything throws an error instead of counting as a denied connection", async () => {
     // Bash rejects this port before it sends anything.
     await expect(tried("127.0.0.1:no-such-service")).rejects.toThrow(/tried 0 of 1 /);
   });
 
-  test("a machine that could not probe is not reported as reaching nothing", async () => {
+  test("a host that cannot run the probe script causes an error instead of being reported as reaching nothing", async () => {
     const mute = { ...here, run: async () => ["sh: xargs: not found"] };
     await expect(findReachableTargets(mute, ["127.0.0.1:9"], none)).rejects.toThrow(
       /^here tried 0 of 1 .*xargs: not found$/,

@@ -151,7 +151,7 @@ let at: Setting;
 beforeEach(() => (at = new Setting()));
 afterEach(() => rmSync(at.folder, { recursive: true, force: true }));
 
-describe("operator actions", () => {
+describe("operator actions that the drill applies to the leased worker job and its plain (lease-free) comparison job", () => {
   test("a drain targets the worker's node, and healing it makes the node eligible again", async () => {
     const { heal } = await at.acts.perform("drain", at.mark);
     expect(at.done).toEqual(["drain server-1"]);
@@ -176,7 +176,7 @@ describe("operator actions", () => {
     expect(version("gvfx-worker")).not.toBe(before);
   });
 
-  test("a crashing version is watched until Nomad reverts it", async () => {
+  test("after deploying a worker version that crashes, the drill waits until Nomad auto-reverts it", async () => {
     const acts = new LabOperatorActions({
       jobs: at.jobs,
       engine: at.engine,
@@ -208,7 +208,7 @@ describe("operator actions", () => {
     expect(at.done.sort()).toEqual(["restart aaaaaaaa-1", "restart bbbbbbbb-2", "stop aaaaaaaa-1", "stop bbbbbbbb-2"]);
   });
 
-  test("stop then run keeps the job's history; a replacement purges it, through Terraform for the platform's job", async () => {
+  test("stop-then-run stops both jobs without purging; replace purges the plain job and replaces the leased job through Terraform", async () => {
     await at.acts.perform("stop-then-run", at.mark);
     expect(at.done.sort()).toEqual([
       "deregister gvfx-worker false",
@@ -232,7 +232,7 @@ describe("operator actions", () => {
     );
   });
 
-  test("a stopped job is registered again even after an interrupt", async () => {
+  test("stop-then-run registers both stopped jobs again even if the drill is interrupted in between", async () => {
     at.wait = async () => Promise.reject(new CommandInterrupted());
     await expect(at.acts.perform("stop-then-run", at.mark)).rejects.toThrow(CommandInterrupted);
     expect(at.done.filter((what) => what.startsWith("register")).map((what) => what.split(" ")[1])).toEqual([
@@ -241,7 +241,7 @@ describe("operator actions", () => {
     ]);
   });
 
-  test("an interrupt waits until Terraform has replaced the job, so the clean-up finds it", async () => {
+  test("an interrupt during the replace action waits for terraform apply to finish, so that the job exists for the clean-up", async () => {
     at.wait = async () => Promise.reject(new CommandInterrupted());
     let destroyed = () => {};
     at.apply = () => new Promise((done) => (destroyed = done));
@@ -257,7 +257,7 @@ describe("operator actions", () => {
   });
 
   test.each(["scale-to-2", "register-count-2"] as const)(
-    "%s: returns Nomad's refusal for the platform's worker, and resets the plain job to one afterwards",
+    "%s returns Nomad's refusal to run two leased workers, and undoing it sets the plain job's count back to one",
     async (act) => {
       const { refused, heal } = await at.acts.perform(act, at.mark);
       expect(refused).toBe("must not be greater than maximum: 2 > 1");
@@ -278,7 +278,7 @@ describe("operator actions", () => {
     await expect(at.acts.perform("scale-to-2", at.mark)).rejects.toThrow("No cluster leader");
   });
 
-  test("the wall clock is moved forward, backward and reset, from outside the containers", async () => {
+  test("clock-jump sets the workers' wall clock an hour ahead, an hour behind and back to normal, by writing a file on the node", async () => {
     await at.acts.perform("clock-jump", at.mark);
     const written = at.engine.calls.filter((call) => call.includes("wall-clock"));
     expect(
@@ -293,7 +293,7 @@ describe("operator actions", () => {
   test.each<[string, () => number | undefined]>([
     ["does not move", () => 1_700_000_000_000],
     ["is not to be seen", () => undefined],
-  ])("a wall clock that %s does not count as a fault", async (_, wallAhead) => {
+  ])("clock-jump fails as ineffective if the worker's wall clock %s", async (_, wallAhead) => {
     at.wallAhead = wallAhead;
     await expect(at.acts.perform("clock-jump", at.mark)).rejects.toThrow(
       problem("no-fault", { at: "clock", seconds: 3_600 }),
@@ -305,15 +305,21 @@ describe("faults", () => {
   test.each([
     ["worker-node", "server-1"],
     ["leader", "witness"],
-  ] as const)("a lasting fault at the %s stays in the lab's ledger until it is healed", async (place, name) => {
-    const { heal } = await at.faults.injectLasting("pause", place, at.mark);
-    expect(at.activeFaults.read()).toMatchObject([{ fault: "pause", name }]);
-    await heal();
-    expect(at.activeFaults.read()).toEqual([]);
-    expect(at.marks).toEqual([expect.stringContaining(`fault: ${name}: `), expect.stringContaining(`heal: ${name}: `)]);
-  });
+  ] as const)(
+    "a pause injected at the %s is listed in the lab's active-faults file until it is healed",
+    async (place, name) => {
+      const { heal } = await at.faults.injectLasting("pause", place, at.mark);
+      expect(at.activeFaults.read()).toMatchObject([{ fault: "pause", name }]);
+      await heal();
+      expect(at.activeFaults.read()).toEqual([]);
+      expect(at.marks).toEqual([
+        expect.stringContaining(`fault: ${name}: `),
+        expect.stringContaining(`heal: ${name}: `),
+      ]);
+    },
+  );
 
-  test("a fault at the leader is confirmed by a new leader while it lasts", async () => {
+  test("pausing Nomad's leader is confirmed as effective only once another server has become leader", async () => {
     const { confirm } = await at.faults.injectLasting("pause", "leader", at.mark);
     await expect(confirm!()).rejects.toThrow(problem("no-fault", { at: "witness" }));
     at.nomadLeader = "server-2";
@@ -322,19 +328,19 @@ describe("faults", () => {
     expect((await at.faults.injectLasting("pause", "worker-node", at.mark)).confirm).toBeUndefined();
   });
 
-  test("a restart of Consul's leader that leaves it running does not count as a fault", async () => {
+  test("restart-consul-leader fails as ineffective if the Consul leader's container did not actually restart", async () => {
     at.engine.answers.set("restart gvfx-lab-consul-2", { status: 0, output: "", stderr: "" });
     await expect(at.faults.injectMomentary("restart-consul-leader", at.mark)).rejects.toThrow(
       problem("no-fault", { at: "consul-2" }),
     );
   });
 
-  test("all Consul servers stop at once", async () => {
+  test("a stop fault aimed at Consul stops all three Consul servers", async () => {
     await at.faults.injectLasting("stop", "consul", at.mark);
     expect(at.activeFaults.read().map(({ name }) => name)).toEqual(["consul-1", "consul-2", "consul-3"]);
   });
 
-  test("both workers' containers are paused and resumed", async () => {
+  test("a pause fault aimed at the workers pauses both worker containers, and healing it unpauses them", async () => {
     const inner = at.engine.inside(server1.container);
     const { heal } = await at.faults.injectLasting("pause", "workers", at.mark);
     expect(inner.calls.filter((call) => call.startsWith("pause"))).toEqual(CONTAINERS.map((name) => `pause ${name}`));
@@ -344,7 +350,7 @@ describe("faults", () => {
     );
   });
 
-  test("the leased job's wrapper and the plain job's worker are killed from the node, without exec in their containers", async () => {
+  test("kill-wrapper kills the lease wrapper process, and the lease-free job's worker, from the node instead of inside their containers", async () => {
     const inner = at.engine.inside(server1.container);
     inner.answers.set(`top ${CONTAINERS[0]}`, {
       status: 0,
@@ -363,27 +369,30 @@ describe("faults", () => {
   test.each([
     ["kill-nomad-agent", "nomad"],
     ["kill-engine", "docker"],
-  ] as const)("%s that finds no process, or does not end it, does not count as a fault", async (fault, unit) => {
-    at.answerMainPids(unit, "0");
-    await expect(at.faults.injectMomentary(fault, at.mark)).rejects.toThrow(problem("nothing-to-kill", { unit }));
-    expect(at.marks).toEqual([]);
-    at.answerMainPids(unit, "71");
-    jest.spyOn(Date, "now").mockImplementation(
-      (() => {
-        let now = 0;
-        return () => (now += 4_000);
-      })(),
-    );
-    await expect(at.faults.injectMomentary(fault, at.mark)).rejects.toThrow(problem("no-fault", { process: "71" }));
-    jest.restoreAllMocks();
-  });
+  ] as const)(
+    "the fault %s throws an error if there is no process to kill, or if the process survives",
+    async (fault, unit) => {
+      at.answerMainPids(unit, "0");
+      await expect(at.faults.injectMomentary(fault, at.mark)).rejects.toThrow(problem("nothing-to-kill", { unit }));
+      expect(at.marks).toEqual([]);
+      at.answerMainPids(unit, "71");
+      jest.spyOn(Date, "now").mockImplementation(
+        (() => {
+          let now = 0;
+          return () => (now += 4_000);
+        })(),
+      );
+      await expect(at.faults.injectMomentary(fault, at.mark)).rejects.toThrow(problem("no-fault", { process: "71" }));
+      jest.restoreAllMocks();
+    },
+  );
 
   test.each([
     ["kill-nomad-agent", "exec gvfx-lab-server-1 systemctl kill --kill-whom main -s SIGKILL nomad"],
     ["kill-engine", "exec gvfx-lab-server-1 systemctl kill --kill-whom main -s SIGKILL docker"],
     ["restart-consul-leader", "restart gvfx-lab-consul-2"],
   ] as const)(
-    "the momentary fault %s runs its engine command, and leaves no entry in the ledger",
+    "the one-off fault %s runs its Docker command, and is not recorded as an active fault",
     async (fault, call) => {
       for (const unit of ["nomad", "docker"]) at.answerMainPids(unit, "71", "72");
       await at.faults.injectMomentary(fault, at.mark);
@@ -393,7 +402,7 @@ describe("faults", () => {
     },
   );
 
-  test("a paused container of the plain job is resumed before its removal, because it cannot be stopped while paused", async () => {
+  test("a paused container of the lease-free comparison job is unpaused before the job is removed, because it cannot stop while paused", async () => {
     const inner = at.engine.inside(server1.container);
     await at.jobs.removePlain();
     expect(inner.calls).toContain(`unpause ${CONTAINERS[1]}`);
@@ -404,7 +413,7 @@ describe("faults", () => {
 describe("leftovers of a killed drill", () => {
   const clean = () => runCleanupSteps([() => at.jobs.removePlain(), () => at.jobs.restoreLeased({ versions: true })]);
 
-  test("a worker that was stopped is registered again", async () => {
+  test("the clean-up registers the worker job again if the killed drill left it stopped", async () => {
     await clean();
     expect(at.done).toEqual(["deregister gvfx-worker-plain true"]);
     at.registered.set(worker.ID, { ...worker, Stop: true });
@@ -412,7 +421,7 @@ describe("leftovers of a killed drill", () => {
     expect(at.done.at(-1)).toBe("register gvfx-worker x1");
   });
 
-  test("a missing worker job needs a deploy, not a retry", async () => {
+  test("if the worker job no longer exists, the clean-up's error says to redeploy the lab, not to retry drill clean", async () => {
     at.registered.delete(worker.ID);
     const left = await clean().catch((error: Error) => error.message);
     expect(left).toMatch(/gvfx-worker .*npm run lab$/s);

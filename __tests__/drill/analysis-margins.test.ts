@@ -35,7 +35,7 @@ const run = (more: Partial<DrillCaseRun>): DrillCaseRun => ({
   ...more,
 });
 
-describe("time from the last renewal to the worker's death", () => {
+describe("measured time from the last lease renewal to the worker's death", () => {
   const given = {
     phases: [
       phase(0, "a", "active"),
@@ -61,15 +61,15 @@ describe("time from the last renewal to the worker's death", () => {
     expect(measureShutdownTimes(run(twice))).toEqual([9_180, 9_600]);
   });
 
-  test("includes ticks that a worker writes after it was reported dead", () => {
+  test("extends to the worker's last heartbeat if it kept writing heartbeats after it was logged as dead", () => {
     expect(measureShutdownTimes(run({ ...given, stretches: [ran("a", 0, 22_000)] }))).toEqual([12_000]);
   });
 
-  test("ends one tick interval after the worker's last tick if its death was not logged", () => {
+  test("ends one heartbeat interval after the worker's last heartbeat if its death was not logged", () => {
     expect(measureShutdownTimes(run({ ...given, phases: given.phases.slice(0, 2) }))).toEqual([9_200]);
   });
 
-  test("ignores a wrapper that was frozen together with its worker", () => {
+  test("is not measured when the lease wrapper process was frozen together with its worker", () => {
     expect(
       measureShutdownTimes(
         run({
@@ -84,7 +84,7 @@ describe("time from the last renewal to the worker's death", () => {
     ).toEqual([]);
   });
 
-  test("ignores a requested stop", () => {
+  test("is not measured when the worker was stopped by SIGTERM instead of losing its lease", () => {
     expect(
       measureShutdownTimes(
         run({
@@ -99,18 +99,18 @@ describe("time from the last renewal to the worker's death", () => {
     ).toEqual([]);
   });
 
-  test("the protocol's source still contains the reason text that this measurement relies on", () => {
+  test("the lease protocol's source still contains the 'no renewal for … ms' log text that this measurement parses", () => {
     expect(readFileSync("runtime/worker-lease/protocol.ts", "utf8")).toContain(
       "`no renewal for ${Math.round(sinceRenewalMs)} ms`",
     );
   });
 });
 
-describe("takeover time", () => {
+describe("measured time until a standby takes over an expired lease", () => {
   const EXPIRY = 20_000;
   const standby = phase(15_000, "b", "standby");
   const taken = (): LeasePhase => phase(41_500, "b", "active");
-  test("counts from the last renewal if it is logged, or from the last tick if the log ended with the worker", () => {
+  test("counts from the last lease renewal if it is logged, and otherwise from the previous worker's last heartbeat", () => {
     expect(
       measureTakeoverTimes(
         run({
@@ -134,7 +134,7 @@ describe("takeover time", () => {
     ).toEqual([31_300]);
   });
 
-  test("does not need the log of a lost node", () => {
+  test("is measured from the previous worker's last heartbeat when its node's log is lost", () => {
     expect(
       measureTakeoverTimes(run({ phases: [standby, taken()], stretches: [ran("a", 100, 10_200)] }), EXPIRY),
     ).toEqual([31_300]);
@@ -152,7 +152,7 @@ describe("takeover time", () => {
     ).toEqual([]);
   });
 
-  test("includes a wrapper that restarted within its allocation", () => {
+  test("is also measured when the lease is retaken by a wrapper process that restarted in the same allocation", () => {
     expect(
       measureTakeoverTimes(
         run({
@@ -169,7 +169,7 @@ describe("takeover time", () => {
     ).toEqual([31_800]);
   });
 
-  test("ignores a released lease and the first acquisition", () => {
+  test("is not measured for a lease that was released voluntarily, or for the first acquisition", () => {
     expect(
       measureTakeoverTimes(
         run({
@@ -188,7 +188,7 @@ describe("takeover time", () => {
   });
 });
 
-test("a replacement is an allocation that did not exist before the fault", () => {
+test("replacement time runs from the fault to the start of a new allocation, and is not measured if none starts", () => {
   const events = [{ at: 5_000, kind: "fault" as const, what: "killed" }];
   const phases = [
     phase(0, "a", "active"),
@@ -200,8 +200,8 @@ test("a replacement is an allocation that did not exist before the fault", () =>
   expect(measureReplacementTimes(run({ events, phases: phases.slice(0, 2) }))).toEqual([]);
 });
 
-describe("margins of a report", () => {
-  test("give the longest sample, the bound and the sample count", () => {
+describe("a drill report's timing margins (measured times against their limits)", () => {
+  test("each margin gives the longest measured time, its limit and the number of samples", () => {
     const margins = computeTimingMargins(exampleReport());
     expect(margins).toEqual({
       "hand-over": { measuredMs: 2_080, of: 5_000, samples: 3 },
@@ -214,7 +214,7 @@ describe("margins of a report", () => {
     });
   });
 
-  test("take no sample from an aborted run, and are omitted for an unknown bound", () => {
+  test("aborted runs contribute no samples, and a margin is omitted if the report lacks the setting for its limit", () => {
     const report = exampleReport();
     const broken = { ...report, runs: report.runs.map((it) => ({ ...it, error: "no answer" })) };
     expect(computeTimingMargins(broken)).toEqual({});

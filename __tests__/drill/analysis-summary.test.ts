@@ -47,7 +47,7 @@ test("an aborted run counts as started, not as passed or measured", () => {
   expect(none).toMatchObject([{ runs: 1, measured: 0, passed: 0, policies: null, recoveredMs: null }]);
 });
 
-test("a worker that ends one repetition down or unhealthy is reported so in the summary", () => {
+test("if the worker or the lab never recovers in one repetition, the case's summary gives no downtime or recovery time", () => {
   const down = {
     ...run,
     recoveredMs: null,
@@ -67,23 +67,24 @@ describe("the verdict", () => {
     });
   const failing = { ...run, expectations: [...run.expectations, { what: "never two", held: false, found: "40 ms" }] };
 
-  test("held: every expectation is met", () => expect(verdictOf({ runs: held, notRun: [] })).toBe("held"));
-  test("failed: one expectation of one run is enough, even when another run was aborted", () =>
+  test("is 'held' (passed) when every run meets all its expectations", () =>
+    expect(verdictOf({ runs: held, notRun: [] })).toBe("held"));
+  test("is 'failed' when one run misses one expectation, even if another run was aborted", () =>
     expect(
       verdictOf({
         runs: [...held, { ...run, error: "no answer" }, failing],
         notRun: [{ caseId: "x", title: "x", why: "x" }],
       }),
     ).toBe("failed"));
-  test("incomplete: a run was aborted", () =>
+  test("is 'incomplete' when a run was aborted", () =>
     expect(verdictOf({ runs: [...held, { ...run, error: "no answer" }], notRun: [] })).toBe("incomplete"));
-  test("incomplete: a case was not run", () =>
+  test("is 'incomplete' when a case was not run", () =>
     expect(verdictOf({ runs: held, notRun: [{ caseId: "x", title: "x", why: "x" }] })).toBe("incomplete"));
-  test("incomplete: a repetition is missing, though another case has one more", () => {
+  test("is 'incomplete' when one case lacks a repetition, even if another case has an extra one", () => {
     expect(verdictOf({ runs: held, notRun: [], settings: { ...report.settings, repetitions: 3 } })).toBe("incomplete");
     expect(countMissingRuns({ runs: held, settings: { ...report.settings, repetitions: 3 } })).toBe(1);
   });
-  test("incomplete: nothing was run", () => expect(verdictOf({ runs: [], notRun: [] })).toBe("incomplete"));
-  test("failed: a run without expectations proves nothing", () =>
+  test("is 'incomplete' when nothing was run", () => expect(verdictOf({ runs: [], notRun: [] })).toBe("incomplete"));
+  test("is 'failed' when a run has no expectations, because such a run proves nothing", () =>
     expect(verdictOf({ runs: [{ ...run, expectations: [] }], notRun: [] })).toBe("failed"));
 });

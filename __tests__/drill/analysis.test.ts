@@ -85,7 +85,7 @@ const someTimes = fc.array(
 );
 
 describe("ticks", () => {
-  test("are parsed; a killed worker's partial line is ignored, even if it looks valid", () => {
+  test("worker heartbeat ticks are parsed from the log, and a killed worker's partial last line is ignored even if it looks valid", () => {
     const { ticks, unreadable } = parseHeartbeatTicks(
       "1 1000 1700000000000 host-7-ab\n2 1100.25 1700000000100 host-7-ab\nrubbish\n\n3 12",
     );
@@ -97,7 +97,7 @@ describe("ticks", () => {
     expect(parseHeartbeatTicks("3 1200 1700000000200 host-7-a").ticks).toEqual([]);
   });
 
-  test("are grouped into one interval per instance, in any line order and regardless of the wall clock", () => {
+  test("heartbeat ticks are grouped into one running interval per worker, in any line order and regardless of the wall clock", () => {
     const ticks = [...ticking("b", 500, 900), ...ticking("a", 0, 400).reverse()].map((tick, index) => ({
       ...tick,
       wall: index % 2 ? 0 : 9e12,
@@ -108,7 +108,7 @@ describe("ticks", () => {
     ]);
   });
 
-  test("a pause of up to 500 ms is attributed to load, and a longer one to a frozen worker", () => {
+  test("a silence of up to 500 ms between a worker's heartbeat ticks keeps one running interval, and a longer one splits it in two", () => {
     expect(
       groupTicksIntoIntervals("lease", "server-1", [
         ...ticking("a", 0, 400),
@@ -123,13 +123,13 @@ describe("ticks", () => {
     ).toEqual([ran("a", 0, 400), ran("a", 901, 1_301)]);
   });
 
-  test("a single tick lasts a millisecond", () => {
+  test("a worker with a single heartbeat tick gets a running interval of one millisecond", () => {
     expect(groupTicksIntoIntervals("lease", "server-1", ticking("a", 700, 700))).toEqual([
       { ...ran("a", 700, 701), ticks: 1 },
     ]);
   });
 
-  test("every tick is in exactly one interval of its instance, and no interval contains a pause", () => {
+  test("every heartbeat tick falls in exactly one running interval of its worker, and no interval contains a silence above 500 ms", () => {
     fc.assert(
       fc.property(fc.array(fc.record({ instance: fc.constantFrom("a", "b"), at: fc.nat(20_000) })), (times) => {
         const ticks = times.map((time, seq) => ({ ...time, seq, wall: 0 }));
@@ -147,8 +147,8 @@ describe("ticks", () => {
   });
 });
 
-describe("overlaps and gaps", () => {
-  test("agree with a check of every millisecond", () => {
+describe("overlaps and gaps between workers' running intervals", () => {
+  test("the total overlap and the longest gap match a brute-force check of every millisecond", () => {
     fc.assert(
       fc.property(someTimes, fc.nat(200), fc.nat(300), (times, from, length) => {
         const window = { from, to: from + length };
@@ -164,7 +164,7 @@ describe("overlaps and gaps", () => {
     );
   });
 
-  test("overlaps are ordered, do not touch, and name their instances", () => {
+  test("overlaps are returned in time order, with adjacent ones merged, and each lists the workers involved", () => {
     fc.assert(
       fc.property(someTimes, (times) => {
         const found = findOverlaps(times);
@@ -196,8 +196,8 @@ describe("overlaps and gaps", () => {
   });
 });
 
-describe("measures of a run", () => {
-  test("two workers with interleaved ticks on an overloaded machine count as a possible overlap, not a certain one", () => {
+describe("worker uptime measured in a drill run", () => {
+  test("two workers with sparse, interleaved heartbeats add to the overlap's upper bound, but not to the confirmed overlap", () => {
     const stretches = groupTicksIntoIntervals(
       "lease",
       "server-1",
@@ -227,7 +227,7 @@ describe("measures of a run", () => {
     });
   });
 
-  test("an overlap counts only within the run, and its upper bound is one tick longer", () => {
+  test("overlap is counted only within the run's time window, and its upper bound is one heartbeat interval longer", () => {
     const stretches = [ran("a", 0, 4_000), ran("b", 3_000, 12_000, "lease", "server-2")];
     expect(measureWorkerUptime("lease", run(stretches))).toMatchObject({
       overlapMs: 1_000,
@@ -241,7 +241,7 @@ describe("measures of a run", () => {
     expect(findWorkerOverlaps("lease", run(stretches))).toEqual([{ from: 3_000, to: 4_000, instances: ["a", "b"] }]);
   });
 
-  test("a single tick of a second worker while the first one runs counts as an overlap", () => {
+  test("a single heartbeat from a second worker while the first one runs counts as an overlap", () => {
     const stretches = [
       ...groupTicksIntoIntervals("lease", "server-1", ticking("a", 0, 10_000)),
       ...groupTicksIntoIntervals("lease", "server-2", ticking("b", 5_050, 5_050)),
@@ -249,7 +249,7 @@ describe("measures of a run", () => {
     expect(measureWorkerUptime("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
   });
 
-  test("a handover within less than a tick is a possible overlap, not a certain one", () => {
+  test("a handover faster than one heartbeat interval adds to the overlap's upper bound, but not to the confirmed overlap", () => {
     expect(measureWorkerUptime("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
       overlapMs: 0,
       overlapAtMostMs: 60,
@@ -275,7 +275,7 @@ describe("measures of a run", () => {
     expect(measureWorkerUptime("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
   });
 
-  test("a worker delayed by load is undisturbed; one that stalls longer, or is replaced immediately, is disturbed", () => {
+  test("a worker that stalls briefly counts as undisturbed; one that stalls past the limit, or is replaced even at once, does not", () => {
     const paused = (ms: number): WorkerRunningInterval[] => [ran("a", 0, 4_000), ran("a", 4_000 + ms, 10_000)];
     expect(measureWorkerUptime("lease", run(paused(603)))).toMatchObject({
       undisturbed: true,
@@ -289,7 +289,7 @@ describe("measures of a run", () => {
     });
   });
 
-  test("one worker from end to end is undisturbed, though the run begins and ends between its ticks", () => {
+  test("a worker that runs throughout has no gap, even if the run starts and ends between two of its heartbeats", () => {
     const measured = measureWorkerUptime(
       "lease",
       run(groupTicksIntoIntervals("lease", "server-1", ticking("a", 60, 9_960))),
@@ -306,7 +306,7 @@ describe("measures of a run", () => {
     expect(findWorkerGaps("lease", run([ran("a", 501, 10_000)]))).toEqual([{ from: 0, to: 501 }]);
   });
 
-  test("a worker that is missing at the end has unbounded downtime", () => {
+  test("if no worker is running at the end of the run, the downtime is null, meaning that it never ended", () => {
     expect(
       measureWorkerUptime(
         "lease",
@@ -320,7 +320,7 @@ describe("measures of a run", () => {
     });
   });
 
-  test("a stall at the end is a gap; only a longer pause means that no worker runs", () => {
+  test("a silence of up to a second at the end of the run counts as a gap; a longer one means that the worker never came back", () => {
     expect(measureWorkerUptime("lease", run([ran("a", 0, 9_000)]))).toMatchObject({
       longestGapMs: 1_000,
       downForMs: 10_000,
@@ -347,13 +347,13 @@ describe("measures of a run", () => {
     ).toMatchObject({ longestGapMs: 1_000, downForMs: 0 });
   });
 
-  test("the policies are measured independently", () => {
+  test("the worker job with a lease and the comparison job without one are measured independently", () => {
     const both = run([ran("a", 0, 10_000), ran("b", 0, 10_000, "plain"), ran("c", 2_000, 3_000, "plain")]);
     expect(measureWorkerUptime("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
     expect(measureWorkerUptime("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
   });
 
-  test("connections overlap only while both are active, so one that was cut off and never closed does not", () => {
+  test("two workers' exchange connections overlap only while both carry traffic, so a silent one that was never closed does not count", () => {
     const cut = { policy: "lease", instance: "a", from: 0, heardAt: 3_000, closedAt: null } as const;
     const next = { policy: "lease", instance: "b", from: 4_000, heardAt: 10_000, closedAt: null } as const;
     expect(measureWorkerUptime("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
@@ -366,7 +366,7 @@ describe("measures of a run", () => {
     ).toBe(0);
   });
 
-  test("the baseline period ends at the first fault or action, not at an observation", () => {
+  test("a run's first disruption is its earliest fault or operator action, not an earlier observation event", () => {
     expect(
       firstDisruptionTime(
         run([], {

@@ -79,7 +79,7 @@ class StageDouble implements CaseSetupContext {
   };
 }
 
-test("the plain worker is placed on the leased worker's node, and a second setup does not place it again", async () => {
+test("setup places the lease-free comparison worker on the leased worker's node, and a second setup leaves it there", async () => {
   const stage = new StageDouble();
   await setUpCase({}, stage);
   await setUpCase({}, stage);
@@ -90,16 +90,19 @@ test.each<[string, (stage: StageDouble) => void]>([
   ["the other one has moved", (stage) => stage.move("lease", "server-2")],
   ["it was restarted, which would delay its next restart", (stage) => (stage.restarts = 1)],
   ["there are two of it", (stage) => stage.workers.push({ policy: "plain", instance: "z", node: "server-1" })],
-])("the plain worker is recreated when %s", async (_why, change) => {
-  const stage = new StageDouble();
-  await setUpCase({}, stage);
-  stage.done.length = 0;
-  change(stage);
-  await setUpCase({}, stage);
-  expect(stage.done).toEqual([`place ${stage.running("lease")[0].node}`]);
-});
+])(
+  "setup recreates the lease-free comparison worker that runs beside the leased worker when %s",
+  async (_why, change) => {
+    const stage = new StageDouble();
+    await setUpCase({}, stage);
+    stage.done.length = 0;
+    change(stage);
+    await setUpCase({}, stage);
+    expect(stage.done).toEqual([`place ${stage.running("lease")[0].node}`]);
+  },
+);
 
-test("leadership is transferred only when needed, and the worker stays on its node", async () => {
+test("setup transfers Nomad's leadership only when the case needs a different leader, and does not move the worker", async () => {
   const stage = new StageDouble();
   await setUpCase({ leader: "worker-node" }, stage);
   await setUpCase({ leader: "other" }, stage);
@@ -119,7 +122,7 @@ test("the worker is moved off the data node, which is eligible again afterwards"
   expect(stage.done).toEqual(["close server-1", "stop a", "open server-1", "place server-2"]);
 });
 
-test("an adjustable clock is deployed to both workers; the next case gets the original plain worker", async () => {
+test("a case that shifts the clock gives both worker jobs a fake wall clock, and the next setup removes it from the lease-free job", async () => {
   const stage = new StageDouble();
   await setUpCase({ movableClock: true }, stage);
   expect([hasFakeWallClock(stage.leased), hasFakeWallClock(stage.plain!)]).toEqual([true, true]);
@@ -127,7 +130,7 @@ test("an adjustable clock is deployed to both workers; the next case gets the or
   expect(hasFakeWallClock(stage.plain!)).toBe(false);
 });
 
-test("an unhealthy lab, or a worker that does not move, fails with the reason", async () => {
+test("case setup fails with the reason if the lab stays unhealthy or Nomad's leadership does not transfer", async () => {
   jest.spyOn(Date, "now").mockImplementation(
     (() => {
       let now = 0;

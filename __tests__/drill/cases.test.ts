@@ -13,7 +13,7 @@ test("case ids are unique, and contain 'leader' when the case loses the leader's
   ).toBe(true);
 });
 
-test("two workers are allowed only when a whole node is paused", () => {
+test("only the case that pauses a whole node tolerates two workers running at once, for up to 250 ms", () => {
   expect(
     DRILL_CASES.filter(({ expect: { overlap } }) => overlap).map(({ id, expect: { overlap } }) => [
       id,
@@ -22,7 +22,7 @@ test("two workers are allowed only when a whole node is paused", () => {
   ).toEqual([["node-paused", 250]]);
 });
 
-test("a lost node is replaced within 45 s, a planned hand-over takes 5 s at most", () => {
+test("node-loss cases allow at most 45 s without a worker, and planned handover cases at most 5 s", () => {
   const gap = (id: string) => of(id).expect.gap?.seconds;
   for (const id of [
     "node-killed",
@@ -40,7 +40,7 @@ test("a lost node is replaced within 45 s, a planned hand-over takes 5 s at most
     expect([id, gap(id)]).toEqual([id, 5]);
 });
 
-test("harmless cases expect no disruption, and forbidden ones expect Nomad's refusal", () => {
+test("harmless cases expect the worker to keep running, and cases that ask for two workers expect Nomad to refuse", () => {
   const ids = (which: "undisturbed" | "refused") => DRILL_CASES.filter((it) => it.expect[which]).map(({ id }) => id);
   expect(ids("undisturbed")).toEqual([
     "cut-short",
@@ -54,12 +54,12 @@ test("harmless cases expect no disruption, and forbidden ones expect Nomad's ref
   expect(ids("refused")).toEqual(["scale-2", "count-2"]);
 });
 
-test("the harmless partition is shorter than Nomad's heartbeat grace and the lease's timeout", () => {
+test("the cut-short case's network partition lasts 4 s, less than Nomad's heartbeat grace and the lease's timeout", () => {
   const [step] = of("cut-short").steps;
   expect("fault" in step && "for" in step && typeof step.for !== "string" && step.for.seconds).toBe(4);
 });
 
-test("only cut-short, which does not disturb the worker, is confirmed by a gap in orders at the exchange", () => {
+test("only the brief-partition case (cut-short) expects a pause in orders at the exchange, as proof that its fault took effect", () => {
   expect(
     DRILL_CASES.filter(({ expect: { silentFor } }) => silentFor).map(({ id, expect: { silentFor } }) => [
       id,
@@ -97,12 +97,12 @@ test("five cases are marked as the smoke subset for the end-to-end tests", () =>
     "redeploy",
   ]));
 
-test("selected cases keep the table's order; an unknown name lists the valid ones", () => {
+test("cases selected by id are returned in their defined order, and an unknown id gives an error that lists the valid ones", () => {
   expect(findCasesById(["drain", "node-killed"]).map(({ id }) => id)).toEqual(["node-killed", "drain"]);
   expect(() => findCasesById(["none", "drain"])).toThrow(/ none, .*: node-killed, .*clock/);
 });
 
-test("a case that limits the gap, and stops every task of the worker's node, spares the data node", () => {
+test("every case that limits worker downtime and stops all tasks on the worker's node first moves the worker off the data node", () => {
   const stopsAllTasks = (step: CaseStep) =>
     "act" in step
       ? step.act === "drain"

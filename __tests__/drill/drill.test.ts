@@ -70,7 +70,7 @@ test("a drill that is interrupted in its second run lists the remaining runs, an
   expect(whole.notRun).toEqual([]);
 });
 
-test("an inconclusive run is reported, does not end the drill, and is repeated", async () => {
+test("a run that aborts with an error is reported, does not end the drill, and is repeated when the drill resumes", async () => {
   const lab = scene();
   lab.failsIn = "observe";
   const { done, lines } = drill(lab);
@@ -118,7 +118,7 @@ test("on a terminal, a live last line shows the latest event, and is cleared at 
   expect(raw.at(-1)).toBe("\r\u001b[2K");
 });
 
-test("without a terminal, the last step is repeated while nothing else is printed", () => {
+test("without a terminal, the progress display prints 'still waiting' with the last event after every 30 s of silence", () => {
   const clock = install({ toFake: ["Date", "setInterval", "clearInterval"] });
   const lines: string[] = [];
   const progress = createDrillProgressDisplay({ terminal: false, write: (line) => lines.push(line) });
@@ -138,7 +138,7 @@ describe("results", () => {
   beforeEach(() => (parent = mkdtempSync(join(tmpdir(), "gvfx-drill-"))));
   afterEach(() => rmSync(parent, { recursive: true }));
 
-  test("are saved atomically; the newest drill is the one that resumes", () => {
+  test("a half-written result file does not affect the saved results, and the most recently started drill is the one found for resuming", () => {
     expect(() => ResultFolder.newest(parent)).toThrow(problem("no-drill", { folder: parent }));
     const [first, second] = ["2026-01-01T10:00:00.000Z", "2026-01-02T09:00:00.000Z"].map((at) =>
       ResultFolder.create(at, parent),
@@ -151,7 +151,7 @@ describe("results", () => {
     expect(() => new ResultFolder(parent).read()).toThrow(problem("no-drill", { folder: parent }));
   });
 
-  test("a drill writes both reports, releases the lab, and resumes with its original cases", async () => {
+  test("an interrupted drill releases the lab, resumes with its original cases, and writes the HTML and JSON reports", async () => {
     const lab = scene();
     lab.interruptedAt = lab.time + 20_000;
     let closed = 0;
@@ -219,7 +219,7 @@ describe("the command", () => {
     }
   }
 
-  test("exit status 0 requires at least one run, and all runs as expected", async () => {
+  test("exits with 0 only if there was at least one run and every run passed", async () => {
     const { runs } = await drill(scene()).done;
     const [{ caseId, title, repetition, startedAt }] = runs;
     const brokeOff = [{ caseId, title, repetition, startedAt, error: "x" }];
@@ -229,7 +229,7 @@ describe("the command", () => {
     expect((await call([], finished([{ ...runs[0], error: "x" }, runs[1]]))).status).toBe(1);
   });
 
-  test("a whole drill prints each run's result, and its report is regenerated on request", async () => {
+  test("prints each run's result, and gvfx drill report regenerates the report from the saved results", async () => {
     const parent = mkdtempSync(join(tmpdir(), "gvfx-drill-"));
     const open = async () => ({ scene: scene(), close: async () => undefined, engineVersion: "28" });
     try {
@@ -249,7 +249,7 @@ describe("the command", () => {
     }
   });
 
-  test("cases can be selected, and omitted long ones are listed", async () => {
+  test("--cases selects cases, --skip-long records the long ones as left out, and an unknown or empty selection is refused", async () => {
     const requested: string[][] = [];
     const note = async (...[, , options]: Parameters<typeof runSingletonDrill>) => {
       requested.push(

@@ -17,14 +17,14 @@ describe("ticks", () => {
       (_, i) => `${i} ${(from + i * 100).toFixed(3)} ${1_700_000_000_000 + i} ${instance}\n`,
     ).join("");
 
-  test("a file's name identifies its worker, in the format of the worker's double", () => {
+  test("a heartbeat log's file name tells whether it belongs to the leased worker job, the lease-free comparison job or neither", () => {
     expect(workerPolicyOfTickFile(path("gvfx-worker", "host/7/ab12"))).toBe("lease");
     expect(workerPolicyOfTickFile(path("gvfx-worker-plain", "host/7/ab12"))).toBe("plain");
     expect(workerPolicyOfTickFile(path("gvfx-api", "host/7/ab12"))).toBeUndefined();
     expect(workerPolicyOfTickFile(path("", "host/7/ab12"))).toBeUndefined();
   });
 
-  test("lists both policies' tick intervals by node and in order, and the running workers", () => {
+  test("heartbeat logs yield both worker jobs' running intervals, with their nodes and in time order, and who is running at a given time", () => {
     const record = new HeartbeatTickStore();
     record.append("server-1", path("gvfx-worker", "a/1/x"), lines("a/1/x", 1_000, 5_000));
     record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 35_000, 36_000));
@@ -54,11 +54,11 @@ describe("ticks", () => {
   });
 });
 
-describe("malformed lines", () => {
+describe("malformed lines in a heartbeat tick file", () => {
   const file = "/var/lib/nomad/alloc/a-1/alloc/data/ticks.gvfx-worker.host_7_ab.log";
   const tick = "1 1000.000 1700000000000 host/7/ab\n";
 
-  test("one partial line per file is skipped; another is reported once, with the file and its content", () => {
+  test("one malformed line per file is tolerated; a further one raises an error once, naming the file and the line's content", () => {
     const record = new HeartbeatTickStore();
     record.append("server-1", file, `00.000 1700000000000 host/7/ab\n${tick}`);
     record.append("server-2", file, `half a\n${tick}`);
@@ -76,7 +76,7 @@ describe("malformed lines", () => {
 });
 
 describe("the exchange", () => {
-  test("ignores other clients' connections", () => {
+  test("only connections from the drill's two worker jobs are kept, and other clients' are ignored", () => {
     const at = { openedAt: 1, heardAt: 2, closedAt: null };
     expect(
       selectWorkerConnections([
@@ -114,7 +114,7 @@ describe("the exchange", () => {
   const order = (clientOrderId: string, at: number, agent: string | null = null) => ({ clientOrderId, at, agent });
   const window = { from: 500, to: 70_000 };
 
-  test("counts duplicate orders from any source except the plain policy's workers, and only within the case", () => {
+  test("duplicate orders count only within the case's time window, and those of the lease-free comparison job are counted separately", () => {
     const orders = [
       order("gvfx-rl-1", 600),
       order("gvfx-rl-1", 700),
@@ -137,7 +137,7 @@ describe("the exchange", () => {
     expect(countOrders({ orders, duplicates }, stretches, window, 2).orders).toBe(3);
   });
 
-  test("an old worker's order counts once its successor has started, even without a tick; the successor's own do not", () => {
+  test("an order that the old worker sends after its successor has started counts as sent during an overlap; the successor's orders do not", () => {
     const orders = [
       order("worker-gvfx-worker-32", 32_900, "old"),
       order("worker-gvfx-worker-33", 33_000, "new"),
@@ -150,7 +150,7 @@ describe("the exchange", () => {
   });
 });
 
-test("counts overlapping ingestion runs only for this case's workers", () => {
+test("overlapping data ingestion runs count as duplicates only if they belong to the workers of the current drill case", () => {
   const at = (seconds: number) => new Date(Date.UTC(2026, 0, 1) + seconds * 1_000).toISOString();
   const run = (instance: string, from: number, to: number, source_id: string | null = null) => ({
     source_type: "bingx",
@@ -172,7 +172,7 @@ test("counts overlapping ingestion runs only for this case's workers", () => {
   expect(countDuplicateIngestionRuns(runs, new Set(["a"]))).toBe(0);
 });
 
-describe("logs of the wrapper", () => {
+describe("parsing the lease wrapper's log", () => {
   const text = [
     '{"at":"2026-01-01T00:00:01.000Z","level":"info","event":"started","message":"worker lease 1"}',
     '{"at":"2026-01-01T00:00:02.000Z","level":"info","event":"phase","message":"standby -> acquiring","from":"standby","to":"acquiring","reason":null}',
@@ -183,7 +183,7 @@ describe("logs of the wrapper", () => {
   const wrapper = { node: "server-1", allocation: "aaaaaaaa-bbbb", text, whole: true };
   const onClock = (wall: number) => wall - Date.UTC(2026, 0, 1);
 
-  test("phases are timed on the workers' clock; the worker's own lines and a partial line are skipped", () => {
+  test("lease phase changes are converted to the workers' clock; the worker's own output and a partial line are skipped", () => {
     expect(parseLeasePhases(wrapper, onClock)).toEqual([
       { at: 1_000, node: "server-1", allocation: "aaaaaaaa", phase: "standby", reason: "starting" },
       { at: 2_000, node: "server-1", allocation: "aaaaaaaa", phase: "acquiring", reason: null },
@@ -191,15 +191,15 @@ describe("logs of the wrapper", () => {
     ]);
   });
 
-  test("the tail of a log yields no initial phase", () =>
+  test("the initial standby phase is not inferred when only the end of the log is available", () =>
     expect(parseLeasePhases({ ...wrapper, whole: false }, onClock)[0].phase).toBe("acquiring"));
 });
 
-describe("the process that is killed", () => {
+describe("the process that the drill kills in a worker's container", () => {
   const INIT = "  100 /sbin/docker-init -- bun /local/worker-lease.mjs /local/lease.json -- bun run src/jobs/worker.ts";
   const WRAPPER = "  120 bun /local/worker-lease.mjs /local/lease.json -- bun run src/jobs/worker.ts";
   const WORKER = "  140 bun run src/jobs/worker.ts";
-  test("is the wrapper if there is one, otherwise the worker, and never the init process", () => {
+  test("is the lease wrapper if there is one, otherwise the worker, and never the init process", () => {
     expect(findMainProcessId(["PID COMMAND", INIT, WRAPPER, WORKER])).toBe("120");
     expect(findMainProcessId(["PID COMMAND", "  100 /sbin/docker-init -- bun run src/jobs/worker.ts", WORKER])).toBe(
       "140",
@@ -209,7 +209,7 @@ describe("the process that is killed", () => {
 });
 
 describe("the clock", () => {
-  test("is shared with the workers on the same kernel, and otherwise estimated from the best sample", () => {
+  test("the drill uses the local monotonic clock if the workers share its kernel, and otherwise estimates their clock from the least delayed sample", () => {
     let here = 5_000;
     const clock = new DrillClock(() => here);
     clock.setSameKernel(false);

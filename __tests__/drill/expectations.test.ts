@@ -39,7 +39,7 @@ const lease = (change: Partial<WorkerUptimeMeasurements>): RunMeasurements => ({
   measures: { ...good.measures, lease: { ...quiet, ...change } },
 });
 
-test("a good run meets all expectations, regardless of the plain policy's results", () =>
+test("a run in which the leased worker behaves meets all expectations, even if the lease-free comparison job ran two workers", () =>
   expect(failed(all, good)).toEqual([]));
 
 test.each<[string, RunMeasurements]>([
@@ -63,14 +63,14 @@ test.each<[string, RunMeasurements]>([
   expect(failed(all, judged)).toEqual([id]),
 );
 
-test("a fault that affects no worker fails, unless the case expects no disturbance", () => {
+test("a run fails if its fault had no effect on the worker, unless the case expects the worker to be undisturbed", () => {
   const harmless: CaseExpectations = { gap: Duration.seconds(45), bound: "node-lost" };
   expect(failed(harmless, good)).toEqual(["reached"]);
   expect(failed(harmless, lease({ starts: 1, undisturbed: false, longestGapMs: 30_000 }))).toEqual([]);
   expect(failed({ undisturbed: true }, good)).toEqual([]);
 });
 
-test("a paused node may cause an overlap below its bound, and is measured against that bound", () => {
+test("a case that tolerates two workers at once, as for a paused node, passes only below its overlap limit, and reports both values", () => {
   const frozen: CaseExpectations = { ...all, overlap: Duration.ms(250) };
   expect(failed(frozen, lease({ overlapMs: 20, overlapAtMostMs: 249, connectionOverlapMs: 3 }))).toEqual([]);
   expect(failed(frozen, lease({ overlapAtMostMs: 250 }))).toEqual(["two"]);

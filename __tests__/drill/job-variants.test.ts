@@ -23,8 +23,8 @@ const plain = buildLeaselessWorkerJob(worker, env, "server-2");
 const [group] = plain.TaskGroups;
 const [task] = group.Tasks;
 
-describe("the plain job", () => {
-  test("is the usual hand-written policy: no lease, disconnect block or bounds; unlimited rescheduling, otherwise Nomad's defaults", () => {
+describe("the drill's plain (lease-free) comparison worker job", () => {
+  test("has no lease, disconnect block or scaling limits, reschedules without limit, and otherwise uses Nomad's defaults", () => {
     expect(JSON.stringify(plain)).not.toMatch(
       /worker-lease|Disconnect|Scaling|RestartPolicy|Update|Migrate|ShutdownDelay|Vault|Template/,
     );
@@ -42,7 +42,7 @@ describe("the plain job", () => {
       { LTarget: "${node.unique.name}", RTarget: "server-2", Operand: "=", Weight: 100 },
     ]));
 
-  test("has an environment that the worker accepts, connects to the lab's exchange, and writes nothing", () => {
+  test("has valid worker environment variables, connects to the lab's exchange, and has its data writes disabled", () => {
     expect(findEnvViolations("worker", { ...task.Env })).toEqual([]);
     expect(task.Env).toMatchObject({
       LAB_SINK: "none",
@@ -71,7 +71,7 @@ describe("the drill's changes to the worker job", () => {
     expect(withoutDrillChanges(worker).TaskGroups[0].Tasks[0].Env).toEqual(worker.TaskGroups[0].Tasks[0].Env ?? {});
   });
 
-  test("a new version may persist between cases, but a changed environment may not", () => {
+  test("a forced new job version needs no reset between cases, but environment variables set by the drill do", () => {
     expect([
       isStoppedOrHasDrillEnv(withForcedJobVersion(worker, "1")),
       isStoppedOrHasDrillEnv(withCrashingWorker(worker)),
@@ -84,7 +84,7 @@ describe("the drill's changes to the worker job", () => {
     ]).toEqual([false, true, true]);
   });
 
-  test("the monotonic clock is never moved", () =>
+  test("the fake wall clock leaves the worker's monotonic clock untouched", () =>
     expect(withFakeWallClock(worker).TaskGroups[0].Tasks[0].Env).toMatchObject({ DONT_FAKE_MONOTONIC: "1" }));
 
   test("withWorkerCount sets the task group's count", () =>

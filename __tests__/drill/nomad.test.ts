@@ -58,7 +58,7 @@ describe("the drill's Nomad operator client", () => {
     await operator.deregister("none", true);
   });
 
-  test("a refusal includes Nomad's message", async () => {
+  test("when Nomad rejects a request, the error includes Nomad's message", async () => {
     answers["PUT /v1/job/gvfx-worker/scale?namespace=gvfx"] = [
       { status: 400, body: "group count was greater than scaling policy maximum: 2 > 1" },
     ];
@@ -96,7 +96,7 @@ describe("the drill's Nomad operator client", () => {
     await expect(operator.drain("server-9")).rejects.toThrow(/ server-9; .* lab status$/);
   });
 
-  test("restores only the nodes that a killed drill left drained or ineligible", async () => {
+  test("makes drained or ineligible nodes eligible again, but only those among the given node names", async () => {
     const node = (name: string, change: object) => ({ ...NODE, ID: `id-${name}`, Name: name, ...change });
     answers["GET /v1/nodes?stale&namespace=gvfx"] = [
       {

@@ -53,14 +53,17 @@ class Sources implements DrillObservationSources {
 test.each([
   [["old", "old"], 0],
   [["old", "new", "new"], 2],
-])("only the last worker's ingestion runs show that ingestion resumed: %j", async (runWriters, expected) => {
-  const sources = Object.assign(new Sources(), { runWriters });
-  sources.ran("old", 90_000, 103_000);
-  sources.ran("new", 105_000, 110_000);
-  expect((await sources.run()).lastWorkerRuns).toBe(expected);
-});
+])(
+  "given ingestion runs written by the workers %j, only those of the newest worker count as evidence that ingestion resumed",
+  async (runWriters, expected) => {
+    const sources = Object.assign(new Sources(), { runWriters });
+    sources.ran("old", 90_000, 103_000);
+    sources.ran("new", 105_000, 110_000);
+    expect((await sources.run()).lastWorkerRuns).toBe(expected);
+  },
+);
 
-test("an overlap between two runs counts for the second, and one within a run only for that run", async () => {
+test("two workers overlapping between drill runs are charged to the next run, and an overlap during a run is not carried over", async () => {
   const sources = new Sources();
   sources.between.end(sources.now);
   sources.ran("a", 90_000, 200_000);
@@ -79,7 +82,7 @@ test("an overlap between two runs counts for the second, and one within a run on
   expect((await sources.run()).overlapBeforeMs).toBe(0);
 });
 
-test("counts an overlap during the first run's setup, but none from before the drill", async () => {
+test("two workers overlapping during the first run's setup are counted, but an overlap from before the drill is not", async () => {
   const sources = new Sources();
   sources.ran("a", 90_000, 150_000);
   sources.ran("b", 95_000, 99_000);
@@ -90,7 +93,7 @@ test("counts an overlap during the first run's setup, but none from before the d
 });
 
 test.each(["abandoned", "not to be gathered"])(
-  "an overlap from before a run whose evidence is %s counts for the next run",
+  "if a run's evidence is %s, a worker overlap from before that run is carried over to the next run",
   async (how) => {
     const sources = new Sources();
     sources.between.end(sources.now);
@@ -110,7 +113,7 @@ test.each(["abandoned", "not to be gathered"])(
   },
 );
 
-test("malformed tick lines abort the run, because they hide when a worker ran", async () => {
+test("malformed lines in a worker's heartbeat log abort the run, because they hide when the worker ran", async () => {
   const sources = new Sources();
   sources.record.append("server-1", "/alloc/a/alloc/data/ticks.gvfx-worker.a.log", "one\ntwo\n");
   await expect(sources.run()).rejects.toThrow(/2 in server-1:.*ticks\.gvfx-worker\.a\.log/);

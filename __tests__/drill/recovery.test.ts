@@ -92,12 +92,12 @@ class LabDouble implements RecoveryLab {
 const [vault] = listQuickModeMatrixCells();
 const quorum = listQuickModeMatrixCells().find(({ fault }) => fault.stopsNomad)!;
 
-test("quick mode has twelve matrix cells, the first being a 90 s Vault outage during a worker deploy", () => {
+test("the recovery drill's quick mode has twelve fault scenarios, the first being a 90 s Vault outage during a worker deploy", () => {
   expect(listQuickModeMatrixCells()).toHaveLength(12);
   expect([vault.fault.id, vault.moment.id, vault.lasts.seconds]).toEqual(["vault", "deploy-worker", 90]);
 });
 
-test("a lab without Vault and without separate Consul servers leaves out those two faults", () => {
+test("the Vault and Consul outage faults are skipped in a lab that has neither Vault nor separate Consul servers", () => {
   const leftOut = (env: typeof everything): string[] =>
     RECOVERY_FAULTS.filter((fault) => !fault.tailnet && findFaultSkipReason(fault, env, {})).map(({ id }) => id);
   expect([leftOut(everything), leftOut(withoutVault)]).toEqual([[], ["vault", "consul"]]);
@@ -109,7 +109,7 @@ test("measures the time from the fault's end until health is stable, and names w
   expect(hasRecoveredInTime(result)).toBe(true);
 });
 
-test("a deploy starts before a fault that would make Nomad reject it, and after any other fault", async () => {
+test("the drill starts its deploy before injecting a fault that stops Nomad, and after injecting any other fault", async () => {
   const [first, second] = [new LabDouble(0), new LabDouble(0)];
   await runRecoveryMatrixCell(vault, first);
   await runRecoveryMatrixCell(quorum, second);
@@ -117,7 +117,7 @@ test("a deploy starts before a fault that would make Nomad reject it, and after 
   expect(second.done.slice(0, 2)).toEqual(["begin deploy-worker", "take away quorum"]);
 });
 
-test("a late recovery, no recovery and two workers all count as not recovered", async () => {
+test("a run counts as not recovered if the lab recovers too late or never, or if two workers ran at once", async () => {
   expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
   const never = await runRecoveryMatrixCell(vault, new LabDouble(3_600 * SECOND));
   expect([never.healthyAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
@@ -166,7 +166,7 @@ test("an unhealthy lab is not drilled", async () => {
   expect(lab.done).toEqual([]);
 });
 
-test("a seeded sample is deterministic, and covers every fault once and every interrupted operation", () => {
+test("a seeded sample of scenarios is deterministic, has each fault once, and covers every operation that a fault can interrupt", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const cells = sampleRecoveryMatrixCells(seed);
     expect(cells.map(({ fault }) => fault)).toEqual(RECOVERY_FAULTS);
@@ -187,7 +187,7 @@ describe("paging", () => {
     [33, 33],
     [68, 65],
   ])(
-    "a fault that pages after %d s is held for %d s, and its resolution is awaited",
+    "a fault that triggers a page after %d s is kept active for %d s, and the drill waits for the page to resolve",
     async (afterSeconds, lastsSeconds) => {
       expect(await run({ pagesAfterMs: afterSeconds * SECOND })).toMatchObject({
         lastsSeconds,
@@ -207,11 +207,11 @@ describe("paging", () => {
     [{ noneMs: 60_000, pagesAfterMs: 60_000 }, false],
     [{ noneMs: 60_000, heartbeat: "withheld" }, false],
     [{ noneMs: 59_000 }, false],
-  ])("%j counts as a silent outage: %s", async (lab, silent) => {
+  ])("whether a run with %j counts as an outage that alerted nobody: %s", async (lab, silent) => {
     expect(isUnalertedOutage(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
   });
 
-  test("neither a warning nor an earlier fault's late alert counts as the page", async () => {
+  test("the time to page is measured to this fault's critical alert, ignoring warnings and an earlier fault's late alert", async () => {
     const sink = new AlertSink();
     const bodies = [
       { severity: "critical", at: new Date(0).toISOString(), causes: "vault" },
@@ -281,14 +281,14 @@ describe("the command", () => {
     }
   }
 
-  test("prints each cell's recovery time, and ends with the table", async () => {
+  test("prints the recovery time of each fault scenario, and ends with a summary table", async () => {
     const args = ["--faults", "vault,power", "--moments", "steady", "--lasts", "20s"];
     const said = await call(20 * SECOND, args);
     expectTranscript("drill recovery", args, said);
     expect(said.status).toBe(0);
   });
 
-  test("runs the sample of seed 1 by default, and --faults repeats its cells", async () => {
+  test("runs the scenarios sampled with seed 1 by default, and --faults reruns the same scenarios for only the named faults", async () => {
     const cells = async (...args: string[]) => {
       const { results } = JSON.parse((await call(0, ["--json", ...args])).written) as {
         results: { fault: string; moment: string }[];
@@ -302,7 +302,7 @@ describe("the command", () => {
     );
   });
 
-  test("a silent outage fails the drill although everything recovers", async () => {
+  test("an outage that triggers no alert fails the drill, although everything recovers", async () => {
     const args = ["--seed", "1", "--faults", "consul"];
     const said = await call(0, args, { noneMs: 70_000, pagesAfterMs: Infinity });
     expectTranscript("drill recovery", args, said, [], "silent outage");

@@ -40,7 +40,7 @@ const apart = (one: readonly [number, number], other: readonly [number, number])
 const pairs = <T>(all: readonly T[]): (readonly [T, T])[] =>
   all.flatMap((one, index) => all.slice(index + 1).map((other) => [one, other] as const));
 
-test("labels of events do not overlap, at the narrowest width and at any greater one", () => {
+test("event labels on the timeline do not overlap, at its minimum width or any greater one", () => {
   fc.assert(
     fc.property(events, fc.constantFrom(1, 1.3, 2, 4), (given, stretched) => {
       const width = MIN_TIMELINE_WIDTH_PX * stretched;
@@ -66,7 +66,7 @@ test("labels of events do not overlap, at the narrowest width and at any greater
   );
 });
 
-test("the earlier of two close events is placed higher, so no line crosses a label", () => {
+test("of two close events on the timeline, the earlier one's label is placed higher, so that no marker line crosses a label", () => {
   const placed = placeEventLabels([0.3, 0.302, 0.304].map((share, index) => ({ share, text: `event ${index}` })));
   expect(placed.map(({ row }) => row)).toEqual([2, 1, 0]);
   expect(nonEmpty(placed).every(({ anchor }) => anchor === "start")).toBe(true);
@@ -87,7 +87,7 @@ test("a label that fits on neither side is truncated, and its full text is kept"
   expect(label.whole).toBe("x".repeat(200));
 });
 
-test("labels of dimension lines do not overlap; the first is always placed if there is room", () => {
+test("duration labels on the timeline never overlap, and the first one is always placed", () => {
   const dimensions = fc.array(
     fc
       .tuple(fc.double({ min: 0, max: 1, noNaN: true }), fc.double({ min: 0, max: 1, noNaN: true }))
@@ -107,8 +107,8 @@ test("labels of dimension lines do not overlap; the first is always placed if th
   );
 });
 
-describe("the axis", () => {
-  test("counts seconds from the fault, at most one mark in 46 pixels", () => {
+describe("the timeline's time axis", () => {
+  test("is labelled in seconds relative to the fault, with at most one tick mark per 46 pixels", () => {
     const scale = new TimeScale({ from: 992_000, to: 1_062_000 }, 1_000_000);
     expect(scale.marks().map(({ text }) => text)).toEqual(["0", "10", "20", "30", "40", "50", "60"]);
     expect(new TimeScale({ from: 0, to: 20_000 }, 10_000).marks().map(({ text }) => text)).toEqual([

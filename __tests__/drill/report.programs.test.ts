@@ -34,19 +34,22 @@ there(
       return page;
     }
 
-    test.each(VIEWS)("$width pixels, $scheme: renders without requests, overflow or overlap", async (view) => {
-      const requests: string[] = [];
-      const page = await opened(view, requests);
-      expect(await faults(page)).toEqual([]);
-      await page.screenshot({ path: join(FOLDER, `report-${view.width}-${view.scheme}.png`) });
-      await page
-        .locator("#case-partition-90s")
-        .screenshot({ path: join(FOLDER, `case-${view.width}-${view.scheme}.png`) });
-      await page.close();
-      expect(requests).toEqual([]);
-    });
+    test.each(VIEWS)(
+      "at $width pixels in $scheme mode, the drill report renders without network requests, overflow or overlapping text",
+      async (view) => {
+        const requests: string[] = [];
+        const page = await opened(view, requests);
+        expect(await faults(page)).toEqual([]);
+        await page.screenshot({ path: join(FOLDER, `report-${view.width}-${view.scheme}.png`) });
+        await page
+          .locator("#case-partition-90s")
+          .screenshot({ path: join(FOLDER, `case-${view.width}-${view.scheme}.png`) });
+        await page.close();
+        expect(requests).toEqual([]);
+      },
+    );
 
-    test("the keyboard reaches every case from the table, and its figures", async () => {
+    test("with the keyboard alone, a link in the summary table jumps to its case, and the case's details can be expanded", async () => {
       const page = await opened({ width: 1280, scheme: "light" });
       await page.emulateMedia({ reducedMotion: "reduce" });
       await page.locator('a[href="#case-drain"]').focus();
@@ -63,7 +66,7 @@ there(
       await page.close();
     });
 
-    test("in print it is light, without navigation, and no drawing is cut off", async () => {
+    test("when printed, the drill report has a white background, no navigation and no clipped chart", async () => {
       const page = await opened({ width: 794, scheme: "dark" });
       await page.emulateMedia({ media: "print", colorScheme: "dark" });
       expect(await page.evaluate<string>("getComputedStyle(document.body).backgroundColor")).toBe("rgb(255, 255, 255)");
@@ -72,7 +75,7 @@ there(
       await page.close();
     });
 
-    test("detects overlapping text, text outside its drawing and a page that is too wide", async () => {
+    test("the layout check itself detects deliberately overlapping text, text outside its chart and a page that is too wide", async () => {
       const page = await opened({ width: 800, scheme: "light" });
       await page.evaluate(`
       const [first, second, third] = document.querySelectorAll("svg.plot text[data-label]");

@@ -43,7 +43,7 @@ describe("the page", () => {
     expect(new Set(ids).size).toBe(ids.length);
   });
 
-  test("shows every case, repetition, expectation and event, what was not run and why, the settings, the machine, and what is a double", () => {
+  test("shows every run with its expectations and events, the skipped cases and why, the settings, the machine, and which parts are simulated", () => {
     const words = [
       ...report.runs.flatMap(({ title, group, expectations, events, error }) => [
         title,
@@ -63,7 +63,7 @@ describe("the page", () => {
     expect(count(page, /<svg class="plot"/g)).toBe(report.runs.length);
   });
 
-  test("aborted and restarted runs are counted in every summary", () => {
+  test("a run that was aborted and then repeated is mentioned in the verdict, the HTML page, the Markdown summary and the JSON", () => {
     const { caseId, title, startedAt } = report.runs[0];
     const held = {
       ...report,
@@ -132,12 +132,12 @@ describe("the verdict text", () => {
     ["failed", { runs: [failing, ...held.slice(1)], notRun: [] }, /^Failed\D* 1 run of 26$/],
     ["broken off and left out", {}, /^Held\D*; 1 run\D*, 1 case\D*$/],
     ["nothing", { runs: [] }, /^(?!Held|Failed)\D+$/],
-  ])("summarizes the runs of the scenario '%s'", (_name, more, words) =>
+  ])("states the outcome and the run counts for the example report '%s'", (_name, more, words) =>
     expect(verdictTitle(exampleReport(more))).toMatch(words),
   );
 });
 
-test("an overlap is marked as bad for the plain policy, and for the lease when unexpected", () => {
+test("two workers at once are always highlighted as bad for the lease-free job, and for the leased job only if an expectation failed", () => {
   const lease = (shown: string): string => /<div class="card lease">.*?<\/div>/s.exec(shown)![0];
   expect(lease(page)).toContain(": A whole node is paused");
   expect(lease(page)).not.toContain('class="figure twice"');
@@ -153,7 +153,7 @@ test("an overlap is marked as bad for the plain policy, and for the lease when u
 });
 
 describe("a timeline", () => {
-  test("highlights overlaps, and nothing else", () => {
+  test("highlights a period only if two workers ran at once during it", () => {
     expect(count(drawn(runOf("partition-90s")), /class="overlap"/g)).toBe(1);
     expect(count(drawn(runOf("node-killed")), /class="overlap"/g)).toBe(0);
     const touching = runOf("node-killed");
@@ -168,12 +168,12 @@ describe("a timeline", () => {
     expect(drawn(early)).toMatch(/class="overlap"[^>]*><title>server-1-b-1 .*third: 1.0\u00a0s/);
   });
 
-  test("measures each gap, and says how long it is", () => {
+  test("marks each period without a running worker, and labels it with its duration", () => {
     expect(drawn(runOf("node-killed"))).toMatch(/class="dimension gap"><title>[^<]*31.2\u00a0s: -0.0 s [^<]*31.2 s</);
     expect(drawn(runOf("consul-cut-short"))).not.toContain("dimension gap");
   });
 
-  test("shades from the fault until it is healed, and not for a momentary fault or an operator action", () => {
+  test("shades the period from a fault until it is healed, but shades nothing for a one-off fault or an operator action", () => {
     expect(drawn(runOf("partition-30s"))).toMatch(/<rect class="fault" x="13.793%" width="51.724%"/);
     expect(drawn(runOf("drain"))).not.toContain('<rect class="fault"');
     const momentary = {
@@ -183,7 +183,7 @@ describe("a timeline", () => {
     expect(drawn(momentary)).not.toContain('<rect class="fault"');
   });
 
-  test("has the same lanes for both policies; concurrent workers on one node get a lane each", () => {
+  test("has a row for each node, even one without a worker, and a separate row for each concurrent worker on one node", () => {
     const run = runOf("count-2");
     expect(workerNodeNames(run)).toEqual(["server-1"]);
     expect(assignTimelineLanes("lease", run, ["server-1", "server-2"]).map(({ node }) => node)).toEqual([
@@ -253,7 +253,7 @@ describe("JSON output", () => {
     ]);
   });
 
-  test("docs/drill.json is the same without the timelines, and docs/reference/drill.md documents every field", () => {
+  test("docs/drill.json is the report without per-run data, and docs/reference/drill.md documents every field", () => {
     const record = JSON.parse(serializeReportSummary(report)) as Record<string, unknown>;
     expect(record).not.toHaveProperty("runs");
     expect(drillTimingMarginsSchema.parse(record).margins["dead-after"]).toEqual({
@@ -273,7 +273,7 @@ describe("JSON output", () => {
 });
 
 describe("the drill summary in docs/", () => {
-  test("has one row per case with both policies, and lists the cases that were not run", () => {
+  test("has one row per case that compares the leased and the lease-free worker job, and lists the cases that were not run", () => {
     const text = renderDrillSummary(summarizeDrillReport(report));
     expect(text).toContain("| `partition-90s` | 0 ms | **86.5 s** | 24.5 s | 0 ms | 0 / 360 | 3 / 3 |");
     for (const { title, why } of report.notRun) expect(text).toContain(`- ${title}: ${why}`);
@@ -293,7 +293,7 @@ describe("the drill summary in docs/", () => {
   });
 });
 
-test("Convex is listed as a double only if the lab ran the double", () => {
+test("the report says that Convex was simulated only if the lab did not run the real Convex", () => {
   expect(page).toContain("a double of its protocol");
   expect(renderDrillReportPage({ ...report, realConvex: true })).not.toContain("a double of its protocol");
 });

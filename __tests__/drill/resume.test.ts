@@ -27,11 +27,11 @@ const under = (values: Record<string, string>, commit = "bbbb") => ({
 });
 const order = ({ runs }: DrillReport) => runs.map(({ caseId, repetition }) => `${caseId} ${repetition}`);
 
-test("the same commit and values leave the drill's record unchanged", () => {
+test("resuming a drill with the same commit and settings leaves its saved results unchanged", () => {
   expect(carryOverValidRuns(begun, under({}, "aaaa"))).toBe(begun);
 });
 
-test("a new commit alone invalidates no run, and is reported", () => {
+test("resuming a drill on a new commit keeps every finished run, and records the commit that those runs used", () => {
   const report = carryOverValidRuns(begun, under({}));
   expect(order(report)).toEqual(order(begun));
   expect([report.commit, report.earlier]).toEqual([
@@ -50,7 +50,7 @@ test("a new commit alone invalidates no run, and is reported", () => {
   ]);
 });
 
-test("runs that depend on a changed value are removed for repetition; the others record their original values", () => {
+test("resuming with a changed setting discards the runs that depend on it, and the kept runs record the old value", () => {
   const report = carryOverValidRuns(begun, under({ "nomad.failoverHeartbeatTtl": "31s" }));
   expect(order(report)).toEqual(["node-killed 1", "redeploy 1", "node-killed 2"]);
   expect(report.settings.values["nomad.failoverHeartbeatTtl"]).toBe("31s");
@@ -71,7 +71,7 @@ test("runs that depend on a changed value are removed for repetition; the others
   expect(renderDrillReportPage(report)).toContain(notice![0].replaceAll("`", ""));
 });
 
-test("after two resumes each run keeps its original commit and values, unless it is repeated", () => {
+test("after a drill is resumed twice, each kept run still records the commit and settings that it ran with", () => {
   const once = carryOverValidRuns(begun, under({}));
   const twice = carryOverValidRuns(
     { ...once, runs: [...once.runs, run("redeploy", 2)] },
@@ -94,7 +94,7 @@ test("after two resumes each run keeps its original commit and values, unless it
   ]);
 });
 
-test("a value that affects every case prevents resuming, and each is listed with its old and new setting", () => {
+test("a drill cannot resume if settings that affect every case have changed, and the error lists their old and new values", () => {
   expect(() =>
     carryOverValidRuns(
       begun,
@@ -120,7 +120,7 @@ test("identifies the cases that may lose Nomad's leader", () => {
   ).toBe(false);
 });
 
-test("a case's runs are repeated on request, whatever their earlier result", () => {
+test("asking to repeat a case discards its earlier runs, and keeps those of the other cases", () => {
   expect(withoutRunsOfCases(begun, [])).toBe(begun);
   const once = carryOverValidRuns(begun, under({}));
   const without = withoutRunsOfCases(once, findCasesById(["node-killed"]));

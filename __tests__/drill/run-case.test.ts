@@ -18,7 +18,7 @@ const killed: DrillCase = {
 const run = (drillCase: DrillCase, scene: SceneDouble, said: string[] = []) =>
   runCase(drillCase, scene, { repetition: 1, say: (line) => said.push(line), startedAt: "2026-01-01T00:00:00.000Z" });
 
-test("a node-loss case runs setup, fault, heal and cleanup in order, and measures the gap", async () => {
+test("a node-loss case runs setup, fault, heal and cleanup in order, and measures the time without a worker", async () => {
   const scene = new SceneDouble();
   const found = await run(killed, scene);
   expect(scene.log).toEqual([
@@ -41,7 +41,7 @@ test("a node-loss case runs setup, fault, heal and cleanup in order, and measure
   expect(hasRunPassed(found)).toBe(true);
 });
 
-test("a gap beyond the bound fails, and says by how much", async () => {
+test("a case fails if the time without a worker exceeds its limit, and reports the measured time and the limit", async () => {
   const scene = new SceneDouble();
   scene.replacedAfterMs = 50_000;
   const found = await run(killed, scene);
@@ -119,7 +119,7 @@ test.each([500, 20_000, 34_000])(
   },
 );
 
-test("a refusal is reported with Nomad's message, and a case that expects one fails if Nomad accepts", async () => {
+test("a case that expects Nomad to refuse a second worker passes if Nomad refuses, and fails if it accepts", async () => {
   const refusedCase = DRILL_CASES.find(({ id }) => id === "scale-2")!;
   const scene = new SceneDouble();
   scene.replacedAfterMs = null;
@@ -130,7 +130,7 @@ test("a refusal is reported with Nomad's message, and a case that expects one fa
   expect(taken.expectations.filter(({ held }) => !held)).toMatchObject([{ id: "refused" }]);
 });
 
-test("an action that hands over is watched until another worker runs; a harmless one must not disturb the worker", async () => {
+test("a redeploy case waits until a new worker runs and passes; a case that expects no disturbance fails if the worker is replaced", async () => {
   const scene = new SceneDouble();
   scene.replacedAfterMs = 1_500;
   const handed = await run(
@@ -163,7 +163,7 @@ describe("confirming a fault that should not disturb the worker", () => {
   const notHeld = (found: Awaited<ReturnType<typeof run>>) =>
     found.expectations.filter(({ held }) => !held).map(({ id, found: seen }) => [id, seen]);
 
-  test("needs a gap in orders at the exchange during the fault; other gaps do not count", async () => {
+  test("a brief partition is confirmed only by a pause in orders at the exchange during the fault, not by an earlier pause or no orders at all", async () => {
     const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
     const began = scene.time;
     scene.cutOff = { from: began + 3_000, to: began + 7_000 };
@@ -177,7 +177,7 @@ describe("confirming a fault that should not disturb the worker", () => {
     expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "0 ms"]]);
   });
 
-  test("happens before the fault is healed; an ineffective fault is healed, and proves nothing", async () => {
+  test("the fault's effect is checked before it is healed; a fault without effect is still healed, and the run ends with an error", async () => {
     const silent = DRILL_CASES.find(({ id }) => id === "leader-silent")!;
     const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
     expect(hasRunPassed(await run(silent, scene))).toBe(true);
@@ -191,7 +191,7 @@ describe("confirming a fault that should not disturb the worker", () => {
   });
 });
 
-test("an overlap since the previous case fails this one", async () => {
+test("a case fails if two workers ran at once between the previous case and this one", async () => {
   const scene = Object.assign(new SceneDouble(), { overlapBeforeMs: 120 });
   expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([
     { id: "two-between", found: expect.stringContaining("120 ms") },
@@ -203,7 +203,7 @@ test("a worker that writes no ingestion runs fails the case", async () => {
   expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([{ id: "ingesting" }]);
 });
 
-test("a scale-up of the plain job is held for its full time; after a fault, the next worker is awaited once it is healed", async () => {
+test("the lease-free job stays scaled up for the case's full duration; after a timed fault is healed, the drill waits for a new worker", async () => {
   const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
   const began = scene.time;
   let undone = 0;

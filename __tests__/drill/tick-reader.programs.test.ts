@@ -38,7 +38,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
   afterEach(() => reader.close());
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test("streams complete lines, holds back a partial line, reads only the tail of an old file, and knows when it has caught up", async () => {
+  test("the heartbeat log reader streams complete lines, holds back a partial one, reads only an old file's tail, and signals when caught up", async () => {
     writeFileSync(file, Array.from({ length: 1_000 }, (_, i) => tick(i)).join(""));
     const record = new HeartbeatTickStore();
     const clock = new DrillClock();
@@ -74,7 +74,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     expect(Math.abs(clock.now() - Number(process.hrtime.bigint()) / 1e6)).toBeLessThan(5);
   });
 
-  test("a restarted reader resumes at its offsets, with any number of files", async () => {
+  test("a killed heartbeat log reader restarts and resumes each file at its last offset, even with 900 files", async () => {
     // Exceeds the size limit of a single program argument.
     const many = Array.from({ length: 900 }, (_, i) => `ticks.gvfx-worker.host_${i}_${"x".repeat(120)}.log`);
     const crowd = join(folder, "alloc", "a-2", "alloc", "data");
@@ -103,7 +103,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     rmSync(crowd, { recursive: true });
   });
 
-  test("reports an unreadable node, because it is unknown what ran there", async () => {
+  test("waiting for the heartbeat log reader fails, naming the node, if that node's logs cannot be read", async () => {
     reader = new HeartbeatTickReader({
       engine: new DockerClient([shim]),
       nodes: [{ ...node, name: "server-2" }],

@@ -50,7 +50,7 @@ describeUnless(missing, "access on the tailnet", () => {
     expect(seen.filter(({ from, reached }) => from === "guest" && reached)).toEqual([]);
   });
 
-  test("no member has a route to the host, for a denied tailnet address or for the internet", async () => {
+  test("no lab container can route an unassigned tailnet address, or internet traffic, out through the Docker host", async () => {
     const { output } = await run("docker", ["ps", "--filter", `network=${lab.network.name}`, "--format", "{{.Names}}"]);
     const members = output
       .trim()
@@ -69,7 +69,7 @@ describeUnless(missing, "access on the tailnet", () => {
     }
   });
 
-  test("detects a rule that an operator adds by hand", async () => {
+  test("gvfx drill access detects a grant that an operator added to the tailnet policy by hand", async () => {
     await editPolicy(`.grants += [{ src: ["trader@lab.internal"], dst: ["tag:gvfx-db"], ip: ["tcp:5432"] }]`);
     try {
       const wrong = (await drillAccess()).filter(({ granted, reached }) => granted !== reached);
@@ -79,7 +79,7 @@ describeUnless(missing, "access on the tailnet", () => {
     }
   });
 
-  test("foundation's auth key enrolled the witness, and enrolls no other device", async () => {
+  test("the foundation stack's Tailscale auth key enrolled the witness node, and cannot be reused for another device", async () => {
     const { folder } = environment.backend as { folder: string };
     const { resources } = JSON.parse(readFileSync(join(folder, "foundation.tfstate"), "utf8")) as {
       resources: { type: string; instances: { attributes: { key: string } }[] }[];

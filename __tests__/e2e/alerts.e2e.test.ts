@@ -98,7 +98,7 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     await expectAlert(since, 240, /^critical Stale feeds/);
   });
 
-  check("the kill switch, a failed order and failed requests page", 4, async () => {
+  check("the trading kill switch, a failed order and failing API requests each send a critical alert", 4, async () => {
     const began = new Date();
     await requestApi("/agent/config", "PUT", { kill_switch: true, kill_switch_reason: "a test" });
     await requestApp(
@@ -117,51 +117,61 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     }
   });
 
-  check("failing triggers page, and roll back only once legacy responds and Consul permits it", 8, async () => {
-    const began = new Date();
-    const jobs = [JOBS.api, JOBS.frontend, JOBS.rlService];
-    await gvfxLab("break", "pause", "legacy");
-    try {
-      const payload = { job_type: "alerts", status: "pending", created_at: "2020-01-01T00:00:00Z" };
-      for (let n = 0; n < 6; n++) await writeRetryQueue({ action: "insert", payload });
-      await expectAlert(began, 90, /^critical unresolvedConvexWriteFailures is fail/);
-      await expectAlert(began, 90, /^warning The guardian does not roll back, because legacy's API is down/);
-      for (const job of jobs) await setJobStopped(job, true);
-      for (const text of [
-        "apiErrorRatio is fail",
-        "rlErrorRatio is fail",
-        "API is down",
-        "frontend is down",
-        "RL service is down",
-      ])
-        await expectAlert(began, 210, new RegExp(`^critical .*${text}`));
-      expect((await requestConsul(`/v1/kv/${traffic}?raw`)).text).toBe("nomad");
-    } finally {
-      await gvfxLab("heal");
-      for (const job of jobs) await setJobStopped(job, false);
-    }
-    await expectAlert(began, 300, /^critical The guardian's rollback failed.*answered 403/);
-    // Grant the two keys, as a deploy of foundation does in this mode.
-    const policy = JSON.parse((await requestConsul(`/v1/acl/policy/name/nomad-${namespace}-${JOBS.guardian}`)).text);
-    const setRules = (Rules: string) =>
-      requestConsul(`/v1/acl/policy/${policy.ID}`, { method: "PUT", body: JSON.stringify({ ...policy, Rules }) });
-    await setRules(policy.Rules.replace(new RegExp(`("(?:${traffic}|${workerOwner})"[^"]*)"read"`, "g"), '$1"write"'));
-    try {
-      await expectAlert(began, 360, /^critical .* was moved from nomad to nobody/);
-      await expectAlert(began, 360, /^critical .* was moved from nomad to legacy/);
-    } finally {
-      await setRules(policy.Rules);
-    }
-  });
-
-  check("pages that a replaced Prometheus no longer sends are resolved", 28, async () => {
-    await restoreLab();
-    // ConnectionsUsedUp is absent after five minutes, and its resolution waits another 15.
-    await eventually(1_380, async () => {
-      const changes = (await readAlerts(since)).flatMap(({ change, pages = [] }) =>
-        pages.filter(({ id }) => /^measured:(Disk|Certificate|Connections)/.test(id)).map(({ id }) => [id, change]),
+  check(
+    "failing rollback triggers send critical alerts; the guardian job rolls back only once legacy is up and its Consul ACL allows it",
+    8,
+    async () => {
+      const began = new Date();
+      const jobs = [JOBS.api, JOBS.frontend, JOBS.rlService];
+      await gvfxLab("break", "pause", "legacy");
+      try {
+        const payload = { job_type: "alerts", status: "pending", created_at: "2020-01-01T00:00:00Z" };
+        for (let n = 0; n < 6; n++) await writeRetryQueue({ action: "insert", payload });
+        await expectAlert(began, 90, /^critical unresolvedConvexWriteFailures is fail/);
+        await expectAlert(began, 90, /^warning The guardian does not roll back, because legacy's API is down/);
+        for (const job of jobs) await setJobStopped(job, true);
+        for (const text of [
+          "apiErrorRatio is fail",
+          "rlErrorRatio is fail",
+          "API is down",
+          "frontend is down",
+          "RL service is down",
+        ])
+          await expectAlert(began, 210, new RegExp(`^critical .*${text}`));
+        expect((await requestConsul(`/v1/kv/${traffic}?raw`)).text).toBe("nomad");
+      } finally {
+        await gvfxLab("heal");
+        for (const job of jobs) await setJobStopped(job, false);
+      }
+      await expectAlert(began, 300, /^critical The guardian's rollback failed.*answered 403/);
+      // Grant the two keys, as a deploy of foundation does in this mode.
+      const policy = JSON.parse((await requestConsul(`/v1/acl/policy/name/nomad-${namespace}-${JOBS.guardian}`)).text);
+      const setRules = (Rules: string) =>
+        requestConsul(`/v1/acl/policy/${policy.ID}`, { method: "PUT", body: JSON.stringify({ ...policy, Rules }) });
+      await setRules(
+        policy.Rules.replace(new RegExp(`("(?:${traffic}|${workerOwner})"[^"]*)"read"`, "g"), '$1"write"'),
       );
-      expect(new Set(Object.values(Object.fromEntries(changes)))).toEqual(new Set(["resolved"]));
-    });
-  });
+      try {
+        await expectAlert(began, 360, /^critical .* was moved from nomad to nobody/);
+        await expectAlert(began, 360, /^critical .* was moved from nomad to legacy/);
+      } finally {
+        await setRules(policy.Rules);
+      }
+    },
+  );
+
+  check(
+    "after Prometheus is redeployed with its normal rules, the alerts that it no longer fires are resolved",
+    28,
+    async () => {
+      await restoreLab();
+      // ConnectionsUsedUp is absent after five minutes, and its resolution waits another 15.
+      await eventually(1_380, async () => {
+        const changes = (await readAlerts(since)).flatMap(({ change, pages = [] }) =>
+          pages.filter(({ id }) => /^measured:(Disk|Certificate|Connections)/.test(id)).map(({ id }) => [id, change]),
+        );
+        expect(new Set(Object.values(Object.fromEntries(changes)))).toEqual(new Set(["resolved"]));
+      });
+    },
+  );
 });

@@ -39,7 +39,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     if (!process.env.GVFX_E2E_KEEP) await removeS3();
   });
 
-  step("a lab backs up to an S3 server outside it", 20, async () => {
+  step("setup: the lab starts, with its backups going to an external S3 server", 20, async () => {
     await startLabWithS3();
     await new Operator(REBUILT).run(`${GVFX} deploy data-plane --alone`);
     await awaitStream();
@@ -85,13 +85,17 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     await operator.runAll(replace.checkCommands);
   });
 
-  step("S3 restores every table, and the file that was stored with one node left", 12, async () => {
-    const operator = await openShell();
-    await operator.act(data);
-    await operator.runAll(data.checkCommands);
-    await expectRestored(fingerprint);
-    expect(await readFile(file.storageId)).toBe(file.content);
-  });
+  step(
+    "a restore from S3 recovers every table, and the file that was stored while only one app node was left",
+    12,
+    async () => {
+      const operator = await openShell();
+      await operator.act(data);
+      await operator.runAll(data.checkCommands);
+      await expectRestored(fingerprint);
+      expect(await readFile(file.storageId)).toBe(file.content);
+    },
+  );
 
   step("the app runs, and nothing trades until the operator resumes trading", 12, async () => {
     const operator = await openShell();
@@ -107,7 +111,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     expect(await runsSince(since)).toEqual([]);
   });
 
-  step("trading, the stream and off-site backups resume", 10, async () => {
+  step("after the runbook's last steps, trading, WAL streaming and off-site backups run again", 10, async () => {
     const operator = await openShell();
     const folder = mkdtempSync(join(tmpdir(), "gvfx-kit-"));
     try {

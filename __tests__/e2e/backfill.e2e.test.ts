@@ -32,7 +32,7 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
   }, 60_000);
   afterAll(async () => void (await requestConsul(TRAFFIC, { method: "PUT", body: traffic })));
 
-  test("six crypto pairs and gold are backfilled by bounded calls", async () => {
+  test("gvfx data backfill reports every configured crypto and gold pair as covered", async () => {
     const { backfill } = await json<{
       backfill: readonly { readonly pair: string; readonly outcome: string; readonly calls: number }[];
     }>("backfill", "--gold", "--fresh");
@@ -40,7 +40,7 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
     expect(backfill.map(({ pair }) => pair).sort()).toEqual([...PAIRS].sort());
   }, 420_000);
 
-  test("every pair has every feed, with counts, oldest, newest and gaps", async () => {
+  test("gvfx data coverage passes, and finds rows in every market data feed of every pair", async () => {
     const report = await json<CoverageReport>("coverage", "--gold", "--wait", "4m");
     expect(
       report.cells.flatMap(({ pair, feed, reasons }) => reasons.map((reason) => `${pair} ${feed}: ${reason}`)),

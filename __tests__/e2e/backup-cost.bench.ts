@@ -45,7 +45,7 @@ describeUnless(labMissing(), "backup cost", () => {
   beforeAll(() => requestConsul(`/v1/kv/${kvPaths(namespace).workerOwner}`, { method: "PUT", body: "nobody" }));
 
   for (const gigabytes of SIZES_GB) {
-    step(`${gigabytes} GB: load, and take a base backup`, 90, () => growData(gigabytes * 1e9));
+    step(`${gigabytes} GB: grow the data to this size, and take a base backup`, 90, () => growData(gigabytes * 1e9));
 
     step(`${gigabytes} GB: measure the time to restore and to list the backups`, 60, async () => {
       const report = JSON.parse((await gvfxData(["restore", "--rehearse", "--json"])).output) as RestoreReport;

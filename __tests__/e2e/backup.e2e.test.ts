@@ -88,7 +88,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     await eventually(120, async () => void (await gvfxLab("status")));
   }, 300_000);
 
-  test("Convex may delete an object, but not its versions", async () => {
+  test("Convex's object store credentials can delete an object, but cannot delete its earlier versions", async () => {
     const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = await secret("data/objectstore-convex");
     const store = new AwsClient({
       accessKeyId: AWS_ACCESS_KEY_ID,
@@ -129,7 +129,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
   });
 
   test(
-    "a run stores everything, including cluster snapshots and just-deleted objects, and writes its status for the guardian",
+    "a backup includes the Nomad, Consul and Vault snapshots and just-deleted objects, and its age appears in the guardian job's metrics",
     async () => {
       const written = await baseBackup();
       expect(written.warning).toBeUndefined();
@@ -166,7 +166,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     A_BACKUP * 2_000,
   );
 
-  test("a rehearsal verifies the newest backup, and leaves no files behind", async () => {
+  test("a restore rehearsal verifies the newest backup, and leaves no temporary files on the backup node", async () => {
     const report = await json<RestoreReport>(["restore", "--rehearse"]);
     process.stderr.write(
       `rehearsal: recovery point ${report.recoveryPointAgeSeconds} s old, recovery time ${report.recoverySeconds} s\n`,
@@ -181,7 +181,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     ).toBe("0");
   }, 300_000);
 
-  test("rows and a file are deleted by mistake, and a restore in place brings back every row and every hash", async () => {
+  test("after rows and a file are deleted by mistake, an in-place restore brings them back, and the tables' checksums match the originals", async () => {
     const [trades, before] = [await countTrades(), await json<Fingerprint>(["fingerprint"])];
     expect(trades).toBeGreaterThan(0);
     const gone = await query<{ data: readonly { readonly id: string }[] }>("data:query", {

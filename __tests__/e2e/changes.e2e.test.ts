@@ -111,7 +111,7 @@ describeUnless(labMissing(), "changes", () => {
     process.chdir(CHECKOUT);
   });
 
-  step("lab: legacy runs the worker", 20, async () => {
+  step("setup: the lab starts healthy, with the worker running on the legacy host", 20, async () => {
     rmSync(movesFolder(environment.name), { recursive: true, force: true });
     await gvfx("lab up --owner legacy");
     await awaitHealthy();
@@ -145,24 +145,28 @@ describeUnless(labMissing(), "changes", () => {
     );
   });
 
-  step("undo: after an archiving move, legacy returns to its own data", 15, async () => {
-    useArchive();
-    const readLegacy = async () => [
-      (await onLegacy("grep -E '^(CONVEX|TIMESCALE)_URL=' backend/.env")).output,
-      await readRows("bingx_tickers", connectToConvex("legacy").access.address),
-    ];
-    const before = await readLegacy();
-    expect(await gvfx("data move --resume")).toContain("XAUTUSDT long 2");
-    expect(await readLegacy()).not.toEqual(before);
-    await gvfx("data move undo --give-up-new-writes");
-    expect(await readLegacy()).toEqual(before);
-    expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
-    expect(await requestApp("SHOW max_wal_size")).toEqual(["1GB"]);
-    await expectHaltAndResume();
-  });
+  step(
+    "undoing a data move that archived the market data points the legacy app back at its own, unchanged data",
+    15,
+    async () => {
+      useArchive();
+      const readLegacy = async () => [
+        (await onLegacy("grep -E '^(CONVEX|TIMESCALE)_URL=' backend/.env")).output,
+        await readRows("bingx_tickers", connectToConvex("legacy").access.address),
+      ];
+      const before = await readLegacy();
+      expect(await gvfx("data move --resume")).toContain("XAUTUSDT long 2");
+      expect(await readLegacy()).not.toEqual(before);
+      await gvfx("data move undo --give-up-new-writes");
+      expect(await readLegacy()).toEqual(before);
+      expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
+      expect(await requestApp("SHOW max_wal_size")).toEqual(["1GB"]);
+      await expectHaltAndResume();
+    },
+  );
 
   step(
-    "data move: suspended and overtaken by a newer operation, it stops after its import, and can be resumed",
+    "a data move that is suspended while a newer command runs stops after its import when it wakes, and --resume completes it",
     15,
     async () => {
       await expectOvertaken(
@@ -173,40 +177,48 @@ describeUnless(labMissing(), "changes", () => {
     },
   );
 
-  check("archive: both nodes keep a copy, and a table can be loaded from it only once", 15, async () => {
-    const operator = new Operator(useArchive());
-    expect([await readRows("bingx_tickers"), await requestApp("SHOW max_wal_size; SHOW wal_compression")]).toEqual([
-      [],
-      ["1GB", "lz4"],
-    ]);
-    const { archive } = JSON.parse(await readKey(`${kvPaths(namespace).evidence}/data-move.record`));
-    expect(archive.copies).toHaveLength(2);
-    const values = { ARCHIVE: ".gvfx/lab/archive.zip", bingx_candles: "bingx_tickers" };
-    await run("docker", ["cp", `gvfx-lab-${archive.copies[1]}`, values.ARCHIVE]);
-    const access = shellBlock(operator.section(GUIDE, "Read Convex's data")).replace("http://CONVEX_ADDRESS", CONVEX);
-    const load = `export CI=1; ${access}${shellBlock(operator.section("docs/guides/data-move.md", "Load an archived table"))}`;
-    expect(await operator.run(load, { values })).toContain("coverage_pct");
-    await operator.run(load, { values, accept: [1] });
-    for (const path of ["table.zip", "bingx_tickers"]) rmSync(path, { recursive: true, force: true });
-    const rows = await readRows("bingx_tickers", connectToConvex("legacy").access.address);
-    expect(rows).not.toEqual([]);
-    expect(await readRows("bingx_tickers")).toEqual(rows);
-  });
-
-  step("guide: its commands add a setting, a secret and a job, and open psql", 15, async () => {
-    const operator = new Operator(useGuideExample());
-    const [grant, put, deploy, print] = stepsIn(operator.section(GUIDE, "Add a setting, a secret or a job"));
-    await operator.follow(grant);
-    await operator.run(`printf first | ${commandsIn(put)[0]} --file -`);
-    await operator.follow(deploy);
-    expect(await operator.follow(print)).toMatch(/^30$/m);
-    expect(
-      await operator.run(`${commandsIn(operator.section(GUIDE, "Open psql"))[0]} -P pager=off -c '\\dt'`),
-    ).toContain("bingx_candles");
-  });
+  check(
+    "both nodes keep a copy of the data move's market data archive, and loading a table from it works once and fails the second time",
+    15,
+    async () => {
+      const operator = new Operator(useArchive());
+      expect([await readRows("bingx_tickers"), await requestApp("SHOW max_wal_size; SHOW wal_compression")]).toEqual([
+        [],
+        ["1GB", "lz4"],
+      ]);
+      const { archive } = JSON.parse(await readKey(`${kvPaths(namespace).evidence}/data-move.record`));
+      expect(archive.copies).toHaveLength(2);
+      const values = { ARCHIVE: ".gvfx/lab/archive.zip", bingx_candles: "bingx_tickers" };
+      await run("docker", ["cp", `gvfx-lab-${archive.copies[1]}`, values.ARCHIVE]);
+      const access = shellBlock(operator.section(GUIDE, "Read Convex's data")).replace("http://CONVEX_ADDRESS", CONVEX);
+      const load = `export CI=1; ${access}${shellBlock(operator.section("docs/guides/data-move.md", "Load an archived table"))}`;
+      expect(await operator.run(load, { values })).toContain("coverage_pct");
+      await operator.run(load, { values, accept: [1] });
+      for (const path of ["table.zip", "bingx_tickers"]) rmSync(path, { recursive: true, force: true });
+      const rows = await readRows("bingx_tickers", connectToConvex("legacy").access.address);
+      expect(rows).not.toEqual([]);
+      expect(await readRows("bingx_tickers")).toEqual(rows);
+    },
+  );
 
   step(
-    "cutover: suspended while it watches the rollback triggers and overtaken by a newer operation, it can be resumed",
+    "the commands in the guide to changing the app add a setting, a secret and a job, and open psql",
+    15,
+    async () => {
+      const operator = new Operator(useGuideExample());
+      const [grant, put, deploy, print] = stepsIn(operator.section(GUIDE, "Add a setting, a secret or a job"));
+      await operator.follow(grant);
+      await operator.run(`printf first | ${commandsIn(put)[0]} --file -`);
+      await operator.follow(deploy);
+      expect(await operator.follow(print)).toMatch(/^30$/m);
+      expect(
+        await operator.run(`${commandsIn(operator.section(GUIDE, "Open psql"))[0]} -P pager=off -c '\\dt'`),
+      ).toContain("bingx_candles");
+    },
+  );
+
+  step(
+    "a cutover that is suspended while watching for rollback triggers stops if a newer command ran meanwhile, and a rerun completes it",
     20,
     async () => {
       const selector = useGuideExample();
@@ -218,16 +230,20 @@ describeUnless(labMissing(), "changes", () => {
     },
   );
 
-  check("declared job: runs with its secret and setting, and its failure sends an alert", 5, async () => {
-    await startRun();
-    expect(await inRun("printenv", SECRET, "SIGNAL_MAX_AGE_MIN")).toBe("first\n30");
-    const since = new Date();
-    await signalScript("KILL");
-    await expectAlert(since, 120, new RegExp(`^warning a run of ${JOB} on \\S+ was killed`));
-  });
+  check(
+    "a job declared in the environment file runs with its secret and setting, and sends an alert when it is killed",
+    5,
+    async () => {
+      await startRun();
+      expect(await inRun("printenv", SECRET, "SIGNAL_MAX_AGE_MIN")).toBe("first\n30");
+      const since = new Date();
+      await signalScript("KILL");
+      await expectAlert(since, 120, new RegExp(`^warning a run of ${JOB} on \\S+ was killed`));
+    },
+  );
 
   check(
-    "secret rotation: a suspended one yields to a newer one, whose value reaches the API and the job's next run",
+    "a suspended secret rotation does not overwrite a newer one, whose value reaches the API and the next run of a periodic job",
     10,
     async () => {
       const command = `secrets rotate ${SECRET} --file -`;
@@ -248,7 +264,7 @@ describeUnless(labMissing(), "changes", () => {
   );
 
   check(
-    "restore: blocks a newer deploy, and keeps the declared job and its run stopped until --start",
+    "an in-place restore blocks a concurrent deploy, and keeps a user-declared job stopped until gvfx data restore --start",
     15,
     async () => {
       const isStopped = async () => (await nomadJson<{ Stop: boolean }>(`/v1/job/${JOB}?namespace=${namespace}`)).Stop;
@@ -280,7 +296,7 @@ describeUnless(labMissing(), "changes", () => {
   });
 
   check(
-    "release: suspended while it watches the error rate, it yields to a newer release, which keeps serving",
+    "a release that is suspended while watching the error rate stops if a newer release ran meanwhile, and the newer one stays deployed",
     20,
     async () => {
       const app = new AppRepository();

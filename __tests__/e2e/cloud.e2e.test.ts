@@ -148,7 +148,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
   });
   afterAll(() => cloud.stop());
 
-  test("the policy is merged into the operator's own, which loses nothing", () => {
+  test("the platform's tailnet policy is merged into the operator's existing policy, whose rules are all kept", () => {
     const policy = JSON.parse(cloud.tailnet.policy) as Record<string, unknown>;
     const ours = renderedPolicy(tailnetPolicy(environment));
     expect(policy.grants).toEqual([{ src: ["autogroup:member"], dst: ["tag:nas"], ip: ["tcp:443"] }, ...ours.grants]);
@@ -178,7 +178,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     ]);
   });
 
-  test("split DNS sends consul to both nodes, and keeps the operator's own domain", () => {
+  test("split DNS sends the consul domain to both app nodes, and keeps the operator's existing DNS entry", () => {
     expect(cloud.tailnet.splitDns).toEqual({
       ...OPERATORS_DNS,
       consul: environment.nodes.map((node) => node.tailnetAddress),
@@ -193,7 +193,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     expect(cloud.vultr.instances[0].firewall_group_id).toBe(cloud.vultr.firewalls[0].id);
   });
 
-  test("the witness matches the environment, and its user data is cloud-init with the pinned host key", async () => {
+  test("the witness VM has the configured plan and region, and its cloud-init user data contains the pinned SSH host key", async () => {
     expect(cloud.vultr.instances).toMatchObject([
       {
         hostname: "witness",
@@ -230,13 +230,13 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     ).toThrow(/invalid key/);
   });
 
-  test("the second plan is empty, and a used key replaces nothing", async () => {
+  test("a plan after the apply is empty, although the single-use Tailscale auth key has been consumed", async () => {
     const { status, output } = await plan();
     expect([status, status === 0 ? "" : output]).toEqual([0, ""]);
     said += output;
   });
 
-  test("an earlier release's witness keeps its address, and plans warn until the exchange knows the reserved one", async () => {
+  test("a witness VM from an earlier release keeps its public IP, and plans warn while the new reserved IP is not in egress.addresses", async () => {
     expect(cloud.vultr.instances).toMatchObject([{ main_ip: "192.0.2.10" }]);
     expect((await folder.outputs())["witness-public-address"]).toBe(RESERVED_ADDRESS);
     expect(words((await plan()).output)).toContain(`${RESERVED_ADDRESS} is not in egress.addresses`);
@@ -259,7 +259,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     let undo: () => void = () => undefined;
     afterEach(() => undo());
 
-    test("a rule opened to TCP is drift, and is recreated correctly", async () => {
+    test("a firewall rule that was changed outside Terraform to allow TCP is planned for replacement with the original UDP rule", async () => {
       const [{ rules }] = cloud.vultr.firewalls;
       const [rule] = rules;
       const before = { ...rule };
@@ -288,14 +288,14 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       );
     });
 
-    test("a deleted rule is drift", async () => {
+    test("a firewall rule that was deleted outside Terraform is planned to be created again", async () => {
       const [{ rules }] = cloud.vultr.firewalls;
       const [rule] = rules.splice(0, 1);
       undo = () => rules.unshift(rule);
       expect(words((await plan()).output)).toContain("Plan: 1 to add, 0 to change, 0 to destroy.");
     });
 
-    test("tags removed from a node are drift", async () => {
+    test("Tailscale tags that were removed from a node show up as a change in the plan", async () => {
       const [node] = cloud.tailnet.devices;
       const { tags } = node;
       undo = () => void (node.tags = tags);
@@ -305,7 +305,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       expect(words(output)).toContain("Plan: 0 to add, 1 to change, 0 to destroy.");
     });
 
-    test("a grant of the platform that was taken out of the policy is drift; one that opens the nodes is refused", async () => {
+    test("a platform grant removed from the tailnet policy shows up as a change in the plan, and an added allow-all grant fails the plan", async () => {
       const { policy } = cloud.tailnet;
       undo = () => void (cloud.tailnet.policy = policy);
       const parsed = JSON.parse(policy) as { grants: unknown[] };
@@ -327,7 +327,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       expect(cloud.tailnet.devices.at(-1)?.hostname).toMatch(/^witness-20\d{12}$/);
     });
 
-    test("a witness that never joined is recreated too, although its key has expired", async () => {
+    test("a witness VM that never joined the tailnet is recreated by one apply, although its auth key has expired", async () => {
       undo = () => undefined;
       cloud.tailnet.devices.pop();
       await madeAnew("100.64.0.15");
@@ -345,7 +345,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       expect([status, status === 0 ? "" : output]).toEqual([0, ""]);
     }
 
-    test("a key that Vultr does not know is refused, with its response", async () => {
+    test("an invalid Vultr API key fails the plan with Vultr's error message", async () => {
       const key = process.env.VULTR_API_KEY;
       undo = () => void (process.env.VULTR_API_KEY = key);
       process.env.VULTR_API_KEY = "another";
@@ -355,7 +355,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     });
   });
 
-  test("destroy leaves nothing at Vultr and no access, and keeps the operator's own settings", async () => {
+  test("terraform destroy removes all Vultr resources and the platform's Tailscale keys and tags, and keeps the operator's own settings", async () => {
     const { policy } = cloud.tailnet;
     const destroyed = await terraform("destroy", "-auto-approve", "-input=false");
     expect(destroyed.status === 0 ? "" : destroyed.output).toBe("");

@@ -174,7 +174,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
   }, 480_000);
 
   test(
-    "legacy to Nomad, back, and again, under load: no request fails, no write is lost, and one worker runs",
+    "during a cutover to Nomad, a rollback and a second cutover under load, no request fails, no write is lost and workers never overlap",
     async () => {
       const under = await load();
       const [since, began] = [new Date(), Date.now()];
@@ -209,11 +209,11 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
     3 * A_WAY_MS,
   );
 
-  test(`the rehearsal has no ingestion gap above ${INGESTION_GAP_GOAL_MS} ms`, () =>
+  test(`during the cutover, rollback and second cutover, market data ingestion never pauses for more than ${INGESTION_GAP_GOAL_MS} ms`, () =>
     expect(rehearsal?.longGaps).toEqual([]));
 
   test(
-    "the rollback, killed in each of its steps, reaches the same result when the command is repeated",
+    "a rollback that is killed once in each step and rerun still completes, without failed requests or overlapping workers",
     async () => {
       const [since, under] = [new Date(), await load()];
       let killed: string[];
@@ -235,7 +235,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
   );
 
   test(
-    "the cutover to Nomad, killed in each of its steps, reaches the same result when the command is repeated",
+    "a cutover to Nomad that is killed once in each step and rerun still completes, without failed requests or overlapping workers",
     async () => {
       const [since, under] = [new Date(), await load()];
       let killed: string[];

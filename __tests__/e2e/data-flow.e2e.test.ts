@@ -33,7 +33,7 @@ const GATEWAY = "http://127.0.0.1:18787";
 const trades = async (): Promise<number> => Number((await requestApp("SELECT count(*) FROM bingx_trades"))[0]);
 
 describeUnless(labMissing(), "ingestion and orders", () => {
-  test("all pairs are in all feeds, Gold-USDT as XAUTUSDT", async () => {
+  test("every market data table has rows for every configured pair, with Gold-USDT stored as XAUTUSDT", async () => {
     const pairs = [...environment.markets.gold, ...environment.markets.crypto]
       .filter((pair) => pair !== "Gold-USDT")
       .sort();
@@ -44,7 +44,7 @@ describeUnless(labMissing(), "ingestion and orders", () => {
     });
   }, 90_000);
 
-  test("one worker: no run overlaps another of its feed, none is written twice, and nothing is missing for long", async () => {
+  test("a single worker does all ingestion: runs of a feed never overlap, none is recorded twice, and no gap exceeds 5 s", async () => {
     const since = new Date();
     await new Promise((done) => setTimeout(done, 35_000));
     const runs = await runsSince(since);

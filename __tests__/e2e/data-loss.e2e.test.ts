@@ -37,7 +37,7 @@ function expectLittleLost(writer: ConvexWriter, restoredRows: number): void {
 }
 
 describeUnless(labMissing(), "the data node is killed under writes", () => {
-  step(`the data is grown to ${GIGABYTES} GB`, 15 + 45 * GIGABYTES, () => growData(GIGABYTES * 1e9));
+  step(`setup: the stored data is grown to ${GIGABYTES} GB`, 15 + 45 * GIGABYTES, () => growData(GIGABYTES * 1e9));
 
   for (const kill of [1, 2, 3, 4])
     step(
@@ -62,17 +62,21 @@ describeUnless(labMissing(), "the data node is killed under writes", () => {
       },
     );
 
-  step("kill 5: the runbook brings the API back on the other node, with the rows and their files", 20, async () => {
-    await eventually(300, async () => void (await gvfxLab("status")));
-    const writer = await startWriting();
-    const recovered = await loseDataNodeAndRecover({ afterKill: async () => void (await writer.stop()) });
-    const { convexUrl } = recovered;
-    expect(convexUrl).toBe(convexOn("server-2"));
-    const args = { table: writer.table, filters: [], select: ["number"] };
-    const { data } = await callConvex<{ data: { number: number }[] }>("query", "data:query", args, convexUrl);
-    expect(data.map(({ number }) => number).sort((a, b) => a - b)).toEqual(data.map((_, index) => index));
-    expectLittleLost(writer, data.length);
-    for (const { file } of writer.acknowledged.slice(0, data.length))
-      if (file) expect(await readFile(file.storageId, convexUrl)).toBe(file.content);
-  });
+  step(
+    "after the fifth, permanent kill, the recovery runbook brings the API back on the other node, with the rows and their files",
+    20,
+    async () => {
+      await eventually(300, async () => void (await gvfxLab("status")));
+      const writer = await startWriting();
+      const recovered = await loseDataNodeAndRecover({ afterKill: async () => void (await writer.stop()) });
+      const { convexUrl } = recovered;
+      expect(convexUrl).toBe(convexOn("server-2"));
+      const args = { table: writer.table, filters: [], select: ["number"] };
+      const { data } = await callConvex<{ data: { number: number }[] }>("query", "data:query", args, convexUrl);
+      expect(data.map(({ number }) => number).sort((a, b) => a - b)).toEqual(data.map((_, index) => index));
+      expectLittleLost(writer, data.length);
+      for (const { file } of writer.acknowledged.slice(0, data.length))
+        if (file) expect(await readFile(file.storageId, convexUrl)).toBe(file.content);
+    },
+  );
 });

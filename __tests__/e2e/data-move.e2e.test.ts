@@ -116,7 +116,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     if (undone && undone.status !== 0) throw new Error(`the data move was not undone:\n${undone.said}`);
   }, 480_000);
 
-  test("each side's admin key is generated, accepted, and printed only on request", async () => {
+  test("gvfx data admin-key succeeds for the platform's and the legacy Convex without printing the key", async () => {
     for (const args of [["--store"], ["--side", "legacy"]]) {
       const { said } = await gvfxData(["admin-key", ...args]);
       expect(said).not.toMatch(/\|01[0-9a-f]{40}/);
@@ -137,7 +137,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     expect(ofOurs(tables).length).toBeGreaterThan(4);
   }, 300_000);
 
-  test("truncated, modified and foreign files are refused before Convex is contacted, and the location is named", async () => {
+  test("a truncated export and a file that is not an export are refused, and the error names the file", async () => {
     const cut = join(folder, "cut.zip");
     copyFileSync(set, cut);
     truncateSync(cut, Math.floor(statSync(set).size / 2));
@@ -148,7 +148,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     expect(none.said).toMatch(/package\.json/);
   }, 120_000);
 
-  test("a non-empty target is refused without the explicit flag", async () => {
+  test("an import into a non-empty Convex is refused without --replace-everything", async () => {
     const refused = await gvfxData(["import", set, "--to", "nomad"], [1]);
     expect(refused.said).toMatch(/--replace-everything/);
   }, 120_000);
@@ -184,7 +184,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     DATA_MOVE_TIMEOUT_MS,
   );
 
-  test("the moved data matches byte for byte, and moves back the same way", async () => {
+  test("the data in the platform's Convex matches the original exactly, and still matches after it is imported back into the legacy Convex", async () => {
     const there = join(folder, "there.zip");
     await gvfxData(["export", "--from", "nomad", "--out", there]);
     const { tables } = await json<{ tables: TableDiff[] }>(["diff", set, there], [0, 1]);
@@ -203,7 +203,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     await gvfxData(["import", join(MOVES, move, "legacy.zip"), "--to", "legacy", "--replace-everything"]);
   }, 300_000);
 
-  test("an undo returns the import's disk space", async () => {
+  test("undoing the move frees the Postgres disk space that the imported data used", async () => {
     const database = convexDatabase(environment.dataPlane.convexInstance);
     const size = async () => Number((await requestApp(`SELECT pg_database_size('${database}')`))[0]);
     const before = await size();

@@ -53,7 +53,7 @@ describeUnless(labMissing(), "the diff of a deployed lab", () => {
     expect(status).toBe(2);
   }, 120_000);
 
-  test("takes little longer than the plan that it describes", async () => {
+  test("gvfx diff takes at most 2.2 times as long as a bare terraform plan of the same stack", async () => {
     await synthesizeLab();
     await barePlan();
     const shortest = { bare: Infinity, diff: Infinity };

@@ -107,26 +107,34 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     if (declares) await awaitRun();
   });
 
-  step("HEAD takes over the earlier release's open page, repeats it as a reminder, and resolves it", 5, async () => {
-    await setKillSwitch(false);
-    await eventually(90, async () => {
-      const changes = (await readAlerts(pagedAt)).filter(isAboutKillSwitch).map(({ change }) => change);
-      expect(changes).toEqual([undefined, "reminder", "resolved"]);
-    });
-  });
+  step(
+    "after the upgrade, an alert that the earlier release opened is repeated as a reminder and then resolved",
+    5,
+    async () => {
+      await setKillSwitch(false);
+      await eventually(90, async () => {
+        const changes = (await readAlerts(pagedAt)).filter(isAboutKillSwitch).map(({ change }) => change);
+        expect(changes).toEqual([undefined, "reminder", "resolved"]);
+      });
+    },
+  );
 
-  check("nothing is left to deploy, and the lock file is unchanged", 5, async () => {
+  check("after the upgrade, gvfx diff shows no changes, and the image lock file is unchanged", 5, async () => {
     await gvfx("diff");
     expect(readFileSync(join(clone, LOCK_FILE), "utf8")).toBe(lock);
   });
 
   // An earlier double of the app lacks functions that the real app has, and that the preload calls.
-  step("with HEAD's doubles, the lab is healthy and the app works", 20, async () => {
-    await gvfx("lab up");
-    await awaitHealthy();
-    await expectData();
-    await eventually(120, async () => void (await gvfx("smoke")));
-  });
+  step(
+    "after the lab's simulated services are upgraded to HEAD too, the lab is healthy, keeps its data and passes the smoke test",
+    20,
+    async () => {
+      await gvfx("lab up");
+      await awaitHealthy();
+      await expectData();
+      await eventually(120, async () => void (await gvfx("smoke")));
+    },
+  );
 
   check("the earlier release's backup can be restored, and so can the newest recovery point", 15, async () => {
     expect(await readJson(`data restore --snapshot ${backup}`)).toMatchObject({ verdict: "proven", problems: [] });

@@ -88,7 +88,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
     expect(Math.max(...pauses)).toBeLessThan(LONGEST_GAP_S * 1_000);
   };
 
-  test("the worker and the API exit through the witness, and everything else through the node's own route", async () => {
+  test("the worker and the API reach the exchange through the witness as exit node, while other traffic uses the node's own public address", async () => {
     await ordersComeFrom(WITNESS);
     const ask = [
       "bun",
@@ -113,7 +113,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
       nsenter -n -t $pid curl -sf -m 3 -o /dev/null ${url} && echo reached || echo blocked`,
     );
 
-  test("the egress network reaches a published port of its own node under Docker 29's rules", async () => {
+  test("a container on the egress Docker network reaches a published port of its own node under Docker 29's iptables rules", async () => {
     // Docker 29 also translates and accepts traffic from its bridges. These rules make an older engine do the same.
     const port = environment.ports.convex;
     const rules = (verb: string) =>
@@ -128,7 +128,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
     }
   });
 
-  test("deleted rules come back, IPv6 bypasses the exit node, and probes pass a strict reverse path filter", async () => {
+  test("deleted IPv4 and IPv6 egress routing rules are restored, and a probe through the exit node works after rp_filter is set to strict", async () => {
     const rules = () => shell(NODE, "ip -4 rule; ip -6 rule");
     const before = await rules();
     expect(before).toMatch(/5263:.*unreachable/);
@@ -160,7 +160,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
     }
   };
 
-  test("a worker that moves to the other node trades from the same address", async () => {
+  test("a worker that fails over to the other node still sends its orders from the same public IP address", async () => {
     await offDataNode();
     const [{ NodeName: from }] = await running(JOBS.worker);
     await expectOneWorkerDuring(async () => {
@@ -178,13 +178,13 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
     await allWereTaken();
   });
 
-  test("the witness is lost: the next exit node takes its place", async () => {
+  test("when the witness node, the first exit node, is killed, orders continue through the next exit node and none is refused", async () => {
     await gvfxLab("break", "kill", environment.witness.name);
     await ordersComeFrom(EXIT);
     await allWereTaken();
   });
 
-  test("with every exit node lost, the exchange is blocked, while DNS and the node's own egress work", async () => {
+  test("with every exit node down, the app cannot reach the exchange, while DNS and the node's other outbound traffic still work", async () => {
     const namesResolve = async () => {
       await shell(NODE, "grep -q 100.100.100.100 /etc/resolv.conf; getent ahostsv4 gvfx-api.service.consul");
       await shell(NODE, `getent ahostsv4 ${OUTSIDE_NAME}`);
@@ -209,7 +209,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
     expect((await orders()).refusedBySource).toEqual({});
   });
 
-  test("a node with an unlisted egress address hands the worker to the other node", async () => {
+  test("when a node's public egress address is not on the allowlist, the worker moves to the other node and a critical alert is sent", async () => {
     const [{ NodeName: node }] = await running(JOBS.worker);
     const since = new Date();
     // Imitates a manual change that an operator might make while debugging.

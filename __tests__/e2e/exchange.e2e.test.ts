@@ -64,85 +64,110 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
   const began = Date.now();
   afterAll(interruptCommands);
 
-  step("data move: copies legacy's shifted candles to the platform", 30, async () => {
-    rmSync(movesFolder(environment.name), { recursive: true, force: true });
-    await gvfx("lab up --owner legacy");
-    const hole = { from: began - 300 * MINUTE_MS, to: began - 295 * MINUTE_MS };
-    await configureExchange({ latencyMs: 300, exclusiveEndTime: true, candlesFrom: began - 2 * DAY_MS, holes: [hole] });
-    await gvfx("data move");
-    // Gaps that only Nomad's worker fills give status 1.
-    await runCli("data backfill --gold --fresh", { accept: [0, 1] });
-    const [shifted, singleGaps] = await runFaultQueries();
-    expect(shifted).toEqual([expect.stringMatching(/^1m\|[1-9]/)]);
-    expect(singleGaps).not.toEqual([]);
-  });
+  step(
+    "the data move copies the legacy host's faulty candles (time-shifted, with gaps) to the platform",
+    30,
+    async () => {
+      rmSync(movesFolder(environment.name), { recursive: true, force: true });
+      await gvfx("lab up --owner legacy");
+      const hole = { from: began - 300 * MINUTE_MS, to: began - 295 * MINUTE_MS };
+      await configureExchange({
+        latencyMs: 300,
+        exclusiveEndTime: true,
+        candlesFrom: began - 2 * DAY_MS,
+        holes: [hole],
+      });
+      await gvfx("data move");
+      // Gaps that only Nomad's worker fills give status 1.
+      await runCli("data backfill --gold --fresh", { accept: [0, 1] });
+      const [shifted, singleGaps] = await runFaultQueries();
+      expect(shifted).toEqual([expect.stringMatching(/^1m\|[1-9]/)]);
+      expect(singleGaps).not.toEqual([]);
+    },
+  );
 
   step("cutover: runs to completion", 25, async () => {
     await gvfx("cutover run");
     expect((await readCutover()).state).toBe("done");
   });
 
-  check("agent: runs for 15 minutes with the manual's thresholds, and nothing pages", 25, async () => {
-    const thresholds = { bingx_funding: 29_400, bingx_open_interest: 300, bingx_index_price: 300, bingx_trades: 300 };
-    await callApp("PATCH", "/data-sources/config", {
-      sources: Object.entries(thresholds).map(([sourceType, freshnessThresholdSeconds]) => ({
-        pair: PAIR,
-        sourceType,
-        enabled: true,
-        freshnessThresholdSeconds,
-      })),
-    });
-    await awaitFreshFeeds(PAIR);
-    const since = new Date();
-    await startPaperAgent(PAIR);
-    const { updated_at } = await readRun();
-    await pause(15 * MINUTE_MS);
-    expect(await readRun()).toMatchObject({ status: "running", updated_at });
-    expect((await readAlerts(since)).filter(isPage)).toEqual([]);
-    await callApp("POST", `${TRADING_AGENT_API_PATH}/stop`);
-  });
-
-  check("history: the stored candles equal the exchange's, and status shows the repair as complete", 3, async () => {
-    const { wrong, count } = await compareCandles(began - 600 * MINUTE_MS, Date.now() - 7 * MINUTE_MS);
-    expect([wrong, count > 5_000]).toEqual([[], true]);
-    log(await gvfx("status"));
-    expect((await readStatus(0)).marketData).toMatchObject({ value: { repair: { percent: 100 } } });
-    const [shifted, singleGaps] = await runFaultQueries();
-    expect([shifted, singleGaps]).toEqual([[], []]);
-  });
-
-  check("corrections off: shifted candles send one page, and status lists the page until it resolves", 15, async () => {
-    const since = new Date();
-    const isDifference = (alert: ReceivedAlert) => alert.kind === "market-data" && isPage(alert);
-    try {
-      await setCorrections("off");
-      const page = (await awaitAlert(since, 300, isDifference)).find(isDifference)!;
-      log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
-      expect(page.summary).toMatch(/ 1h\b/);
-      expect(JSON.stringify((await readStatus(1)).problems)).toContain("1h");
-    } finally {
-      await setCorrections("on");
-    }
-    await awaitHealthyStatus();
-    expect((await readAlerts(since)).filter(isDifference)).toHaveLength(1);
-  });
-
-  check("exchange ban: a page names the stale feeds, and status lists the page", 20, async () => {
-    const since = new Date();
-    const isStale = (alert: ReceivedAlert) => isPage(alert) && /BTC-USDT/.test(alert.summary);
-    // The worker waits for the announced end, so the ban is not lifted early.
-    const bannedUntil = Date.now() + 7 * MINUTE_MS;
-    await configureExchange({ bannedUntil });
-    const page = (await awaitAlert(since, 420, isStale)).find(isStale)!;
-    log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
-    expect(page.summary).toMatch(/open_interest|trades/);
-    expect(JSON.stringify((await readStatus(1)).pages)).toContain("BTC-USDT");
-    await pause(Math.max(0, bannedUntil - Date.now()));
-    await awaitHealthyStatus();
-  });
+  check(
+    "a paper-trading agent runs for 15 minutes with the documented data freshness thresholds, without a pause or a critical alert",
+    25,
+    async () => {
+      const thresholds = { bingx_funding: 29_400, bingx_open_interest: 300, bingx_index_price: 300, bingx_trades: 300 };
+      await callApp("PATCH", "/data-sources/config", {
+        sources: Object.entries(thresholds).map(([sourceType, freshnessThresholdSeconds]) => ({
+          pair: PAIR,
+          sourceType,
+          enabled: true,
+          freshnessThresholdSeconds,
+        })),
+      });
+      await awaitFreshFeeds(PAIR);
+      const since = new Date();
+      await startPaperAgent(PAIR);
+      const { updated_at } = await readRun();
+      await pause(15 * MINUTE_MS);
+      expect(await readRun()).toMatchObject({ status: "running", updated_at });
+      expect((await readAlerts(since)).filter(isPage)).toEqual([]);
+      await callApp("POST", `${TRADING_AGENT_API_PATH}/stop`);
+    },
+  );
 
   check(
-    "release: one that renames a function that the preload needs fails with that function's name, and is rolled back",
+    "after the cutover, the stored candle history equals the exchange's, and gvfx status shows the candle repair as complete",
+    3,
+    async () => {
+      const { wrong, count } = await compareCandles(began - 600 * MINUTE_MS, Date.now() - 7 * MINUTE_MS);
+      expect([wrong, count > 5_000]).toEqual([[], true]);
+      log(await gvfx("status"));
+      expect((await readStatus(0)).marketData).toMatchObject({ value: { repair: { percent: 100 } } });
+      const [shifted, singleGaps] = await runFaultQueries();
+      expect([shifted, singleGaps]).toEqual([[], []]);
+    },
+  );
+
+  check(
+    "with market data corrections off, time-shifted candles send one critical alert, which gvfx status lists until it resolves",
+    15,
+    async () => {
+      const since = new Date();
+      const isDifference = (alert: ReceivedAlert) => alert.kind === "market-data" && isPage(alert);
+      try {
+        await setCorrections("off");
+        const page = (await awaitAlert(since, 300, isDifference)).find(isDifference)!;
+        log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
+        expect(page.summary).toMatch(/ 1h\b/);
+        expect(JSON.stringify((await readStatus(1)).problems)).toContain("1h");
+      } finally {
+        await setCorrections("on");
+      }
+      await awaitHealthyStatus();
+      expect((await readAlerts(since)).filter(isDifference)).toHaveLength(1);
+    },
+  );
+
+  check(
+    "when the exchange bans the worker, a critical alert names the stale feeds, and gvfx status lists it",
+    20,
+    async () => {
+      const since = new Date();
+      const isStale = (alert: ReceivedAlert) => isPage(alert) && /BTC-USDT/.test(alert.summary);
+      // The worker waits for the announced end, so the ban is not lifted early.
+      const bannedUntil = Date.now() + 7 * MINUTE_MS;
+      await configureExchange({ bannedUntil });
+      const page = (await awaitAlert(since, 420, isStale)).find(isStale)!;
+      log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
+      expect(page.summary).toMatch(/open_interest|trades/);
+      expect(JSON.stringify((await readStatus(1)).pages)).toContain("BTC-USDT");
+      await pause(Math.max(0, bannedUntil - Date.now()));
+      await awaitHealthyStatus();
+    },
+  );
+
+  check(
+    "a release that renames an app function that the platform's preload script needs fails, naming the function, and is rolled back",
     25,
     async () => {
       const app = mkdtempSync(join(tmpdir(), "gvfx-app-"));

@@ -167,15 +167,18 @@ test("the .env file's other settings are listed before anything is deployed, wit
   expectTranscript("deploy", ["--yes", "--dotenv", ".env"], said, steps, "settings that differ");
 });
 
-test.each(WHOLE)("after a failure in %s, running the command again completes the deploy", async (event) => {
-  failAt = event;
-  expect((await deploy()).status).toBe(1);
-  const before = storedValues();
-  failAt = undefined;
-  expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
-  expect(storedValues()).toMatchObject(before);
-  expect(tainted).toEqual(event === "data-plane" ? ["nomad_job.gvfx-backup"] : []);
-});
+test.each(WHOLE)(
+  "after the first deploy fails in its %s step, running the command again completes it",
+  async (event) => {
+    failAt = event;
+    expect((await deploy()).status).toBe(1);
+    const before = storedValues();
+    failAt = undefined;
+    expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
+    expect(storedValues()).toMatchObject(before);
+    expect(tainted).toEqual(event === "data-plane" ? ["nomad_job.gvfx-backup"] : []);
+  },
+);
 
 test("an image that the registry lacks stops the deploy before any change", async () => {
   const { status, errorOutput } = await deploy(undefined, {
@@ -195,7 +198,7 @@ test("the app's images are never pinned from `latest`, even if the registry has 
   expectTranscript("deploy", ["--yes", "--dotenv", ".env"], said, [], "the app's images are not built");
 });
 
-test("an existing pin stays", async () => {
+test("the first deploy keeps an image digest that the lock file already pins, and pins the missing ones", async () => {
   const postgres = { digest: `sha256:${"b".repeat(64)}`, source: "17-bookworm" };
   writeFileSync(LOCK, JSON.stringify({ ...BUILT, postgres }));
   await deploy();
@@ -213,7 +216,7 @@ test.each([
   expect(errorOutput).toContain(field);
 });
 
-test("secrets are prompted for before foundation, and not again once they are stored", async () => {
+test("secrets are prompted for before the foundation stack is applied, and not again once they are stored", async () => {
   const prompt = jest.fn(async () => (expect(events).toEqual([]), ALERT_URL));
   failAt = "app";
   await deploy(["--yes"], { prompt });
@@ -224,7 +227,7 @@ test("secrets are prompted for before foundation, and not again once they are st
   expect(prompt).not.toHaveBeenCalled();
 });
 
-test("the review of foundation comes before its confirmation, and either can stop the deploy", async () => {
+test("the foundation stack's changes are shown before the confirmation prompt; a failed review or a 'no' stops the deploy", async () => {
   const order: string[] = [];
   const ask = async () => (order.push("asked"), "n");
   const write = (text: string): void => void (text === "what the adoption changes" && order.push("reviewed"));
@@ -233,7 +236,7 @@ test("the review of foundation comes before its confirmation, and either can sto
   expect([order, events]).toEqual([["reviewed", "asked"], []]);
 });
 
-test("a disk that is lost before the deploy has ended is not initialized again", async () => {
+test("if the data disk is lost partway through the first deploy, the rerun fails instead of initializing the empty volumes again", async () => {
   failAt = "app";
   await deploy();
   failAt = undefined;
@@ -249,7 +252,7 @@ test("the deploy resumes although an earlier attempt registered Convex before Po
   expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
 });
 
-describe("deploying data-plane by name", () => {
+describe("gvfx deploy data-plane", () => {
   const change = { actions: ["create"], before: null, after: {} };
   const job = { address: "nomad_job.gvfx-postgres", mode: "managed", type: "nomad_job", name: "gvfx-postgres", change };
   const deployNamed = (answer: string) =>
@@ -264,17 +267,17 @@ describe("deploying data-plane by name", () => {
         }) as unknown as Terraform,
     });
 
-  test("permits the first boot once it is confirmed", async () => {
+  test("writes the permit files that let empty volumes be initialized, but only after the operator confirms", async () => {
     expect([(await deployNamed("n")).status, node.permits()]).toEqual([1, []]);
     expect([(await deployNamed("y")).status, node.permits()]).toEqual([0, STATEFUL_JOBS]);
   });
 
-  test("refuses empty volumes after a lost state", async () => {
+  test("refuses to initialize empty volumes when the Terraform state is lost but Nomad shows that the platform has run", async () => {
     node.jobs = ["gvfx-convex"];
     expect([(await deployNamed("y")).status, node.permits(), events]).toEqual([1, [], []]);
   });
 
-  test("succeeds without SSH access, but writes no first-boot permit", async () => {
+  test("succeeds without SSH access to the data node, but writes no permit to initialize its empty volumes", async () => {
     node.onDataNode = () => Promise.reject(new Error("permission denied"));
     expect([(await deployNamed("y")).status, node.permits(), events]).toEqual([0, [], ["data-plane"]]);
   });

@@ -56,7 +56,7 @@ for (const { image, job, ready, interrupt } of SERVERS) {
       return stdout.trim().split("\n");
     }
 
-    test("refuses an empty volume, initializes it once with a permit, and refuses it again when it is lost", () => {
+    test("the start script refuses an empty volume, initializes it once given a permit file, and refuses it again after its data is lost", () => {
       const lose = "rm -rf ./* .minio.sys";
       expect(inContainer(refused, permit(-1), refused, permit(600), serves, lose, refused)).toEqual([
         "exit 78",
@@ -66,7 +66,7 @@ for (const { image, job, ready, interrupt } of SERVERS) {
       ]);
     }, 120_000);
 
-    test("resumes a first boot that was killed", () => {
+    test("the start script completes a volume initialization that was killed midway, and deletes the permit file", () => {
       expect(inContainer(permit(600), interrupt, serves, `ls ${FIRST_BOOT_PERMIT} || echo consumed`)).toEqual([
         "serves",
         "consumed",

@@ -23,7 +23,7 @@ function runGuards(): (number | null)[] {
   return [POSTGRES_VOLUME_GUARD, objectstore].map((guard) => spawnSync("bash", ["-euc", guard], { env }).status);
 }
 
-test("a first boot resumes after the jobs have refused their expired permits", async () => {
+test("after the start scripts reject expired permits to initialize their volumes, the next deploy can issue new permits", async () => {
   for (const job of STATEFUL_JOBS) writeFileSync(join(node.root, job, FIRST_BOOT_PERMIT), "1\n");
   expect(runGuards()).toEqual([78, 78]);
   await expect(permitVolumeInitialization(node.hosts(environment), node)).resolves.toContain(
@@ -31,7 +31,7 @@ test("a first boot resumes after the jobs have refused their expired permits", a
   );
 });
 
-test("no permit stays on a volume with data", () => {
+test("the start script deletes a leftover initialization permit from a volume that already has data", () => {
   node.boot(...STATEFUL_JOBS);
   for (const job of STATEFUL_JOBS) writeFileSync(join(node.root, job, FIRST_BOOT_PERMIT), "9999999999\n");
   expect([runGuards(), node.permits()]).toEqual([[0, 0], []]);

@@ -14,7 +14,7 @@ beforeEach(() => {
 afterEach(() => rmSync(node.root, { recursive: true }));
 const permit = () => permitVolumeInitialization(node.hosts(environment), node);
 
-test("empty volumes of a new environment get a permit, and volumes with data get none", async () => {
+test("a new environment's empty volumes get a permit file that allows their initialization, and volumes with data get none", async () => {
   await permit();
   expect(node.permits()).toEqual(STATEFUL_JOBS);
   node.boot(...STATEFUL_JOBS);
@@ -22,7 +22,7 @@ test("empty volumes of a new environment get a permit, and volumes with data get
   expect(node.permits()).toEqual([]);
 });
 
-test("an interrupted first boot resumes, with a renewed permit", async () => {
+test("after an interrupted first boot, the volume that is still empty gets a renewed permit to initialize", async () => {
   await permit();
   node.jobs = [...STATEFUL_JOBS];
   node.boot("gvfx-objectstore");
@@ -33,7 +33,7 @@ test("an interrupted first boot resumes, with a renewed permit", async () => {
   expect(Number(readFileSync(file, "utf8"))).toBeGreaterThan(Date.now() / 1_000);
 });
 
-test("jobs that cdktf registered, and that refused their volumes, get a permit", async () => {
+test("empty volumes still get a permit to initialize if only the Postgres and object store jobs are registered, as after a direct cdktf deploy", async () => {
   node.jobs = [...STATEFUL_JOBS];
   await permit();
   expect(node.permits()).toEqual(STATEFUL_JOBS);
@@ -44,13 +44,13 @@ test.each<[string, () => unknown]>([
   ["an earlier release's jobs", () => (node.jobs = ["gvfx-postgres", "gvfx-convex"])],
   ["an earlier release's keys", () => node.keys.set(kvPaths(environment.nomad.namespace).workerOwner, "nomad")],
   ["one volume that still has data", () => node.boot("gvfx-postgres")],
-])("an empty volume is refused: %s", async (_, arrange) => {
+])("an empty volume is reported as lost, and gets no permit to initialize, given %s", async (_, arrange) => {
   await arrange();
   await expect(permit()).rejects.toMatchObject({ id: "volume-lost" });
   expect(node.permits()).toEqual([]);
 });
 
-test("a permit that was left behind is not renewed once the platform has run", async () => {
+test("once the platform has run, an empty volume is reported as lost even if it has a leftover permit to initialize", async () => {
   await permit();
   node.jobs = ["gvfx-convex"];
   await expect(permit()).rejects.toMatchObject({ id: "volume-lost" });
@@ -62,14 +62,17 @@ test.each<[string, () => unknown]>([
     "a permit beside the cutover stack's key",
     () => permit().then(() => node.keys.set(kvPaths(environment.nomad.namespace).workerOwner, "legacy")),
   ],
-])("a resumed first deploy still refuses %s", async (_, arrange) => {
-  await arrange();
-  await expect(permitVolumeInitialization(node.hosts(environment), node, { resumed: true })).rejects.toMatchObject({
-    id: "volume-lost",
-  });
-});
+])(
+  "a resumed first deploy still reports the volume as lost, instead of initializing it, given %s",
+  async (_, arrange) => {
+    await arrange();
+    await expect(permitVolumeInitialization(node.hosts(environment), node, { resumed: true })).rejects.toMatchObject({
+      id: "volume-lost",
+    });
+  },
+);
 
-test("no first-boot permit is written when Nomad's jobs or a volume cannot be read", async () => {
+test("no permit to initialize a volume is written when Nomad's job list or a volume cannot be read", async () => {
   node.knownJobs = () => Promise.reject(new Error("no leader"));
   await expect(permit()).rejects.toThrow("no leader");
   rmSync(join(node.root, "gvfx-objectstore"), { recursive: true });

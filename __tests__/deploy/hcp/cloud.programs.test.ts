@@ -59,7 +59,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     await double.close();
   });
 
-  test("a former local state must be moved before anything is recreated", async () => {
+  test("a plan is refused while the stack's state is still in a local file, and is empty after gvfx hcp move-state", async () => {
     await start();
     const local: Environment = { ...env, backend: { kind: "local", folder: "states" } };
     synthesize(local, "one");
@@ -121,7 +121,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
   });
 
   // Terraform polls a run's status every few seconds.
-  test("an agent plans and deploys; a run queued behind an unconfirmed one is reported, and continues once that is discarded", async () => {
+  test("an HCP agent plans and applies; an apply queued behind an unconfirmed run prints a link, and continues once that run is discarded", async () => {
     await start(true);
     synthesize(env, "one");
     const terraform = new Terraform(env);

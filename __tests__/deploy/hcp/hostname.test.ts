@@ -29,11 +29,11 @@ test.each([
   ["tfe.example.com/", "tfe.example.com"],
   ["https://", "app.terraform.io"],
   ["", "app.terraform.io"],
-])("%s is refused, with what to write instead", (hostname, instead) =>
+])("the hostname '%s' is refused, and the error suggests a valid one", (hostname, instead) =>
   expect(problemOf(hostname)).toMatch(new RegExp(`\\n +Fix: hostname: "${instead}"$`)),
 );
 
-test("encodes a host's dots and dashes in its token variable", () => {
+test("the name of the TF_TOKEN_ variable encodes the hostname's dots and dashes, and its value takes precedence over TFE_TOKEN", () => {
   expect(hcpTokenVariableName("tfe.my-org.example.com")).toBe("TF_TOKEN_tfe_my__org_example_com");
   const given = (variables: Record<string, string>) => buildHcpTokenVariables("a.b", variables);
   expect([

@@ -115,7 +115,7 @@ test("foundation's state is shared with the other stacks; run triggers chain fou
   ]);
 });
 
-test("state readers match the remote states in the synthesized stacks", () => {
+test("each workspace shares its state with exactly the stacks that read it through terraform_remote_state", () => {
   const stacks = synthesizeStacks(environment);
   for (const { name, readers } of desiredWorkspaces(environment, backend)) {
     const found = STACK_IDS.filter((stack) =>
@@ -137,7 +137,7 @@ test.each<[Partial<HcpSetupState>, string[]]>([
     { hasLocalStates: true, missingKeys: ["VAULT_TOKEN", "NOMAD_TOKEN"], missingCaFile: "ca.pem" },
     ["hcp move-state", "hcp init", "deploy foundation", "ca", "hcp init"],
   ],
-])("with %j, the remaining steps before the deploy are %j", (state, commands) => {
+])("in the setup state %j, the commands listed as still needed before the deploy are %j", (state, commands) => {
   const done = { hasLocalStates: false, missingKeys: [], missingCaFile: undefined };
   const steps = formatRemainingSteps({ environment: "production", agentPool: "pool", ...done, ...state });
   expect(steps.match(/(?<=gvfx (-- )?)(hcp [\w-]+|deploy( foundation)?|ca|diff)/g)).toEqual([
@@ -191,14 +191,14 @@ test("reverts forbidden manual settings: auto-apply, a run trigger for cutover, 
   ]).toEqual([false, [], [], false]);
 });
 
-test("keeps an existing variable, and names a missing one with its source", async () => {
+test("hcp init keeps a workspace variable that is already set, and for a missing one says where its value comes from", async () => {
   await inits("", ARGS, { ...CREDENTIALS, HCP_APP_NOMAD_TOKEN: undefined });
   workspace("app").variables.push({ key: "NOMAD_TOKEN", value: "given by hand", sensitive: true });
   expect((await init()).status).toBe(0);
   expect(workspace("app").variables).toEqual([{ key: "NOMAD_TOKEN", value: "given by hand", sensitive: true }]);
 });
 
-test("a global, project or workspace variable set supplies missing variables; Terraform variables do not count", async () => {
+test("an environment variable from a global, project or workspace variable set counts as present; a Terraform-category variable does not", async () => {
   await init();
   for (const each of organization.workspaces) each.variables = [];
   const variable = (key: string, category: "env" | "terraform" = "env") => ({
@@ -223,7 +223,7 @@ test("a global, project or workspace variable set supplies missing variables; Te
   expect(organization.workspaces.flatMap(({ variables }) => variables)).toEqual([]);
 });
 
-test("a state that the whole project may read counts as shared; unwanted sharing is revoked", async () => {
+test("project-wide state sharing is kept on a workspace whose state other stacks read, and turned off on one whose state none reads", async () => {
   await init();
   for (const stack of ["foundation", "app"]) workspace(stack).attributes["project-remote-state"] = true;
   workspace("foundation").readers = [];
@@ -234,7 +234,7 @@ test("a state that the whole project may read counts as shared; unwanted sharing
   ]);
 });
 
-test("a refusal shows HCP Terraform's own message, without any value", async () => {
+test("when HCP Terraform rejects a variable, the error shows its message with the variable's value redacted", async () => {
   const client = new HcpClient(double.address, "example-org", double.token);
   await init();
   await expect(
@@ -247,7 +247,7 @@ test.each<[string, ...Parameters<typeof init>]>([
   ["no token", ARGS, { ...CREDENTIALS, TFE_TOKEN: "" }],
   ["a token that is not known", ARGS, { ...CREDENTIALS, TFE_TOKEN: "another" }],
   ["no such agent pool", ["--agent-pool", "nobody"]],
-])("%s: refused, and nothing is changed", async (scene, ...run) => {
+])("hcp init fails and changes nothing in HCP Terraform given: %s", async (scene, ...run) => {
   await inits(scene, ...run);
   expect(double.changes).toEqual([]);
 });

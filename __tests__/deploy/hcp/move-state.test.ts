@@ -111,7 +111,7 @@ test("after an interruption at any request, the same command resumes", async () 
   }
 });
 
-test("after being killed while holding the lock, it recognizes the lock as its own", async () => {
+test("move-state takes over and releases a workspace lock left by its own killed run, and uploads the state", async () => {
   keep("app");
   double.organization.workspace("gvfx-app")!.attributes.locked = true;
   await move();
@@ -121,7 +121,7 @@ test("after being killed while holding the lock, it recognizes the lock as its o
   ]);
 });
 
-test("another user's lock is left alone", async () => {
+test("move-state uploads nothing to a workspace that another user has locked, and keeps the local state file", async () => {
   keep("app");
   Object.assign(double.organization.workspace("gvfx-app")!, { lockedByOther: true }).attributes.locked = true;
   await moves("locked by somebody else");
@@ -131,12 +131,15 @@ test("another user's lock is left alone", async () => {
 test.each([
   ["moved by Terraform's own migration", { lineage: "another", serial: 1 }],
   ["deployed from since", { serial: 9, resources: [] }],
-])("a workspace whose state was %s is left alone, and the file is marked as moved", async (scene, changes) => {
-  await has("app", state(changes));
-  keep("app");
-  await moves(scene);
-  expect([double.states.current("gvfx-app"), readdirSync(STATES)]).toEqual([state(changes), ["app.tfstate.moved"]]);
-});
+])(
+  "if the workspace's state was %s, it is not overwritten, and the local state file is renamed to .moved",
+  async (scene, changes) => {
+    await has("app", state(changes));
+    keep("app");
+    await moves(scene);
+    expect([double.states.current("gvfx-app"), readdirSync(STATES)]).toEqual([state(changes), ["app.tfstate.moved"]]);
+  },
+);
 
 test.each([
   ["another state", () => has("app", state({ lineage: "another", resources: [] }))],
@@ -144,7 +147,7 @@ test.each([
   ["no workspace", () => keep("cutover")],
   ["a deploy under way", () => writeFileSync(join(STATES, ".app.tfstate.lock.info"), "{}")],
   ["half a file", () => keep("app", state().slice(0, 99))],
-])("with %s no stack's state is moved", async (scene, arrange) => {
+])("move-state uploads no stack's state if any one stack has this problem: %s", async (scene, arrange) => {
   keep("foundation");
   keep("app");
   await arrange();
@@ -153,7 +156,7 @@ test.each([
   expect([double.changes, existsSync(join(STATES, "foundation.tfstate"))]).toEqual([[], true]);
 });
 
-test("finds former states where Terraform recorded them, and at a given path", async () => {
+test("local state files to migrate are found through Terraform's recorded backend path, or in the folder given with --from", async () => {
   keep("app", state(), "of-old");
   expect(() => requireExistingState(env)).not.toThrow();
   const initialized = join("cdktf.out", "stacks", "app", ".terraform");
@@ -171,7 +174,7 @@ test("finds former states where Terraform recorded them, and at a given path", a
   expect(readFileSync(join("of-old", "app.tfstate.moved"), "utf8")).toBe(state());
 });
 
-test("destroyed stacks, and environments with a local backend, have no former states", () => {
+test("no state migration is demanded for a destroyed stack's empty state file, or when the environment uses a local backend", () => {
   keep("app", state({ resources: [], outputs: {} }));
   expect(() => requireExistingState(env)).not.toThrow();
   keep("app");

@@ -151,29 +151,32 @@ test.each([
   ["the same inputs keep", "a", "a", 1],
   ["other inputs replace", "a", "b", 2],
   ["unknown inputs replace", undefined, undefined, 2],
-])("%s the pinned image, and the lock file names the new commit", async (_, before, after, pinned) => {
-  const next = "f".repeat(40);
-  for (const [n, tag, inputs] of [
-    [1, COMMIT, before],
-    [2, next, after],
-  ] as const) {
-    fixture.local.set(`${BACKEND}:${tag}`, { digest: digestOf(n), pushedTo: new Set() });
-    if (inputs) fixture.inputs.set(digestOf(n), inputs);
-    await images(["push", "--source", "/app", "--only", "backend"], { tagOf: () => tag });
-  }
-  expect([lock().backend.digest, parseTagCommit(lock().backend.source)]).toEqual([digestOf(pinned), next]);
-  // `release --image-tag` needs every image under the commit's tag.
-  expect(fixture.remote.get(`${BACKEND}:${next}`)).toBe(digestOf(2));
-});
+])(
+  "on pushing a new commit's image, %s the pinned digest, and the lock file names the new commit",
+  async (_, before, after, pinned) => {
+    const next = "f".repeat(40);
+    for (const [n, tag, inputs] of [
+      [1, COMMIT, before],
+      [2, next, after],
+    ] as const) {
+      fixture.local.set(`${BACKEND}:${tag}`, { digest: digestOf(n), pushedTo: new Set() });
+      if (inputs) fixture.inputs.set(digestOf(n), inputs);
+      await images(["push", "--source", "/app", "--only", "backend"], { tagOf: () => tag });
+    }
+    expect([lock().backend.digest, parseTagCommit(lock().backend.source)]).toEqual([digestOf(pinned), next]);
+    // `release --image-tag` needs every image under the commit's tag.
+    expect(fixture.remote.get(`${BACKEND}:${next}`)).toBe(digestOf(2));
+  },
+);
 
-test("a dirty checkout pushes its newest build, although that build's tag has an earlier timestamp", async () => {
+test("with uncommitted changes, push uses the newest image built from that checkout, although its tag has an earlier timestamp", async () => {
   const tag = (second: number) => `${COMMIT}-dirty-2026030405060${second}`;
   for (const n of [2, 1]) fixture.local.set(`${BACKEND}:${tag(n)}`, { digest: digestOf(n), pushedTo: new Set() });
   await images(["push", "--source", "/app", "--allow-dirty", "--only", "backend"], { tagOf: () => tag(9) });
   expect(lock().backend).toEqual({ digest: digestOf(2), source: tag(2) });
 });
 
-test("the build gets the environment's pairs, and builds only the requested images", async () => {
+test("images build passes the environment's trading pairs to the build script, and builds only the requested images", async () => {
   let given: readonly string[] = [];
   const args = ["--source", "/app", "--only", "frontend", "--build-arg", "NODE_IMAGE=node:22"];
   const said = await images(["build", ...args], { build: async (of) => void (given = of) });
@@ -196,7 +199,7 @@ test("the build gets the environment's pairs, and builds only the requested imag
   ]);
 });
 
-test("a tag that names another image in the registry is never moved, and nothing is pinned", async () => {
+test("push never overwrites a registry tag that points to a different image, and then pins nothing", async () => {
   await built();
   fixture.remote.set(`${BACKEND}:${COMMIT}`, digestOf(5)).set(`${BACKEND}:gvfx-${COMMIT}`, digestOf(6));
   await pushes("another image there");
@@ -225,7 +228,7 @@ test("nothing is pinned when the registry's image differs from the pushed one", 
 
 test("an image that was not built is not pushed", () => pushes("not built"));
 
-test("resolve pins the tags' current digests, all or none", async () => {
+test("images resolve pins the current digest of each given tag, and pins none if any tag cannot be resolved", async () => {
   fixture.remote.set("docker.io/library/postgres:17-bookworm", digestOf(1));
   fixture.remote.set("docker.io/pgsty/silo:RELEASE.1", digestOf(2));
   const args = ["postgres=17-bookworm", "minio=RELEASE.1"];
@@ -284,7 +287,7 @@ describe("mirror", () => {
     expect(lock().postgres).toEqual({ digest: digestOf(7), source: `copy of ${from}` });
   });
 
-  test("refuses a tag, and a copy onto itself", async () => {
+  test("refuses a source given by tag instead of digest, and a source that is already the destination repository", async () => {
     const tag = ["--role", "postgres", "--from", "postgres:17"];
     expectSaid("mirror", tag, await run(tag), "from a tag");
     const itself = ["--role", "postgres", "--from", from];
@@ -306,7 +309,7 @@ describe("the image tag derived from a checkout", () => {
     expect(() =>
       deriveImageTagFromCommit("/app", { allowDirty: false, now, runCommand: runCommand(COMMIT, " M a.ts\n?? b.ts") }),
     ).toThrow(problem("uncommitted", { changes: [" M a.ts", "?? b.ts"] })));
-  test("an allowed dirty checkout gets a distinct tag", () =>
+  test("with uncommitted changes allowed, the tag is the commit hash plus -dirty and a timestamp", () =>
     expect(deriveImageTagFromCommit("/app", { allowDirty: true, now, runCommand: runCommand(COMMIT, " M a.ts") })).toBe(
       `${COMMIT}-dirty-20260304050607`,
     ));

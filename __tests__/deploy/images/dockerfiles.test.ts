@@ -188,7 +188,7 @@ describe("images/build.mjs", () => {
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  it("passes the inlined values only to the frontend: the catalog and the API's address", () => {
+  it("passes the build-time values (trading pairs and API address) to the frontend's build, and not to the backend's", () => {
     const { stdout, stderr } = run(
       "--source",
       checkout,
@@ -215,7 +215,7 @@ describe("images/build.mjs", () => {
     expect(commands[0]).toContain("REVISION=unknown");
   });
 
-  it("names the commit, and reports uncommitted changes", () => {
+  it("passes the checkout's commit as the REVISION build argument, with -dirty appended if there are uncommitted changes", () => {
     const git = (...args: string[]) =>
       execFileSync("git", ["-C", checkout, "-c", "user.name=t", "-c", "user.email=t@example.com", ...args], {
         encoding: "utf8",

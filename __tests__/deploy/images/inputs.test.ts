@@ -34,8 +34,10 @@ test.each([
   expect(ALL.filter((_, at) => changed[at])).toEqual(expected);
 });
 
-test.each(ALL)("%s reads its context only through plain COPY instructions, which the hash follows", (name) =>
-  expect(readFileSync(`images/${name}/Dockerfile`, "utf8")).not.toMatch(
-    /^ADD |--mount|^COPY (?!--from=).*(--|[*?$]|\[(?!\w\] ))/m,
-  ),
+test.each(ALL)(
+  "the %s Dockerfile reads the build context only through plain COPY instructions, so the input hash covers every file it uses",
+  (name) =>
+    expect(readFileSync(`images/${name}/Dockerfile`, "utf8")).not.toMatch(
+      /^ADD |--mount|^COPY (?!--from=).*(--|[*?$]|\[(?!\w\] ))/m,
+    ),
 );

@@ -81,7 +81,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     expect(digests.map((digest) => digests.indexOf(digest))).toEqual([0, 0, 2]);
   }, 120_000);
 
-  test("a tag that the app's CI has taken stays, and the image is pinned under another", async () => {
+  test("if the app's CI already pushed an image under the commit's tag, that tag is untouched and the new image is pinned under gvfx-<tag>", async () => {
     const tag = `three-${NAME}`;
     await images(["build"], tag, "built by CI");
     await engine.text(["push", `${host}/backend:${tag}`]);

@@ -89,7 +89,7 @@ async function expectRefused(scene: string, args: readonly string[], more?: Init
   expectTranscript("init", args, said, [[folder, ""], hostKeys], scene);
 }
 
-test("three existing machines become an environment that synthesizes", async () => {
+test("gvfx init inspects three existing machines and writes an environment file from which the Terraform stacks synthesize", async () => {
   const git = (...args: string[]): string => execFileSync("git", args, { cwd: checkout, encoding: "utf8" }).trim();
   git("init", "-q");
   git(
@@ -148,7 +148,7 @@ test("three existing machines become an environment that synthesizes", async () 
   expect(existsSync(join(folder, "out", "stacks", "app", "cdk.tf.json"))).toBe(true);
 });
 
-test("there are at most ten questions, and a terminal can answer them in place of flags", async () => {
+test("gvfx init has at most ten questions, and they can be answered interactively instead of with flags", async () => {
   expect(Object.keys(INIT_QUESTIONS).length).toBeLessThanOrEqual(10);
   const answers = ["root@one:2222, two", "three", "laptop", "deploy", "100.80.0.9:5000", "y", "yes"];
   const env = await initialized([], { prompt: async () => answers.shift()! });
@@ -161,7 +161,7 @@ describe("host keys", () => {
   const shown = (): string[] =>
     machines.map(({ name, keyTypes }) => hostKeyFingerprint(hostKey(keyTypes.at(-1)!, name)));
 
-  test("without confirmation there is no login", async () => {
+  test("gvfx init logs in to no machine until the operator confirms the SSH host keys", async () => {
     await expectRefused("host keys that are not confirmed", MACHINES);
     expect(logins).toEqual([]);
   });
@@ -200,24 +200,24 @@ test.each<[string, () => unknown, string[]?, InitCommandDependencies?]>([
     { script: () => Promise.reject(new SshFailure("denied", "Permission denied (publickey).")) },
   ],
   ["a folder that is no checkout", () => undefined, [...ALL, "--legacy-checkout", "~/My Code"]],
-])("%s: nothing is written", async (scene, arrange, args = ALL, more = {}) => {
+])("gvfx init fails and writes no environment file given %s", async (scene, arrange, args = ALL, more = {}) => {
   arrange();
   await expectRefused(scene, args, more);
 });
 
-test("an existing file is kept, and no machine is contacted", async () => {
+test("if the environment file already exists, gvfx init fails without overwriting it or logging in to any machine", async () => {
   writeFileSync(FILE, "mine");
   expect(await init(ALL)).toMatchObject({ status: 1 });
   expect([readFileSync(FILE, "utf8"), logins]).toEqual(["mine", []]);
 });
 
-test("a file that appears meanwhile is kept", async () => {
+test("gvfx init does not overwrite an environment file that is created while it is running", async () => {
   const prompt = async (): Promise<string> => (writeFileSync(FILE, "mine"), "y");
   expect((await init([...MACHINES, "--accept-host-keys"], { prompt })).status).not.toBe(0);
   expect(readFileSync(FILE, "utf8")).toBe("mine");
 });
 
-test("blank machines use Consul servers elsewhere, over TLS, and adopt nothing", async () => {
+test("for machines without Nomad, init configures the given external Consul servers over TLS, and adopts no existing Nomad cluster", async () => {
   const server = "100.80.0.5";
   machines.push({ ...machines[0], name: "consul", address: server });
   const tls = { HTTPSPort: 8501, AutoEncryptAllowTLS: true };
@@ -241,7 +241,7 @@ test("blank machines use Consul servers elsewhere, over TLS, and adopt nothing",
   expect(env.nomad.adopt).toBeUndefined();
 });
 
-test("a Consul client agent is recorded, a newer Nomad is kept, and Consul without ACLs does not fail init", async () => {
+test("init records an existing Consul client agent, keeps an installed newer Nomad version, and accepts Consul without ACLs", async () => {
   const open = { ACLsEnabled: false };
   for (const [i, machine] of machines.slice(0, 3).entries())
     machine.answers = {
@@ -253,7 +253,7 @@ test("a Consul client agent is recorded, a newer Nomad is kept, and Consul witho
   expect(env.versions.nomad.version).toBe("2.0.12");
 });
 
-test("a second environment has its own tags, state and headscale, and needs no checkout or download", async () => {
+test("init of a second environment gives it its own tailnet tags, state folder and headscale server, without an app checkout or a download", async () => {
   rmSync(checkout, { recursive: true });
   const sets = [
     `versions.nomad.sha256=${"1".repeat(64)}`,
@@ -279,7 +279,7 @@ test("a second environment has its own tags, state and headscale, and needs no c
   ]);
 });
 
-test("a legacy host that denies the login does not hold up the first deploy", async () => {
+test("gvfx init still writes the environment file when the legacy host denies the SSH login", async () => {
   const { script } = sourcesFor(machines, join(folder, "home"), logins);
   const denied = new SshFailure("denied", "Permission denied (publickey).");
   const env = await initialized([...ALL, "--legacy-checkout", "~/app"], {
@@ -295,14 +295,17 @@ test.each([
   ["both small", [16_000, 16_000], [], ["2GiB", "8GiB"]],
   ["one unreadable", [64_000, 0], [], ["2GiB", "8GiB"]],
   ["a limit given with --set", [64_000, 64_000], ["--set", "resources.rlService.memoryMax=6GiB"], ["4GiB", "6GiB"]],
-])("memory limits fit the app nodes: %s", async (_title, totals, flags, limits) => {
-  for (const [i, total] of totals.entries()) machines[i].memoryMib = total;
-  const { api, rlService } = (await initialized([...ALL, ...flags])).resources;
-  expect([api.memoryMax, rlService.memoryMax].map(String)).toEqual(limits);
-  expect([api.memory, rlService.memory].map(String)).toEqual(["1GiB", "4GiB"]);
-});
+])(
+  "init sizes the API's and the RL service's memory limits to the app nodes' memory: %s",
+  async (_title, totals, flags, limits) => {
+    for (const [i, total] of totals.entries()) machines[i].memoryMib = total;
+    const { api, rlService } = (await initialized([...ALL, ...flags])).resources;
+    expect([api.memoryMax, rlService.memoryMax].map(String)).toEqual(limits);
+    expect([api.memory, rlService.memory].map(String)).toEqual(["1GiB", "4GiB"]);
+  },
+);
 
-test("names that Nomad and Consul accept, and larger reservations, are kept", async () => {
+test("init keeps the cluster's existing node, datacenter and region names, and memory reservations larger than the default", async () => {
   const names = ["Box_One", "two.lan", "3rd"];
   for (const [i, { answers }] of machines.slice(0, 3).entries()) {
     const { Config } = answers["http://127.0.0.1:8500/v1/agent/self"] as { Config: object };

@@ -56,15 +56,18 @@ test.each([
   expect(find("pi", only)).rejects.toThrow(message),
 );
 
-test("an online device's own name wins over another's host name", async () => {
+test("a name resolves to the online tailnet device with that DNS name, not to another device with that OS hostname", async () => {
   expect(await find("PI", peer("pi.own", 1), reinstalled)).toBe("100.80.0.1");
 });
 
 test.each([
   ["mullvad", 4],
   ["own", 23],
-])("with 500 peers in %s, a typo lists the intended name in %i lines", async (domain, lines) => {
-  const others = Array.from({ length: 500 }, (_, i) => peer(`exit-${i}.${domain}`, 256 + i));
-  const message = await find("servr-1", ...others, peer("server-1.own", 1)).catch((error: Error) => error.message);
-  expect([message.split("\n").length, message.includes("server-1")]).toEqual([lines, true]);
-});
+])(
+  "with 500 other peers in the '%s' tailnet, the error for a mistyped device name lists the intended one and has %i lines",
+  async (domain, lines) => {
+    const others = Array.from({ length: 500 }, (_, i) => peer(`exit-${i}.${domain}`, 256 + i));
+    const message = await find("servr-1", ...others, peer("server-1.own", 1)).catch((error: Error) => error.message);
+    expect([message.split("\n").length, message.includes("server-1")]).toEqual([lines, true]);
+  },
+);

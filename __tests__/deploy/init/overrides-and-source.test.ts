@@ -23,7 +23,7 @@ describe("--set", () => {
       texts.reduce<EnvironmentFieldOverride[]>((earlier, text) => parseOverride(text, earlier), []),
     );
 
-  test("takes JSON or text, in groups and lists", () => {
+  test("parses values as JSON or plain text, and sets nested fields and array elements by path", () => {
     expect(
       set("nodes[1].ssh.port=2222", "nodes.0.name=x=y", 'markets.gold=["A"]', "protect=false", "lease.ttl=10s"),
     ).toEqual({
@@ -50,7 +50,7 @@ describe("--set", () => {
   });
 
   test.each(["name", "=1", "a..b=1", "a=[x]", "constructor.prototype.x=1", "name.x=1", "nodes[5].name=x", "nodes.x=1"])(
-    "refuses %s",
+    "rejects the invalid override %s",
     (text) => expect(() => set(text)).toThrow(),
   );
 });
@@ -71,12 +71,12 @@ test.each([
   },
 );
 
-test("without a terminal, all missing answers are named at once", () => {
+test("without a terminal to prompt on, one error lists the flags for all of init's unanswered questions", () => {
   const interview = new InitQuestionnaire({ witness: "three" }, undefined);
   expect(() => interview.requireAnswerable(["nodes", "witness", "legacy"])).toThrow(/--nodes [^]*--legacy /);
 });
 
-test("Tailscale's CLI is found outside PATH, and reports a headscale server and its user", async () => {
+test("the Tailscale CLI is found outside PATH, and the headscale server's URL and the login name are read from it", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-init-"));
   const Self = { HostName: "Mac", DNSName: "mac.gold.test.", OS: "macOS", UserID: 1, TailscaleIPs: ["100.80.0.4"] };
   const status = { BackendState: "Running", Self, Peer: null, User: { 1: { ID: 1, LoginName: "operator" } } };
@@ -98,11 +98,11 @@ test("Tailscale's CLI is found outside PATH, and reports a headscale server and 
   }
 });
 
-test("a Tailscale that is logged out is refused", async () => {
+test("reading the tailnet fails when Tailscale on this machine is logged out", async () => {
   await expect(readTailnet(async () => '{"BackendState":"NeedsLogin","Self":null}')).rejects.toThrow(/NeedsLogin/);
 });
 
-test("follows a mirror's redirects, up to a limit", async () => {
+test("downloading a release checksum follows a mirror's HTTP redirects, and fails on a redirect loop", async () => {
   // A double of a mirror.
   const server = createServer(({ url = "" }, response) => {
     if (url === "/sums")

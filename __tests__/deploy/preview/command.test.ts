@@ -38,7 +38,7 @@ const preview = async (of: () => Environment, args: readonly string[] = []): Pro
   return errorOutput;
 };
 
-test("synthesizes, prints, writes the page and ends with what to do next", async () => {
+test("gvfx preview synthesizes the stacks, writes the HTML page, and prints a summary that ends with the next command", async () => {
   const unpinned = { ...environment, images: { ...environment.images, lockFile: "images.lock.json" } };
   const errorOutput = await preview(() => unpinned);
   for (const id of STACK_IDS) expect(existsSync(join("cdktf.out", "stacks", id, "cdk.tf.json"))).toBe(true);

@@ -27,13 +27,16 @@ test("names every stack, job, grant, secret and image", () => {
     expect(text).toMatch(new RegExp(`^  ${from.join(" ")} +→ ${to.join(" ")} `, "m"));
 });
 
-test.each([88, 100, 120])("fits %i columns, except for a version or hash that is wider than its column", (width) => {
-  expect(
-    renderPreviewText(model, { width })
-      .split("\n")
-      .filter((line) => line.length > width && !/\S{28}$/.test(line)),
-  ).toEqual([]);
-});
+test.each([88, 100, 120])(
+  "the preview text fits in %i columns, except for lines that end in a long unbreakable version or hash",
+  (width) => {
+    expect(
+      renderPreviewText(model, { width })
+        .split("\n")
+        .filter((line) => line.length > width && !/\S{28}$/.test(line)),
+    ).toEqual([]);
+  },
+);
 
 test("does not depend on the machine or the date", () => {
   expect(text).not.toContain(process.cwd());
@@ -41,14 +44,14 @@ test("does not depend on the machine or the date", () => {
   expect(renderPreviewText(modelOf(production))).toBe(text);
 });
 
-test("uses emphasis only on a terminal, with the same text", () => {
+test("the preview has ANSI escape codes only when colour is enabled, and its text is otherwise the same", () => {
   expect(text).not.toContain(ESCAPE);
   const coloured = renderPreviewText(model, { colour: true });
   expect(coloured).toContain(ESCAPE);
   expect(coloured.replaceAll(new RegExp(`${ESCAPE}\\[\\d+m`, "g"), "")).toBe(text);
 });
 
-test("staging's preview uses its own name and secret paths, and not production's tag", () => {
+test("staging's preview shows its own name and secret paths, and not production's tailnet tag", () => {
   const other = renderPreviewText(modelOf(staging));
   expect(other.split("\n")[0]).toMatch(/ staging$/);
   expect(other).toContain("gvfx-staging/app/trading");
@@ -64,7 +67,7 @@ describe("images", () => {
     expect(images({ images: pinned })).toMatchSnapshot();
   });
 
-  test("are left to the first deploy only if each has a tag to resolve", () => {
+  test("the summary says that the first deploy pins the images that have a tag, and that the others must be pushed first", () => {
     expect(images({})).toMatch(/yet: push the app's 3, and the first deploy pins the rest$/);
     expect(images({ images: model.images.filter(({ tag }) => tag === null) })).toMatch(/yet: push the app's 3$/);
     expect(images({ images: model.images.map((image) => ({ ...image, tag: "v1" })) })).toMatch(
@@ -77,7 +80,7 @@ describe("images", () => {
   });
 });
 
-test("settings that differ between jobs are shown per job", () => {
+test("when jobs differ in health check interval or update limit, the preview shows those values in each job's row", () => {
   const [first, ...others] = model.jobs;
   const mixed = renderPreviewText(
     {
@@ -113,7 +116,7 @@ test("the machine's part says what is there, what is missing and what to do next
 });
 
 describe("tables", () => {
-  test("wrap the widest column at words and keep the others", () => {
+  test("a table that is too wide wraps its widest column at word boundaries, and leaves the other columns unwrapped", () => {
     expect(
       formatWrappedTable(
         [

@@ -57,13 +57,13 @@ test("on a fully equipped machine nothing is missing, and the next command is de
   expect(report.next.command).toBe("npm run gvfx -- deploy");
 });
 
-test("without the app's images, the next command builds them", async () => {
+test("if the app's images are not pinned yet, the preview suggests building and pushing them as the next command", async () => {
   rmSync("images.json");
   const { next } = await checkPrerequisites(environment, ALL, programs(COMPLETE));
   expect(next.command).toMatch(/images build --source .* images push --source/);
 });
 
-test("lists each value of the worked example to fill in first, and contacts none of its addresses", async () => {
+test("for the unedited example environment, the preview lists the placeholder values to fill in, and suggests gvfx init", async () => {
   const report = await checkPrerequisites(parseEnvironment("production", production), ALL, programs(COMPLETE));
   expect(report.next.command).toBe("npm run gvfx -- init");
   expect(report.toFillIn.map(({ path }) => path)).toEqual(
@@ -77,7 +77,7 @@ test("lists each value of the worked example to fill in first, and contacts none
   );
 });
 
-test("on a bare machine each missing item is named, and the next command is doctor", async () => {
+test("on a machine without tools or credentials, the preview lists each missing prerequisite and suggests gvfx doctor", async () => {
   const report = await checkPrerequisites(environment, {}, programs({}));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([
     "Terraform",
@@ -137,7 +137,7 @@ test("an SSH agent without a key counts as missing", async () => {
   });
 });
 
-test("requires only what the environment uses", async () => {
+test("the prerequisite check requires only the credentials of services that the environment uses", async () => {
   const witness = {
     ...own.witness,
     tailnetAddress: "100.64.0.13",
@@ -196,7 +196,7 @@ test.each([
   [[".gvfx/state/production/foundation.tfstate", ".gvfx/state/production/cutover.tfstate"], "status"],
   [[environment.nomad.caFile], "status"],
   [[environment.nomad.caFile, ".gvfx/production/first-deploy.unfinished"], "deploy"],
-])("with %j, the next command is %s", async (files, command) => {
+])("when the files %j exist, the preview suggests gvfx %s as the next command", async (files, command) => {
   for (const file of files) {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, "");

@@ -41,7 +41,7 @@ describe("stacks", () => {
     expect(model.stacks[0].reads).toEqual([]);
   });
 
-  test("omits indirect dependencies, and finds a value wherever it is used", () => {
+  test("a stack's model omits transitive dependencies, and finds a cross-stack reference nested inside a resource", () => {
     const read = "${data.terraform_remote_state.cross-stack-reference-input-first.outputs.cross-stack-output-thing}";
     const stacks: Record<string, SynthesizedStack> = {
       third: {
@@ -85,7 +85,7 @@ describe("jobs", () => {
     expect(job(JOBS.postgres).stack).toBe("data-plane");
   });
 
-  test("give replica count, placement, health checks and update policy", () => {
+  test("each job's model gives its replica count, placement and health checks", () => {
     expect(job(JOBS.worker)).toMatchObject({
       kind: "singleton",
       count: 1,
@@ -134,7 +134,7 @@ describe("jobs", () => {
 });
 
 describe("flows", () => {
-  test("are derived from the jobs' environment variables and templates", () => {
+  test("the network flows between jobs are derived from their environment variables and templates", () => {
     expect(calls(JOBS.frontend, JOBS.gateway)?.ports).toEqual(["8787"]);
     expect(calls(JOBS.worker, JOBS.convex)?.ports).toEqual(["3210"]);
     expect(calls(JOBS.convex, JOBS.postgres)?.ports).toEqual(["5432"]);
@@ -146,27 +146,27 @@ describe("flows", () => {
     expect(calls(JOBS.backup, JOBS.objectstore)?.ports).toEqual(["9000"]);
   });
 
-  test("follow from the secrets that a job may read", () => {
+  test("network flows include those implied by the secrets that a job may read, such as the worker's to Postgres and the exchanges", () => {
     expect(calls(JOBS.worker, JOBS.postgres)?.ports).toEqual(["5432"]);
     expect(calls(JOBS.worker, "exchanges")?.ports).toEqual(["443"]);
     expect(calls(JOBS.rlService, "exchanges")).toBeUndefined();
     expect(calls(JOBS.rlService, "vault")).toBeUndefined();
   });
 
-  test("from users match the tailnet's grants", () => {
+  test("users and operators have network flows only to the ports that the tailnet policy grants them", () => {
     expect(calls("users", JOBS.gateway)?.ports).toEqual(["3000", "8787"]);
     expect(calls("users", JOBS.postgres)).toBeUndefined();
     expect(calls("users", "nomad")).toBeUndefined();
     expect(calls("operators", "nomad")?.ports).toEqual(["4646"]);
   });
 
-  test("to legacy disappear once it is retired", () => {
+  test("no network flow goes to the legacy host once the environment marks it as retired", () => {
     const retired = modelOf({ ...production, legacy: { ...production.legacy, retired: true } });
     expect(retired.flows.filter(({ to }) => to === "legacy")).toEqual([]);
     expect(retired.parties.map(({ id }) => id)).not.toContain("legacy");
   });
 
-  test("follow moved ports and another domain", () => {
+  test("network flows use the environment's custom ports, and are still found with a custom Consul domain", () => {
     const moved = modelOf({
       ...production,
       ports: { ...production.ports, postgres: 15432, convex: 13210 },
@@ -178,7 +178,7 @@ describe("flows", () => {
     expect(moved.flows.find((flow) => flow.from === JOBS.api && flow.to === JOBS.convex)?.ports).toEqual(["13210"]);
   });
 
-  test("connect only known participants", () => {
+  test("every flow's source and destination is a participant that the model lists", () => {
     const parties = model.parties.map(({ id }) => id);
     for (const { from, to } of model.flows) expect(parties).toEqual(expect.arrayContaining([from, to]));
   });
@@ -195,14 +195,14 @@ test("the access model lists exactly the grants of the tailnet's policy", () => 
   expect(model.access.tests).toBe(policy.tests.length);
 });
 
-test("traffic through an exit node is marked", () => {
+test("in the access model, a grant that routes through an exit node names that exit node's tag", () => {
   const { access } = modelOf(LONG_NAMES);
   expect(access.enabled && access.grants.filter(({ via }) => via.length > 0)).toMatchObject([
     { to: ["autogroup:internet"], ports: "every port", via: [expect.stringMatching(/^tag:exit-/)] },
   ]);
 });
 
-test("an environment without a tailnet gives the reason", () => {
+test("for an environment with the tailnet disabled, the access model holds the configured reason instead of grants", () => {
   const without = modelOf({
     ...production,
     tailnet: { enabled: false, reason: "the network is another" },
@@ -218,7 +218,7 @@ test("an environment without a tailnet gives the reason", () => {
   expect(without.nodes.at(-1)).toMatchObject({ name: "witness", address: "100.64.0.13", machine: "exists already" });
 });
 
-test("each secret has a path below the mount, its readers and its origin", () => {
+test("the model lists each secret with its path under the KV mount, the jobs that read it and its origin", () => {
   const fields = model.secrets.flatMap(({ path, readers, fields: entries }) =>
     entries.map(({ field, origin, required }) => ({ path, readers, field, origin, required })),
   );
@@ -232,7 +232,7 @@ test("each secret has a path below the mount, its readers and its origin", () =>
   }
 });
 
-test("images say whether they are pinned and who runs them", () => {
+test("the model lists, for each image, the jobs that run it", () => {
   expect(model.images.find(({ role }) => role === "backend")?.jobs).toEqual(
     expect.arrayContaining([JOBS.api, JOBS.worker]),
   );

@@ -39,7 +39,7 @@ test("contains every stack, job, secret, grant, image and rule", () => {
   expect(page.match(/<li>/g)!.length).toBeGreaterThanOrEqual(model.rules.length);
 });
 
-test("loads nothing: no script, no image, no style sheet, no font, and a policy that forbids them", () => {
+test("the preview page loads no script, image, style sheet or font, and its Content Security Policy forbids them", () => {
   expect(page).not.toMatch(/<(script|img|link|iframe|object|embed|image|use)\b/i);
   expect(page).not.toMatch(/\b(src|srcset|action|formaction|xlink:href)=/i);
   expect([...page.matchAll(/href="([^"]*)"/g)].map(([, target]) => target[0])).toEqual(expect.arrayContaining(["#"]));

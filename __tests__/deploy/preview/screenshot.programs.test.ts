@@ -57,20 +57,23 @@ there(
       return seen;
     }
 
-    test.each(VIEWS)("$width pixels, $scheme: renders without requests, overflow or overlap", async (view) => {
-      const requests: string[] = [];
-      const page = await opened(shown, view, requests);
-      expect(await faults(page)).toEqual([]);
-      await page.screenshot({ fullPage: true, path: join(FOLDER, `production-${view.width}-${view.scheme}.png`) });
-      await page.locator("#topology").scrollIntoViewIfNeeded();
-      const { colours, corner } = await pixelsOf(await page.screenshot());
-      await page.close();
+    test.each(VIEWS)(
+      "at $width pixels in $scheme mode, the preview page renders without network requests, overflow or overlapping text",
+      async (view) => {
+        const requests: string[] = [];
+        const page = await opened(shown, view, requests);
+        expect(await faults(page)).toEqual([]);
+        await page.screenshot({ fullPage: true, path: join(FOLDER, `production-${view.width}-${view.scheme}.png`) });
+        await page.locator("#topology").scrollIntoViewIfNeeded();
+        const { colours, corner } = await pixelsOf(await page.screenshot());
+        await page.close();
 
-      expect(colours).toBeGreaterThan(100);
-      if (view.scheme === "light") expect(corner).toBeGreaterThan(200);
-      else expect(corner).toBeLessThan(60);
-      expect(requests).toEqual([]);
-    });
+        expect(colours).toBeGreaterThan(100);
+        if (view.scheme === "light") expect(corner).toBeGreaterThan(200);
+        else expect(corner).toBeLessThan(60);
+        expect(requests).toEqual([]);
+      },
+    );
 
     test.each(WIDTHS)("%i pixels, with the longest allowed names: no layout defects", async (width) => {
       const page = await opened(await renderPreviewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
@@ -85,7 +88,7 @@ there(
       await page.close();
     });
 
-    test("detects overflowing text, an overlap and a page that is too wide", async () => {
+    test("the layout check itself detects deliberately overflowing text, overlapping text and a page that is too wide", async () => {
       const page = await opened(shown, VIEWS[0]);
       await page.evaluate(`
       const [first, second] = document.querySelectorAll(".topology .people text");

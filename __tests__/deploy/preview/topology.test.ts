@@ -4,7 +4,7 @@ import { modelOf } from "./support/platform";
 
 const model = modelOf(production);
 
-test("draws every participant and the flows of requests and data", async () => {
+test("the topology diagram has a node for every job and external party, and edges for request and data flows but not for metrics", async () => {
   const { text } = await renderTopologySvg(model);
   expect(text.match(/class="node /g)).toHaveLength(model.parties.length);
   const { edges } = buildTopologyGraph(model);
@@ -18,7 +18,7 @@ test.each([
   ["gvfx-postgres", "server-1"],
   ["gvfx-backup-stream", "server-2"],
   ["gvfx-worker", "server-1, server-2"],
-])("draws %s in the frame of %s", (job, nodes) => {
+])("the topology diagram draws the job %s inside the box labelled with its nodes, %s", (job, nodes) => {
   const frames = buildTopologyGraph(model).subgraphs!.filter((frame) => frame.nodes!.some(({ name }) => name === job));
   expect(frames.map((frame) => frame.graphAttributes!.label)).toEqual([nodes]);
 });

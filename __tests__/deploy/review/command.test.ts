@@ -67,7 +67,7 @@ const synthesized = (name: string, change: Partial<Record<(typeof STACK_IDS)[num
 };
 
 describe("touched", () => {
-  test("lists stacks whose text differs, ignoring cdktf's metadata", async () => {
+  test("lists the stacks whose synthesized JSON differs between two folders, ignoring cdktf's metadata", async () => {
     const [before, after] = [
       synthesized("a"),
       synthesized("b", { app: { resource: { nomad_job: { app: { jobspec: "{ }" } } } } }),
@@ -76,7 +76,7 @@ describe("touched", () => {
     expect(await review("touched", before, before)).toBe("[]");
     expect(await review("touched", before, after, "--of", "foundation,cutover")).toBe("[]");
   });
-  test("a folder without stacks is not treated as a change to all of them", async () => {
+  test("a folder without synthesized stacks is an error, not a change to every stack; so is an unknown stack name", async () => {
     await reviews("no stacks", ["touched", join(folder, "nothing"), synthesized("a")]);
     await reviews("no such stack", ["touched", synthesized("a"), synthesized("a"), "--of", "apps"]);
   });
@@ -97,7 +97,7 @@ describe("touched", () => {
     );
     await reviews("of another environment", ["touched", other, whole]);
   });
-  test("finds stacks where synth reports them, and counts one that the other revision lacks as touched", async () => {
+  test("finds stacks through the synth's manifest.json, and lists a stack that only one revision has as changed", async () => {
     const [before, after] = [synthesized("a"), synthesized("beside")];
     const manifest = (stacks: readonly string[]) => ({
       stacks: Object.fromEntries(
@@ -132,7 +132,7 @@ describe("comment", () => {
     ["comment", ...files, "--number", "7", "--revision", "abc123", "--stacks", stacks, "--absent", WAITS] as const;
   const comment = (...of: Parameters<typeof args>) => review(...args(...of));
 
-  test("is updated in place by later runs", async () => {
+  test("the pull request's diff comment is updated in place by later runs", async () => {
     const [open, guarded] = [
       write("open.json", diff(planned("app"))),
       write("protected.json", diff(planned("foundation"))),
@@ -146,7 +146,7 @@ describe("comment", () => {
     expect(github.comments[0].body).toMatch(/\| foundation \| 1 .*\n\| app \| 1 /);
   });
 
-  test("is found after a hundred others, and a user's comment that quotes it is left alone", async () => {
+  test("the pull request's diff comment is found behind more than 100 others, and a user's comment that quotes it is left unchanged", async () => {
     github.add("<!-- gvfx diff production -->\nas it said", ALICE);
     for (let n = 0; n < 150; n++) github.add("another", JOB);
     const own = github.add("<!-- gvfx diff production -->\nold", JOB);
@@ -166,7 +166,7 @@ describe("comment", () => {
       expect(written()).toEqual([[user.login, true]]);
     });
 
-    test("a run with a user's token updates the comment that a job wrote", async () => {
+    test("a run with a user's token updates the comment that a GitHub Actions job posted, instead of adding one", async () => {
       github.tokenOf = ALICE;
       github.add(`${MARKER}\nold`, JOB);
       await write7();
@@ -186,7 +186,7 @@ describe("comment", () => {
       ]);
     });
 
-    test("when two jobs write at once, the older comment stays, with the latest content", async () => {
+    test("when two CI jobs post at the same time, only the older comment remains, with the latest content", async () => {
       github.meanwhile = () => void github.add(`${MARKER}\nof the other job`, JOB);
       expect(await write7()).toMatch(/issuecomment-1$/);
       expect(written()).toEqual([[JOB.login, true]]);
@@ -200,7 +200,7 @@ describe("comment", () => {
     });
   });
 
-  test("is not created when no stack is touched, and an existing one is updated to say so", async () => {
+  test("no pull request comment is created when no stack changes, and an existing one is updated to say so", async () => {
     await reviews("nothing to say", args("[]"));
     expect(github.comments).toEqual([]);
     github.add("<!-- gvfx diff production -->\nold", JOB);
@@ -208,7 +208,7 @@ describe("comment", () => {
     expect(github.comments[0].body).not.toMatch(/old|\|/);
   });
 
-  test("omits the guardrail summary when no stack was planned", async () => {
+  test("the pull request comment does not mention the guardrail (policy check) results when no stack was planned", async () => {
     await comment("foundation");
     expect(github.comments[0].body).toContain(WAITS);
     expect(github.comments[0].body).not.toContain("guardrails");
@@ -228,7 +228,7 @@ describe("comment", () => {
   });
 });
 
-test("a guardrail violation in any job replaces the guardrail summary", () => {
+test("when the diffs of several CI jobs are merged, a guardrail violation in any one overrides the others' passing result", () => {
   const merged = mergeDiffs(
     [diff(planned("app")), { environment: environment.name, stacks: [], guardrails: { broken: "rule 1" } }],
     { environment: environment.name, expected: [], absent: "" },

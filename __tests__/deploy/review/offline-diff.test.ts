@@ -82,19 +82,19 @@ describe("the real stacks", () => {
     expect(markdown).toMatchSnapshot();
   });
 
-  test("pinning an image for the first time shows the image, and not its precondition", () => {
+  test("when an image is pinned for the first time, the diff shows only the image change, not the Terraform precondition that changes with it", () => {
     const changes = compare(synthesizeStacks(environment).app, base.app);
     expect(changes.map(({ address }) => address)).toContain("nomad_job.gvfx-api");
     expect(changes.flatMap(({ words }) => words).filter((line) => !/^(task \S+, )?image /.test(line))).toEqual([]);
   });
 
-  test("equal revisions have no changes, and the diff says that the environment is the example", async () => {
+  test("identical revisions show no stack changes, and the diff notes that it was made for the example environment", async () => {
     const { expectScene, markdown } = await diff(base, base, example);
     expectScene("the example, unchanged");
     expect(markdown).toMatch(/not a live plan[^]*is the example[^]*No stack changes/);
   });
 
-  test("a destroyed database comes before the harmless changes of an earlier stack", async () => {
+  test("the warning that the Postgres job would be destroyed is printed before the harmless changes of an earlier stack", async () => {
     const foundation = replaceText(
       base.foundation,
       '"scheduler_algorithm":"spread"',
@@ -110,7 +110,7 @@ describe("the real stacks", () => {
     expect(moved.find(({ address }) => address === "nomad_job.gvfx-postgres")?.danger).toMatch(/without its data/);
   });
 
-  test("a changed node setting shows its line, and replaces the rollouts that use it", () => {
+  test("a changed node setting is shown as a line diff, and the node rollout resource that uses it is shown as replaced", () => {
     const changes = compare(base.foundation, replaceText(base.foundation, "servers='3'", "servers='5'"));
     expect(changes.find(({ address }) => address.startsWith("local.nodes_settings-server-1"))?.words).toEqual([
       "value: - servers='3'",
@@ -119,7 +119,7 @@ describe("the real stacks", () => {
     expect(changes.find(({ address }) => address.includes("turn-server-1"))).toMatchObject({ action: "replace" });
   });
 
-  test("a new job shows its images, and no jobspec", () => {
+  test("the diff summarizes a new job by type, count and image instead of printing its jobspec", () => {
     const { words } = compare({}, base.app).find(({ address }) => address === "nomad_job.gvfx-api")!;
     expect(words).toEqual([
       "type service",
@@ -161,7 +161,7 @@ describe("dangerous changes", () => {
   });
 });
 
-test("an ACL rule is shown with its subject", () => {
+test("the diff of a changed Consul ACL rule shows the whole rule, including the key that it applies to", () => {
   const policy = (access: string) =>
     resource("consul_acl_policy", { rules: `key "a" {\n  policy = "${access}"\n}\nkey "b" {\n  policy = "read"\n}\n` });
   expect(compare(policy("read"), policy("write"))[0].words).toEqual([
@@ -240,7 +240,7 @@ describe("review comment", () => {
     });
   };
 
-  test("posts the job summary's text, updates it in place, and leaves the live plan's comment alone", async () => {
+  test("posts the offline diff's Markdown, updates that comment on later runs, and leaves the live plan's separate comment unchanged", async () => {
     const live = "<!-- gvfx diff production -->\nlive";
     github.add(live, JOB);
     const [changed, reverted] = [await diff(base, { ...base, "data-plane": withoutPostgres }), await diff(base, base)];

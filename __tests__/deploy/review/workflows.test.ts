@@ -122,7 +122,7 @@ describe("deploy credentials are available only to workflows of the default bran
   const listPrivileged = (of: Readonly<Record<string, Workflow>>): string[] =>
     Object.keys(of).filter((file) => isPrivileged(of[file]));
 
-  test("only the deploy workflows use them, and no pull request starts those", () => {
+  test("only the deploy workflows use the deploy credentials, and no pull request event can trigger those workflows", () => {
     expect(listPrivileged(all).sort()).toEqual(["deploy-stack.yml", "deploy.yml"]);
     expect(deploy.on).toEqual({ push: { branches: ["main"] }, workflow_dispatch: expect.anything() });
     expect(Object.keys(deployStack.on)).toEqual(["workflow_call"]);
@@ -141,7 +141,7 @@ describe("deploy credentials are available only to workflows of the default bran
     expect(listPrivileged({ "diff.yml": { ...diff, jobs: { ...diff.jobs, planted } } })).toEqual(["diff.yml"]);
   });
 
-  test("they are used only after the guard, on the run's own commit, by the self-hosted runner", () => {
+  test("the plan and apply jobs run only after the branch guard job, on the run's own commit, on the self-hosted runner", () => {
     const { guard, plan, apply, ...others } = deployStack.jobs;
     expect([others, guard.if, plan.needs, plan.if, apply.needs]).toEqual([{}, undefined, "guard", undefined, "plan"]);
     for (const job of [plan, apply]) {
@@ -159,10 +159,13 @@ describe("deploy credentials are available only to workflows of the default bran
     ["refs/tags/main", "false", 1],
     ["refs/pull/7/merge", "false", 1],
     ["refs/heads/main", "true", 1],
-  ])("the guard on %s, with repository secrets: %s, exits with %i", (GITHUB_REF, EXPOSED, status) => {
-    const env = { PATH: process.env.PATH, DEFAULT_BRANCH: "main", GITHUB_REF, EXPOSED };
-    expect(spawnSync("bash", ["-e"], { input: deployStack.jobs.guard.steps![0].run, env }).status).toBe(status);
-  });
+  ])(
+    "the guard job, run on %s with deploy secrets exposed repository-wide = %s, exits with status %i",
+    (GITHUB_REF, EXPOSED, status) => {
+      const env = { PATH: process.env.PATH, DEFAULT_BRANCH: "main", GITHUB_REF, EXPOSED };
+      expect(spawnSync("bash", ["-e"], { input: deployStack.jobs.guard.steps![0].run, env }).status).toBe(status);
+    },
+  );
 });
 
 test("every pull request gets the offline diff as a job summary, without any set-up", () => {
@@ -262,7 +265,7 @@ test("no user-controlled value is interpolated into a script, and every script i
   }
 });
 
-describe("a step that plans", () => {
+describe("a workflow step that runs gvfx diff", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-workflows-"));
   afterAll(() => rmSync(folder, { recursive: true }));
   const planning = steps.filter(({ step }) => step.run?.includes("gvfx -- diff"));
@@ -273,7 +276,7 @@ describe("a step that plans", () => {
     [1, false],
     [2, true],
     [137, false],
-  ])("treats exit status %i of gvfx diff as success: %p", (status, success) => {
+  ])("when gvfx diff exits with status %i, the step's success is %p", (status, success) => {
     writeFileSync(join(folder, "npm"), `#!/bin/sh\necho "$@" >words.md\nexit ${status}\n`);
     chmodSync(join(folder, "npm"), 0o755);
     const env = {
@@ -294,7 +297,7 @@ describe("a step that plans", () => {
   });
 });
 
-test("a change is compared with the base of its merge commit, not with its branch point", () => {
+test("the diff workflow compares a pull request with the current tip of its base branch, not with the commit it branched from", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-base-"));
   try {
     const env = {

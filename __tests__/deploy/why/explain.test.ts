@@ -184,7 +184,7 @@ const here = (): Environment => ({ ...environment, nomad: { ...environment.nomad
 
 const nomad = (token = "reader") => new NomadApi({ addresses: [address], token, namespace: "gvfx" });
 
-test("finds a failed deployment before its revert, with version, check, image and allocation events", async () => {
+test("finds a job's failed Nomad deployment although an auto-revert followed it, and returns its version, image and failed allocations", async () => {
   expect(await findFailedDeployment(nomad(), "gvfx-api")).toMatchObject({
     version: 2,
     images: ["registry.example.com/backend@sha256:bad"],
@@ -198,7 +198,7 @@ test("a job whose newest deployment succeeded has nothing to explain", async () 
   expect(await findFailedDeployment(nomad(), "gvfx-mended")).toBeUndefined();
 });
 
-test("a token that may not read is an error, not an empty answer", async () => {
+test("looking up a failed deployment with a Nomad token that lacks read access throws a 403 instead of finding nothing", async () => {
   await expect(findFailedDeployment(nomad("other"), "gvfx-api")).rejects.toMatchObject({ status: 403 });
 });
 
@@ -216,7 +216,7 @@ test("gvfx why exits with 1 when a deployment failed, and says where to get a to
   await why("no token", [], here(), {});
 });
 
-test("gvfx why of a lab uses the lab's states, not the shell's variables, and refers to the lab's own logs", async () => {
+test("for the lab environment, gvfx why takes its Nomad token from the lab's Terraform state, not the shell, and points to the lab's logs", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-why-"));
   const lab = { ...parseEnvironment("lab", labInput), backend: { kind: "local", folder } as const };
   const env = { ...lab, nomad: { ...lab.nomad, address } };
@@ -256,11 +256,11 @@ describe("a system job that failed", () => {
     ]);
   });
 
-  test("is not expected on a node that its constraint excludes", async () => {
+  test("a system job is not reported as dead on a node that its constraint excludes", async () => {
     expect(await findDeadAllocations(nomad(), "gvfx-backup-stream")).toEqual([]);
   });
 
-  test("is not reported for a service job, and a token that may not read is an error", async () => {
+  test("the dead-allocation check returns nothing for a job that is not a system job, and throws a 403 for a token without read access", async () => {
     expect(await findDeadAllocations(nomad(), "gvfx-quiet")).toEqual([]);
     await expect(findDeadAllocations(nomad("other"), "gvfx-gateway")).rejects.toMatchObject({ status: 403 });
   });

@@ -30,7 +30,7 @@ test.each([
     [allocation("dead", ONCE, { NextAllocation: "b" }), allocation("pending", ONCE)],
   ],
   ["a failed pull", "start", 2, [allocation("pending", "1 Driver Failure, 1 Restarting")]],
-])("%s is reported", (_, kind, second, allocations) => {
+])("a Nomad task is reported as failing given %s", (_, kind, second, allocations) => {
   expect(findFailingTasks(allocations, second * 1_000)).toMatchObject([{ task: "api", kind }]);
 });
 
@@ -44,11 +44,11 @@ test.each([
   ["a reverted version", 30, [allocation("dead", GAVE_UP), allocation("running", "0 Started", { JobVersion: 2 })]],
   ["a replaced system job", 30, [allocation("dead", GAVE_UP), allocation("running", "9 Started", { CreateIndex: 2 })]],
   ["a crash an hour after another", 3_601, [allocation("pending", `${ONCE}, 6 Started, 3600 Terminated=1`)]],
-])("%s is not reported", (_, second, allocations) => {
+])("no Nomad task is reported as failing given %s", (_, second, allocations) => {
   expect(findFailingTasks(allocations, second * 1_000)).toEqual([]);
 });
 
-test("a deploy ignores the crashes before its start", () => {
+test("task crashes from before a deploy started are not reported as failures of that deploy", () => {
   expect(findFailingTasks([allocation("pending", TWICE)], 9_000, 8_000)).toEqual([]);
 });
 
@@ -62,7 +62,7 @@ test.each([
   "second line of a key",
   "0b5c1d2e-1111-4222-8333-444455556666",
   "eyJhbGciOi.eyJzdWIi.c2lnbmF0dXJl",
-])("%s is removed from a task's output", (form) => {
+])("a secret in the form %s is redacted from a task's log output", (form) => {
   const secrets = [SECRET, `${SECRET}-longer`, "first line\r\nsecond line of a key"];
   expect(redactOutput(`\u001b[31mrejected\u001b[0m ${form} at login`, secrets)).toBe("rejected (secret) at login");
 });

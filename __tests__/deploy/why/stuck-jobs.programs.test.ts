@@ -75,16 +75,19 @@ describeUnless(missingProgram("nomad"), "jobs that cannot run", () => {
     ["gvfx-frontend", /task main cannot start[^]*\/no\/such\/program/],
     ["gvfx-rl-service", /cannot be placed: memory exhausted on 1 node/],
     ["gvfx-gateway", /cannot be placed: "\$\{node.class\} = none" excludes 1 node/],
-  ])("the deploy and `why` name the task of %s and the cause", async (job, cause) => {
+  ])("both the deploy's warning and gvfx why report why the job %s cannot run", async (job, cause) => {
     expect(warnings.filter((text) => text.startsWith(job))).toEqual([expect.stringMatching(cause)]);
     expect(await why("operator", job)).toEqual({ status: 1, output: expect.stringMatching(cause) });
   });
 
-  test.each(["reader", "logs-only"])("the %s token, which cannot read the secrets, gets no log lines", async (role) => {
-    const { status, output } = await why(role, "gvfx-api");
-    expect([status, output]).toEqual([1, expect.stringMatching(/Exit Code: 3[^]*output is not shown/)]);
-    expect(output).not.toContain(SECRET);
-  });
+  test.each(["reader", "logs-only"])(
+    "with the %s token, which cannot read the secrets to redact them, gvfx why shows the exit code but no log lines",
+    async (role) => {
+      const { status, output } = await why(role, "gvfx-api");
+      expect([status, output]).toEqual([1, expect.stringMatching(/Exit Code: 3[^]*output is not shown/)]);
+      expect(output).not.toContain(SECRET);
+    },
+  );
 
   test("a healthy job is not reported", async () => {
     expect(warnings.join()).not.toContain("gvfx-worker");
