@@ -20,7 +20,7 @@ const JOB = { at: START + 10 * MINUTE, everyMs: every!.milliseconds, code: comma
 const listWarnings = ({ scriptOutput }: Outcome): string[] =>
   scriptOutput.flatMap((line) => JSON.parse(line).warnings).filter((it) => !it.startsWith("source_disabled:"));
 
-describeUnless(simulationMissing(), "the unmodified app's agent", () => {
+describeUnless(simulationMissing(), "the unmodified app's trading agent", () => {
   let simulation: Simulation;
   afterEach(() => simulation.destroy());
 
@@ -44,7 +44,7 @@ describeUnless(simulationMissing(), "the unmodified app's agent", () => {
       "SELECT status FROM agent_runs UNION ALL SELECT count(*) || ' ' || status FROM trades GROUP BY status",
     );
 
-  test("fills every paper trade for a day with the manual's workaround", async () => {
+  test("keeps running and fills every paper trade for a day with the documented workaround's settings and scheduled decision job", async () => {
     await runAgent(CHEAP_PAIR, DAY, environment.tuning.worker);
     expect(readState()).toEqual(["running", `${DAY / JOB.everyMs} filled`]);
   });
@@ -52,12 +52,15 @@ describeUnless(simulationMissing(), "the unmodified app's agent", () => {
   test.each([
     ["in gold", "XAUTUSDT", { BINGX_MARKET_DATA_INTERVALS: "1m" }, "risk_limits_breached"],
     ["with the default intervals", CHEAP_PAIR, {}, "data_integrity:cross_source_divergence"],
-  ])("is paused at its first decision %s", async (_, pair, settings, warning) => {
-    const outcome = await runAgent(pair, 10 * MINUTE, { BINGX_MARKET_DATA_PAIRS: TWO_PAIRS, ...settings });
-    expect([listWarnings(outcome), readState()]).toEqual([[warning], ["paused"]]);
-  });
+  ])(
+    "is paused by the app's risk or data integrity checks at its first decision when it trades %s",
+    async (_, pair, settings, warning) => {
+      const outcome = await runAgent(pair, 10 * MINUTE, { BINGX_MARKET_DATA_PAIRS: TWO_PAIRS, ...settings });
+      expect([listWarnings(outcome), readState()]).toEqual([[warning], ["paused"]]);
+    },
+  );
 
-  test("idles without the job, and status detects that from the app's audit log", async () => {
+  test("makes no decisions without the scheduled decision job, and is reported as idle based on the app's audit log", async () => {
     const paths = ["/agents/gold-rl-agent/runs", "/ops/audit?limit=500"];
     const code = `${CALL_API} for (const path of ${JSON.stringify(paths)}) console.log(JSON.stringify(await call("GET", path)));`;
     const at = START + 2.5 * HOUR;

@@ -67,7 +67,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
   const compareCandlesAt = (simulation: Simulation, now: number) =>
     compareCandles(simulation, { from: CANDLES_FROM, closedBy: now - 10 * MINUTE, now }).differences;
 
-  test("fails without the corrections: candles are shifted, funding is stale, and the report differs", async () => {
+  test("with the market data corrections off, stores time-shifted candles and stale funding rates, and reports differences from the exchange", async () => {
     const simulation = await simulate({ settings: { [CORRECTIONS_VARIABLE]: "off" } });
     const until = MONTH_END + 35 * MINUTE;
     const outcome = await simulation.run({ ...SPAN, until, preload: true });
@@ -89,20 +89,23 @@ describeUnless(simulationMissing(), "the real worker", () => {
     ["moves each candle in its message handler", [MOVE_IN_HANDLER]],
     ["has renamed its parser, which reads T", [RENAME_PARSER, ...readOpenTimeFrom("row.T")]],
     ["has renamed its parser, which reads t or else T", [RENAME_PARSER, ...readOpenTimeFrom("row.t ?? row.T")]],
-  ])("stores the exchange's candles and funding if the app %s", async (_, edits) => {
-    const simulation = await simulate({ edits });
-    const outcome = await simulation.run({ ...SPAN, preload: true });
+  ])(
+    "stores candles and funding rates that match the exchange's, with the preload's corrections, if the app %s",
+    async (_, edits) => {
+      const simulation = await simulate({ edits });
+      const outcome = await simulation.run({ ...SPAN, preload: true });
 
-    expect(compareCandlesAt(simulation, SPAN.until).map(formatDifference)).toEqual([]);
-    expect(compareFunding(simulation, SPAN.until).differences).toEqual([]);
-    expect(lastReport(outcome)).toMatchObject({ missing: [], comparison: { differing: [] } });
-    expect(outcome.reports.flatMap((it) => it.marketData?.comparison?.differing ?? [])).toEqual([]);
-    // The repair alone would also store the right candles, so the stream must be seen to write in every series.
-    const streamed = "SELECT DISTINCT pair, interval FROM bingx_candles WHERE source = 'bingx_ws'";
-    expect(simulation.query(streamed)).toHaveLength(2 * 14);
-  });
+      expect(compareCandlesAt(simulation, SPAN.until).map(formatDifference)).toEqual([]);
+      expect(compareFunding(simulation, SPAN.until).differences).toEqual([]);
+      expect(lastReport(outcome)).toMatchObject({ missing: [], comparison: { differing: [] } });
+      expect(outcome.reports.flatMap((it) => it.marketData?.comparison?.differing ?? [])).toEqual([]);
+      // The repair alone would also store the right candles, so the stream must be seen to write in every series.
+      const streamed = "SELECT DISTINCT pair, interval FROM bingx_candles WHERE source = 'bingx_ws'";
+      expect(simulation.query(streamed)).toHaveLength(2 * 14);
+    },
+  );
 
-  test("requests funding no more often per poll than an app that refreshes it itself", async () => {
+  test("makes no extra funding rate requests per poll with the preload when the app already refreshes funding rates itself", async () => {
     /** The median leaves out the first polls, which fetch the history, and those that a comparison overlaps. */
     async function countPerPoll(edits: Edit[], preload: boolean): Promise<number> {
       const simulation = await simulate({ edits, frameMs: 30_000 });
@@ -124,7 +127,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     return simulation.run({ from: SPAN.until, until: SPAN.until + 3 * HOUR, preload, ingestionConfigs });
   }
 
-  test("sends no request while the feeds are paused, and takes no more locks than without the preload", async () => {
+  test("sends no request to the exchange while the feeds are paused, and takes the ingestion lock no more often than without the preload", async () => {
     const paused = { enabled: false };
     const outcome = await runWithSchedule(paused, true);
     expect(outcome.requests).toEqual([]);
@@ -133,7 +136,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect(countLocks(outcome)).toBeLessThanOrEqual(countLocks(await runWithSchedule(paused, false)));
   });
 
-  test("polls hourly feeds hourly, and takes a lock only to poll", async () => {
+  test("polls feeds with a one-hour refresh interval at most hourly, and takes at most one extra ingestion lock per poll with the preload", async () => {
     const hourly = { enabled: true, refresh_interval_seconds: 3_600 };
     const outcome = await runWithSchedule(hourly, true);
     const polls = listPolls(outcome.runs);
@@ -144,7 +147,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect(countLocks(outcome)).toBeLessThanOrEqual(countLocks(await runWithSchedule(hourly, false)) + polls.length);
   });
 
-  test("reports a function that the app has renamed", async () => {
+  test("reports a function that the preload needs as missing when the app has renamed it", async () => {
     const simulation = await simulate({ edits: [["runBingxMarketDataIngest", "pollExchange"]] });
     const outcome = await simulation.run({ from: SPAN.from, until: SPAN.from + 3 * MINUTE, preload: true });
     expect(lastReport(outcome).missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);

@@ -69,7 +69,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     },
   );
 
-  test("sends one request to each endpoint during a ban, and its polls still end", async () => {
+  test("sends at most one request to each endpoint while the exchange bans it, and no poll cycle hangs", async () => {
     await simulate();
     const ban = { from: START + 10 * MINUTE, to: START + 40 * MINUTE };
     const until = ban.to + 15 * MINUTE;
@@ -81,21 +81,24 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect([listDifferences(until), findSilentFeeds(simulation, until)]).toEqual([[], []]);
   });
 
-  test.each([100500, 502])("reports an outage with %d, and repairs what it has missed", async (outage) => {
-    await simulate();
-    const [from, to, until] = [10, 50, 65].map((minutes) => START + minutes * MINUTE);
-    const exchange = [
-      [from, { outage, streamDown: true }],
-      [to, { outage: null, streamDown: false }],
-    ] as const;
-    const outcome = await simulation.run({ from: START, until, preload: true, exchange });
-    const during = outcome.reports.filter(({ at }) => at > from + 2 * MINUTE && at <= to);
-    expect(during.filter((it) => !it.marketData?.exchangeFaults?.some(({ kind }) => kind === "outage"))).toEqual([]);
-    expect([listDifferences(until), findSilentFeeds(simulation, until)]).toEqual([[], []]);
-    expect(lastReport(outcome).exchangeFaults).toEqual([]);
-  });
+  test.each([100500, 502])(
+    "reports an exchange outage with the error code %d, and afterwards backfills the data that it missed",
+    async (outage) => {
+      await simulate();
+      const [from, to, until] = [10, 50, 65].map((minutes) => START + minutes * MINUTE);
+      const exchange = [
+        [from, { outage, streamDown: true }],
+        [to, { outage: null, streamDown: false }],
+      ] as const;
+      const outcome = await simulation.run({ from: START, until, preload: true, exchange });
+      const during = outcome.reports.filter(({ at }) => at > from + 2 * MINUTE && at <= to);
+      expect(during.filter((it) => !it.marketData?.exchangeFaults?.some(({ kind }) => kind === "outage"))).toEqual([]);
+      expect([listDifferences(until), findSilentFeeds(simulation, until)]).toEqual([[], []]);
+      expect(lastReport(outcome).exchangeFaults).toEqual([]);
+    },
+  );
 
-  test("repairs the candles that legacy polled while they formed, and a later worker does not fetch them again", async () => {
+  test("repairs candles that the legacy worker stored before they had closed, and does not rewrite them after a restart", async () => {
     await simulate();
     await runLegacyWithoutStream();
     expect(listDifferences(START - 19 * HOUR).filter((it) => it.endsWith("wrong")).length).toBeGreaterThan(30);
@@ -116,7 +119,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect([lastReport(next).repair!.percent, simulation.query(newestWrite)]).toEqual([100, before]);
   });
 
-  test("with the repair off, changes no stored row, but still reports differences from the exchange", async () => {
+  test("with candle repair turned off, changes no stored candle, but still reports differences from the exchange", async () => {
     await simulate({ [MARKET_REPAIR_ENV_VARIABLE]: "off", DATA_GAP_HEAL_ENABLED: "false" });
     await simulation.run({ from: START - 70 * MINUTE, until: START, preload: false });
     const rows = `SELECT * FROM bingx_candles WHERE close_time < to_timestamp(${START / 1_000}) ORDER BY 1, 2, 3`;
@@ -127,7 +130,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect(report.comparison!.differing).toContainEqual(expect.stringMatching(/ 1h$/));
   });
 
-  test("closes the app's old gap events once they are filled, and reports one over the exchange's own hole", async () => {
+  test("resolves old data gap events once their candles are backfilled, and reports a gap as open if the exchange lacks those candles too", async () => {
     await simulate({ DATA_GAP_LOOKBACK_DAYS: "1", DATA_GAP_HEAL_ENABLED: "false" });
     const holeAt = (symbol: string) => ({
       symbol,

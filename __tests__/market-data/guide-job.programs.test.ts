@@ -13,7 +13,7 @@ import { ENVIRONMENT, MINUTE, MONTH_END, Simulation, simulationMissing } from ".
 
 jest.setTimeout(300_000);
 
-describeUnless(simulationMissing(), "the guide's job", () => {
+describeUnless(simulationMissing(), "the example job from the documentation", () => {
   let simulation: Simulation;
   let app: AppCopy;
   let folder: string;
@@ -48,7 +48,7 @@ describeUnless(simulationMissing(), "the guide's job", () => {
   }
   const [{ command }] = Object.values<{ command: string[] }>(evaluate(DECLARATIONS).app.jobs);
 
-  test("reports the stored trades", async () => {
+  test("prints the count and net PnL of the trades stored in Postgres", async () => {
     const worker = simulation.run({ from: MONTH_END, until: MONTH_END + 10 * MINUTE, preload: true });
     const insert = `import { insertTrade } from "./src/db/repositories/trades";
       for (const pnl of [12.5, -2])
@@ -60,7 +60,7 @@ describeUnless(simulationMissing(), "the guide's job", () => {
     expect(output).toMatch(/trade_count: 2,[^]*net_pnl: 10.5,/);
   });
 
-  test("fails without Postgres", async () => {
+  test("exits with 1 and a connection error when Postgres is unreachable", async () => {
     await expect(run(command, { TIMESCALE_URL: "postgres://127.0.0.1:3/gvfx" })).rejects.toMatchObject({
       code: 1,
       stderr: expect.stringContaining("ECONNREFUSED"),

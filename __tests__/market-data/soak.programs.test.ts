@@ -169,7 +169,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(leftByLegacy.differences.filter((it) => it.kind === "missing" && !isWithin(it, HOLES))).not.toEqual([]);
   });
 
-  test("every closed candle equals the exchange's, except the paused pair's newest, and legacy's rows that the report names as unserved", () => {
+  test("every closed candle matches the exchange, except a paused pair's newest and those reported as unavailable from the exchange", () => {
     const { unserved, holes } = report.repair!;
     const { rows, ...found } = compareCandles(simulation, { from: CANDLES_FROM, closedBy: END, now: NOW });
     const differences = found.differences.filter((it) => !isAfterPause(it));
@@ -209,12 +209,12 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     ).toEqual([]);
   });
 
-  test("no row was deleted", () => {
+  test("no row was deleted from any market data table", () => {
     expect(simulation.query("SELECT count(*) FROM pg_trigger WHERE tgname = 'soak'")).toEqual(["7"]);
     expect(simulation.query("SELECT DISTINCT name FROM soak_deletions")).toEqual([]);
   });
 
-  test("the report has a valid comparison, never showed a difference, and showed the repair at 100% before the pair's pause", () => {
+  test("the worker's market data report never showed a difference from the exchange, and showed the repair at 100% until a pair was paused", () => {
     expect(outcomes[1].reports.findLast(({ at }) => at < PAUSE.from)!.marketData!.repair!.percent).toBe(100);
     expect(report).toMatchObject({ missing: [], comparison: { differing: [] } });
     expect(report.repair!.percent).toBeLessThan(100);
@@ -225,7 +225,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(reports.filter((it) => it.problems.candles && isUndisturbed(it.at)).slice(0, 3)).toEqual([]);
   });
 
-  test("the report classified the ban, the outage and the paused pair, and nothing else", () => {
+  test("the worker's market data report listed the injected ban, outage and paused pair as exchange faults, and no others", () => {
     const listFaults = (isSelected: (at: number) => boolean): string[] => {
       const faults = outcomes
         .flatMap((it) => it.reports)
@@ -249,7 +249,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(requests.filter(({ code }) => code === 109415).length).toBeLessThanOrEqual(4 + (NOW - PAUSE.from) / HOUR);
   });
 
-  test("the other pairs' coverage passes with production's thresholds, and only because the report names the holes", async () => {
+  test("the data coverage check passes for all pairs but the paused one, and only because the worker reports the exchange's own gaps", async () => {
     const listFailing = async (known: MarketDataReport | undefined): Promise<string[]> => {
       const { cells } = await measureStoredCoverage(simulation, NOW, known);
       return [...new Set(cells.filter((it) => it.verdict !== "pass").map((it) => it.pair))].sort();
@@ -258,12 +258,12 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(await listFailing(undefined)).toEqual(expect.arrayContaining(HOLES.map(({ pair }) => pair)));
   });
 
-  test("smoke finds only the paused pair stale, and blames the exchange", async () => {
+  test("the smoke test's freshness check is inconclusive, not failed, when the worker reports that the exchange paused the stale pair", async () => {
     expect(await checkSmokeFreshness(simulation, NOW, report)).toMatchObject({ verdict: "inconclusive" });
     expect(await checkSmokeFreshness(simulation, NOW)).toMatchObject({ verdict: "fail" });
   });
 
-  test("the condition of FeedsSilent was true only around the disturbances, and for the paused pair", () => {
+  test("the FeedsSilent alert's condition was true only around the worker's starts, the injected ban and outage, and for the paused pair", () => {
     expect([...new Set(findSilentFeeds(simulation, NOW).map(({ pair }) => pair))]).toEqual([PAUSE.pair]);
     const isServed = `(pair <> '${PAUSE.pair}' OR at < to_timestamp(${PAUSE.from / 1_000}))`;
     expect(simulation.query(`SELECT * FROM soak_silences WHERE ${IS_UNDISTURBED} AND ${isServed} LIMIT 20`)).toEqual(
@@ -272,7 +272,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(simulation.query("SELECT feed FROM soak_silences")).toContain("open_interest");
   });
 
-  test("with the manual's thresholds, no feed was stale enough to pause an agent", () => {
+  test("with the documented staleness thresholds, no feed was stale enough to pause a trading agent outside the injected faults", () => {
     const raised = Object.entries(readRaisedThresholds()).map(
       ([source, seconds]) => `WHEN '${source}' THEN ${seconds}`,
     );

@@ -79,13 +79,13 @@ beforeEach(() => {
 test.each([
   ["failing", "no-lab"],
   ["empty", "no-history"],
-] as const)("no screenshot is taken while Prometheus is %s", async (given, id) => {
+] as const)("taking a dashboard screenshot fails with a suggested fix while Prometheus is %s", async (given, id) => {
   mode = given;
   await expect(captureDashboard(address)).rejects.toMatchObject({ id, message: expect.stringContaining("\nFix: ") });
 });
 
 describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "in Chromium", () => {
-  test("the page leads with the state, fits its graphs to the data, and turns unknown when Prometheus fails", async () => {
+  test("the dashboard shows its status cards first, fits its graphs to the available data, and shows unknown when Prometheus fails", async () => {
     const browser = await launchChromium();
     try {
       const page = await browser.newPage();
@@ -127,7 +127,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
     expect([png.toString("ascii", 1, 4), png.readUInt32BE(16)]).toEqual(["PNG", 1280]);
   });
 
-  test("no screenshot is taken of an unknown state", async () => {
+  test("taking a screenshot fails, naming the card, when a status card has no data", async () => {
     current[queries.backupLag] = [];
     await expect(captureDashboard(address)).rejects.toMatchObject({ id: "no-data", data: { unknown: ["Backup lag"] } });
   });

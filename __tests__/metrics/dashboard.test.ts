@@ -15,7 +15,7 @@ const sample = (value: number, metric: Record<string, string> = {}): PrometheusI
 const byNode = (values: Record<string, number>): PrometheusInstantSample[] =>
   Object.entries(values).map(([node, value]) => sample(value, { node }));
 
-describe("current state", () => {
+describe("the dashboard's status cards", () => {
   test("without data, every card is unknown", () => {
     expect(buildStatusCards(state, {}).map(({ title, level }) => [title, level])).toEqual([
       ["Trading", "unknown"],
@@ -28,7 +28,7 @@ describe("current state", () => {
     ]);
   });
 
-  test("a halt shows its time and reason", () => {
+  test("the trading card shows the start time and reason of a trading halt", () => {
     const halt = [sample(1, { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" })];
     const detail = `Since ${formatTime(Date.UTC(2026, 10, 26, 3) / 1_000)}: bad fills`;
     expect(buildStatusCards(state, { halt })[0]).toMatchObject({ level: "warning", value: "Halted", detail });
@@ -51,7 +51,7 @@ describe("current state", () => {
     expect(buildStatusCards(state, results)[2]).toMatchObject({ level, value });
   });
 
-  test("the positions' card gives both sizes, unequal ones first, and no 0 for a size that was not read", () => {
+  test("the positions card shows the app's and the exchange's position sizes, mismatches first, and 'not read' instead of 0 for a missing size", () => {
     const size = (value: number, symbol: string, source: string) => sample(value, { symbol, side: "long", source });
     const positionSizes = [size(1, "BTC-USDT", "app"), size(1, "BTC-USDT", "exchange"), size(2, "XAUT-USDT", "app")];
     expect(buildStatusCards(state, { positionSizes, positionsAge: [sample(40)] })[2].detail).toBe(
@@ -71,16 +71,19 @@ describe("current state", () => {
     [["unknown"], { a: 0 }, "unknown", "No data"],
     [[], { a: 1 }, "unknown", "Running on a"],
     [["nomad", "legacy"], { a: 1 }, "unknown", "Running on a"],
-  ])("with the owner %j and the lease %j, the worker card is %s", (owners, active, level, value) => {
-    const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
-    expect(buildStatusCards(state, { owner, worker: byNode(active) })[3]).toMatchObject({ level, value });
-  });
+  ])(
+    "with the worker's owner %j and the active lease metric per node %j, the worker card is %s",
+    (owners, active, level, value) => {
+      const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
+      expect(buildStatusCards(state, { owner, worker: byNode(active) })[3]).toMatchObject({ level, value });
+    },
+  );
 
   test.each<[up: Record<string, number>, level: string, value: string]>([
     [{ "server-1": 1, "server-2": 1, witness: 1 }, "healthy", "3 of 3 up"],
     [{ "server-1": 1, "server-2": 1, stranger: 1 }, "unknown", "2 of 3 up"],
     [{ "server-1": 1, "server-2": 0 }, "critical", "1 of 3 up"],
-  ])("with the up values %j, the nodes card is %s", (up, level, value) => {
+  ])("with Prometheus's up metric per node at %j, the nodes card is %s", (up, level, value) => {
     expect(buildStatusCards(state, { nodes: byNode(up) })[4]).toMatchObject({ level, value });
   });
 
@@ -89,7 +92,7 @@ describe("current state", () => {
     [state.maxLagSeconds, "healthy"],
     [state.maxLagSeconds + 1, "critical"],
     [NaN, "unknown"],
-  ])("a backup lag of %d s is %s", (lag, level) => {
+  ])("with a backup lag of %d s, the backup lag card is %s", (lag, level) => {
     expect(buildStatusCards(state, { backupLag: [sample(lag)] })[5].level).toBe(level);
   });
 
@@ -98,14 +101,17 @@ describe("current state", () => {
     ["pending", 0, "unknown", "Not yet: s3"],
     ["overdue", 900, "warning", "Overdue: s3"],
     ["failed", 0, "critical", "Failed: s3"],
-  ])("an off-site rehearsal in the state %s sets the rehearsal card's level and text", (s3, at, level, value) => {
-    const rehearsals = [
-      sample(at, { repository: "s3", state: s3 }),
-      sample(60, { repository: "local", state: "passed" }),
-    ];
-    const detail = `Last success: local ${formatTime(60)}; s3 ${at ? formatTime(at) : "not yet"}`;
-    expect(buildStatusCards(state, { rehearsals })[6]).toMatchObject({ level, value, detail });
-  });
+  ])(
+    "a restore rehearsal of the S3 backup in the state %s sets the restore rehearsals card's severity and text",
+    (s3, at, level, value) => {
+      const rehearsals = [
+        sample(at, { repository: "s3", state: s3 }),
+        sample(60, { repository: "local", state: "passed" }),
+      ];
+      const detail = `Last success: local ${formatTime(60)}; s3 ${at ? formatTime(at) : "not yet"}`;
+      expect(buildStatusCards(state, { rehearsals })[6]).toMatchObject({ level, value, detail });
+    },
+  );
 });
 
 describe("time axis", () => {
@@ -118,7 +124,7 @@ describe("time axis", () => {
     [21_600, 5, 60, 15],
     // A negative data age occurs when the browser's clock is behind Prometheus' clock.
     [21_600, -30, 60, 15],
-  ])("a range of %d s with %s s of data spans %d s", (range, dataAge, length, step) => {
+  ])("when a range of %d s is selected and %s s of data exist, the axis spans %d s", (range, dataAge, length, step) => {
     const window = computeQueryWindow({ now, range, points: 300, firstSample: dataAge && now - dataAge });
     expect([window.to - window.from, window.step]).toEqual([length, step]);
     expect(now - window.to).toBe(now % step);
@@ -141,16 +147,19 @@ test.each<[when: Mark["when"], samples: Record<number, number>, events: object[]
       { at: 285, until: 300, ongoing: true },
     ],
   ],
-])("a mark of the kind '%s' turns a series into timeline events", (when, samples, events) => {
-  const values: PrometheusRangeSeries["values"] = Object.entries(samples).map(([at, value]) => [
-    Number(at),
-    String(value),
-  ]);
-  const mark = { what: "Seen on", expr: "", by: "node", when };
-  expect(findTimelineEvents(mark, [{ metric: { node: "a" }, values }], { from: 0, to: 300, step: 15 })).toMatchObject(
-    events.map((event) => ({ ...event, text: "Seen on a" })),
-  );
-});
+])(
+  "an event marker with the condition '%s' turns a Prometheus series into the expected timeline events",
+  (when, samples, events) => {
+    const values: PrometheusRangeSeries["values"] = Object.entries(samples).map(([at, value]) => [
+      Number(at),
+      String(value),
+    ]);
+    const mark = { what: "Seen on", expr: "", by: "node", when };
+    expect(findTimelineEvents(mark, [{ metric: { node: "a" }, values }], { from: 0, to: 300, step: 15 })).toMatchObject(
+      events.map((event) => ({ ...event, text: "Seen on a" })),
+    );
+  },
+);
 
 test("rounding a duration carries into the next unit, so 59.7 s is shown as 1 min", () => {
   expect([0, 0.25, 59.7, 119.7, 3725].map(formatDuration)).toEqual(["0 s", "250 ms", "1 min", "2 min", "1 h 2 min"]);

@@ -17,7 +17,7 @@ test("Prometheus scrapes no service that waits for open connections to close whe
   for (const { id } of drained) for (const service of servicesOf(id)) expect(scrapedServices).not.toContain(service);
 });
 
-test("Prometheus's own templates reach it unchanged by Nomad", () => {
+test("Go templates in Prometheus's alert rules are escaped so that Nomad's template rendering leaves them unchanged", () => {
   const [{ Templates }] = renderJob(metricsJob(environment, pinned)).TaskGroups[0].Tasks;
   const rules = Templates!.find(({ DestPath }) => DestPath === "local/rules.json")!.EmbeddedTmpl;
   expect(rules).toContain('{{ "{{" }} $labels.node }} is unreachable');
@@ -25,7 +25,7 @@ test("Prometheus's own templates reach it unchanged by Nomad", () => {
   expect(rules.replaceAll('{{ "{{" }}', "")).not.toContain("{{");
 });
 
-test("the candle age uses the shortest interval, in any order of the environment's intervals", () => {
+test("the candle age metric uses the shortest configured candle interval, whatever order the intervals are listed in", () => {
   const other = parseEnvironment("production", {
     ...production,
     coverage: { ...production.coverage, intervals: ["1M", "4h", "15m", "1h"] },

@@ -93,7 +93,7 @@ test("every alert rule has a test case", () => {
   expect(Object.keys(CASES).sort()).toEqual([...new Set(alertRules(environment).map(({ alert }) => alert))].sort());
 });
 
-test("a failed order points to the API, which places orders, and to the runbook", () => {
+test("the OrdersFailed alert's help text names the API's logs command and the reconciliation runbook", () => {
   const { help } = alertRules(environment).find(({ alert }) => alert === "OrdersFailed")!;
   expect(help).toMatch(/^gvfx logs api.*docs\/runbooks\/reconcile\.md$/);
 });
@@ -123,7 +123,7 @@ describeUnless(promtoolMissing, "alerts", () => {
     },
   );
 
-  test("read-only images raise no alert and are not on the graph, unlike writable disks that are full", () => {
+  test("full read-only mounts such as snaps and DVDs raise no DiskFull alert and are not graphed, unlike full writable disks", () => {
     const disks = [
       ["snap", "/dev/loop3", 2e9, 2e9, false],
       ["dvd", "/dev/sr0", 4e9, 4e9, false],

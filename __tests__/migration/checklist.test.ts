@@ -27,7 +27,7 @@ const stepNumber = (text = "") => Number(/^Next: step (\d+) /m.exec(text)?.[1]);
 const BEFORE_CUTOVER: Milestone[] = ["deployed", "baseline", "moved", "kit"];
 const LOCAL_CHECKS = ["alerts test", "data backfill --gold", "data backups --from s3"];
 
-test("the page has at most 900 words, and each step says what to expect, whether trading stops and how to undo it", () => {
+test("docs/migrate.md has at most 900 words, and each step says what to expect, whether trading stops and how to undo it", () => {
   const page = readFileSync(CHECKLIST_PAGE, "utf8");
   expect(page.trim().split(/\s+/).length).toBeLessThanOrEqual(900);
   expect(page.match(/^## Phase \d/gm)).toHaveLength(8);
@@ -44,11 +44,14 @@ test.each<[Milestone[], string[], string]>([
   [BEFORE_CUTOVER, LOCAL_CHECKS, "cutover run"],
   // The baseline can no longer be recorded.
   [["deployed", "moved", "kit", "cut-over"], LOCAL_CHECKS, "smoke"],
-])("with %j reached and %j passed, the next step runs %s", (milestones, passed, command) => {
-  const text = formatNextStep(env, progress(milestones, passed));
-  expect(text).toContain(command);
-  expect(readChecklist()[stepNumber(text) - 1].commands.join()).toContain(command);
-});
+])(
+  "with the milestones %j reached and the checks %j passed, the suggested next migration step runs %s",
+  (milestones, passed, command) => {
+    const text = formatNextStep(env, progress(milestones, passed));
+    expect(text).toContain(command);
+    expect(readChecklist()[stepNumber(text) - 1].commands.join()).toContain(command);
+  },
+);
 
 test.each([
   ["alerts test", {}, 0, ["alerts test"]],
@@ -64,14 +67,14 @@ test.each([
   },
 );
 
-test("a rollback discards the acceptance checks that had passed", () => {
+test("a cutover rollback clears the recorded smoke test pass, but keeps the recorded alerts test pass", () => {
   const rollback = { name: "cutover roll-back", options: {}, exitCode: 0 };
   expect(recordChecklistCommandResult(progress(BEFORE_CUTOVER, ["alerts test", "smoke"]), rollback).passed).toEqual([
     "alerts test",
   ]);
 });
 
-test("the cutover warns of each missing precaution, and of no other", () => {
+test("the cutover warns of a missing alerts test, performance baseline or recovery kit, and gives no warning once all are done", () => {
   expect(listCutoverWarnings(env, progress(["deployed"]))).toEqual(
     ["alerts test", "perf --side legacy --record", "kit create"].map((fix) => expect.stringContaining(fix)),
   );
@@ -105,17 +108,17 @@ describe("after a command", () => {
     return written;
   }
 
-  test("a pass is remembered for the next command", async () => {
+  test("a passed checklist command is remembered, so later commands suggest the following migration step", async () => {
     const numbers = [await run("status"), await run("alerts test"), await run("status")].map(stepNumber);
     expect(numbers).toEqual([5, 6, 6]);
   });
 
-  test("JSON, an unrelated command and a finished migration get no next step", async () => {
+  test("no next migration step is printed with --json, after an unrelated command, or once the migration is finished", async () => {
     const retired = { ...env, legacy: { ...env.legacy, retired: true } };
     expect([await run("status --json"), await run("logs"), await run("status", retired)]).toEqual(["", "", ""]);
   });
 
-  test("while Consul is unreachable, the next step is known only before the first deploy", async () => {
+  test("with Consul unreachable, the next migration step is still suggested before the first deploy, and is reported as unknown after it", async () => {
     const read = () =>
       readMigrationProgress({ env, consul: () => ({ addresses: ["http://127.0.0.1:0"], token: "" }) } as never);
     expect(stepNumber(await run("status", env, read))).toBe(2);

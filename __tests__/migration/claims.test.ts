@@ -26,14 +26,14 @@ describe("cutover and rollback", () => {
     return { kv, clients, run };
   }
 
-  test("only the handover is downtime", async () => {
+  test("only the steps that hand the worker over between legacy and Nomad declare planned downtime", async () => {
     const { kv, run } = createCutover();
     expect(await run("forward")).toEqual(["stop-legacy-worker", "give-worker"]);
     expect(await run("roll-back")).toEqual(["take-worker", "legacy-worker"]);
     expect(kv.value).toBeUndefined();
   });
 
-  test("a failed handover keeps its claim without downtime", async () => {
+  test("a cutover whose worker handover fails keeps its claim (lock), but no longer declares planned downtime", async () => {
     const { kv, clients, run } = createCutover();
     clients.planted.notTaken = true;
     await run("forward");
@@ -44,7 +44,7 @@ describe("cutover and rollback", () => {
     ["an unknown worker", (w) => (w.planted.legacyWorker = { foreign: ["process 9"] })],
     ["a wrong pid file", (w) => (w.planted.legacyWorker = { ours: false })],
     ["an unreachable host", (w) => (w.legacy.worker = unreachable)],
-  ])("neither leaves a claim when %s stops it before any change", async (_, plant) => {
+  ])("no claim (lock) is left behind when %s stops the procedure before it changes anything", async (_, plant) => {
     const { kv, clients, run } = createCutover();
     plant(clients);
     await run("forward");
@@ -54,7 +54,7 @@ describe("cutover and rollback", () => {
     expect([clients.changes, kv.value]).toEqual([[], undefined]);
   });
 
-  test("an attempt that changes nothing keeps the claim of an earlier change", async () => {
+  test("a cutover retry that fails without changing anything keeps the claim (lock) left by an earlier run that did make a change", async () => {
     const { kv, clients, run } = createCutover();
     clients.planted.restarts = true;
     await run("forward");
@@ -79,7 +79,7 @@ describe("data move and undo", () => {
     return { clients, steps, mover: options(clients, journal) };
   }
 
-  test("downtime lasts only while legacy is stopped", async () => {
+  test("planned downtime is declared only for the steps from stopping the legacy processes until they run again", async () => {
     const { clients, steps, mover } = createMove();
     await performMove(mover);
     expect(steps.splice(0).join(" ")).toBe(
@@ -109,7 +109,7 @@ describe("data move and undo", () => {
     ]);
   });
 
-  test("an undo inside a rollback declares downtime on the outer claim and keeps it", async () => {
+  test("undoing a data move as part of a cutover rollback declares downtime on the rollback's claim (lock), and does not release it", async () => {
     const { clients, steps, mover } = createMove();
     await performMove(mover);
     steps.length = 0;
@@ -120,7 +120,7 @@ describe("data move and undo", () => {
   });
 
   test.each(["source", "target"] as const)(
-    "a failed first export of the %s leaves no claim, and resume repeats the preflight",
+    "a data move whose first export of the %s Convex fails leaves no claim (lock), and resuming it repeats the preflight",
     async (side) => {
       const { clients, mover } = createMove();
       const { exportTo } = clients[side];
@@ -137,7 +137,7 @@ describe("data move and undo", () => {
     },
   );
 
-  test("a refused undo leaves a claim only once it has halted trading", async () => {
+  test("an undo that fails before stopping any process leaves a claim (lock) only if it has already halted trading", async () => {
     const { clients, mover } = createMove();
     await performMove(mover);
     clients.trades.pendingOrders = unreachable;

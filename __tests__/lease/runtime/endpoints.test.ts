@@ -47,7 +47,7 @@ function endpoints({
   return { lines, client: new ConsulEndpoints(urls, { now, log }) };
 }
 
-test("queries the agent first, and no other endpoint while it responds", async () => {
+test("a request goes to the local Consul agent first, and to no other endpoint while that agent responds", async () => {
   const { client, lines } = endpoints();
   expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
   expect([agent.requests.length, server.requests.length, lines.length]).toEqual([1, 0, 0]);
@@ -60,14 +60,14 @@ test.each<[string, () => void | Promise<void>]>([
   ["answers 500", () => void (agent.fault = () => ({ status: 500, body: "No known Consul servers" }))],
   ["answers 429", () => void (agent.fault = () => ({ status: 429 }))],
   ["answers 403, as one does that does not know a new token yet", () => void (agent.fault = () => ({ status: 403 }))],
-])("fails over to the server at once from an agent that %s", async (_, fail) => {
+])("a request fails over to a Consul server at once when the local Consul agent %s", async (_, fail) => {
   await fail();
   const { client } = endpoints();
   expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
   expect(server.requests).toHaveLength(1);
 });
 
-test("an unresponsive agent adds 400 ms once, not to every request", async () => {
+test("an unresponsive Consul agent delays only the first request by 400 ms; later requests go straight to the Consul server", async () => {
   agent.fault = () => "silent";
   const { client, lines } = endpoints();
   const first = client.send(PATH, READ);
@@ -161,7 +161,7 @@ describe("the connection", () => {
     expect(before.has(agent.requests[agent.requests.length - 1].connection)).toBe(false);
   });
 
-  test("that stalls delays only its own request", async () => {
+  test("that stalls delays only the request sent on it, while other requests to Consul succeed", async () => {
     const { client } = endpoints({ urls: [agent.url] });
     await client.send(PATH, READ);
     const [{ connection }] = agent.requests;
@@ -173,7 +173,7 @@ describe("the connection", () => {
     for (let i = 0; i < 3; i += 1) expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
   });
 
-  test("that stalls adds 400 ms if there is another endpoint", async () => {
+  test("that stalls delays its request by only 400 ms, after which the next Consul endpoint answers it", async () => {
     const { client } = endpoints();
     await client.send(PATH, READ);
     const [{ connection }] = agent.requests;
@@ -204,7 +204,7 @@ test("a connection is closed when its response is no longer needed", async () =>
   expect(agent.requests[0].connection.destroyed).toBe(true);
 });
 
-test("an agent that refuses the token is still queried first, and the failover to the server logs the reason", async () => {
+test("a Consul agent that rejects the ACL token is still queried first next time, and the failover to the server logs the rejection", async () => {
   const { client, lines } = endpoints({ urls: [`${agent.url}/`, server.url] });
   agent.fault = () => ({ status: 403, body: "ACL not found\n" });
   await client.send(PATH, READ);
@@ -213,7 +213,7 @@ test("an agent that refuses the token is still queried first, and the failover t
   expect(lines).toMatchObject([{ fields: { why: `${agent.url}: answered 403: ACL not found` } }]);
 });
 
-test("endpoints that have all failed are tried in the order of their failures, until one succeeds", async () => {
+test("when every Consul endpoint has failed, the one that failed longest ago is tried first", async () => {
   let now = 50_000;
   const { client } = endpoints({ now: () => now });
   const order: string[] = [];
@@ -234,7 +234,7 @@ test("endpoints that have all failed are tried in the order of their failures, u
   expect(await listTried()).toEqual(["agent"]);
 });
 
-test("the timeout covers all endpoints: none is tried after it", async () => {
+test("a request's timeout is shared by all Consul endpoints, so no further endpoint is tried once it has expired", async () => {
   let now = 50_000;
   agent.fault = () => ((now += READ.timeoutMs), { status: 500 });
   await expect(endpoints({ now: () => now }).client.send(PATH, READ)).rejects.toMatchObject({
@@ -243,7 +243,7 @@ test("the timeout covers all endpoints: none is tried after it", async () => {
   });
 });
 
-test("a failure of the server does not end the wait for a slow agent", async () => {
+test("a request keeps waiting for a slow Consul agent, and succeeds, when the fallback server returns an error", async () => {
   agent.fault = () => ({ delayMs: 600 });
   server.fault = () => ({ status: 500 });
   const response = endpoints().client.send(PATH, READ);
@@ -256,7 +256,7 @@ test("a failure of the server does not end the wait for a slow agent", async () 
   expect(await response).toMatchObject({ status: 200 });
 });
 
-test("a new connection that breaks is not retried", async () => {
+test("a request is not retried when a newly opened connection to Consul breaks", async () => {
   const { client } = endpoints({ urls: [agent.url] });
   agent.fault = () => "break";
   await expect(client.send(PATH, READ)).rejects.toThrow(agent.url);
@@ -283,7 +283,7 @@ test("an https endpoint is verified with the CA file's current content", async (
   }
 });
 
-test("a reused connection that breaks is retried once", async () => {
+test("a request is retried only once when a reused connection to Consul breaks", async () => {
   const { client } = endpoints({ urls: [agent.url] });
   await client.send(PATH, READ);
   agent.fault = () => (agent.requests.length < 9 ? "break" : undefined);
@@ -291,7 +291,7 @@ test("a reused connection that breaks is retried once", async () => {
   expect(agent.requests).toHaveLength(3);
 });
 
-test("an abandoned request is neither repeated nor passed to a further endpoint", async () => {
+test("once a second Consul endpoint has answered, the cancelled request to the first is neither retried nor sent to a third", async () => {
   const last = await consul.listen();
   const { client } = endpoints({ urls: [agent.url, server.url, last.url] });
   await client.send(PATH, READ);

@@ -62,7 +62,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
       expect(w.phases()).toEqual(["acquiring", "active"]);
     }
 
-    describe("the worker is not disturbed", () => {
+    describe("the worker keeps running without interruption", () => {
       test.each<[string, () => void | Promise<void>, string]>([
         ["the local agent is gone", () => agent.refuse(), "switched to Consul at"],
         ["the local agent is silent", () => void (agent.fault = () => "silent"), "switched to Consul at"],
@@ -103,7 +103,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
         expect(w.output).toContain(said);
       });
 
-      test("when the agent restarts, and the agent is used again afterwards", async () => {
+      test("when the local Consul agent restarts", async () => {
         const w = await running();
         await agent.refuse();
         await pause(500);
@@ -112,7 +112,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
         await expectUndisturbed(w);
       });
 
-      test("when there is no leader for a while", async () => {
+      test("when Consul briefly has no leader", async () => {
         const w = await running();
         consul.leaderless = true;
         await pause(1_200);
@@ -122,7 +122,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
         expect(w.lines.map(({ event }) => event)).toEqual(expect.arrayContaining(["consul-fails", "consul-answers"]));
       });
 
-      test("when the token is refused and replaced in time; neither token is logged", async () => {
+      test("when Consul rejects the ACL token and it is replaced before the lease deadline; neither token is logged", async () => {
         const w = await running();
         consul.tokens.clear();
         consul.tokens.add("token-of-tomorrow");
@@ -136,7 +136,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
         expect(w.output).not.toMatch(/token-of/);
       });
 
-      test("when the token loses its permissions and regains them in time, although Consul omits the keys meanwhile", async () => {
+      test("when the ACL token loses its permissions, so that Consul hides the keys, and regains them before the lease deadline", async () => {
         const w = await running();
         consul.tokensWithoutRights.add("token-of-the-test");
         await pause(1_000);
@@ -146,7 +146,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
       });
     });
 
-    describe("the worker is dead before its deadline", () => {
+    describe("the worker is killed by its lease deadline", () => {
       /** Injects a fault, and returns the milliseconds from the fault to the worker's last tick. */
       async function measureRunAfterFault(w: Wrapper, fail: () => void | Promise<void>): Promise<number> {
         const cut = readUptimeMs();
@@ -176,21 +176,21 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
         expect(JSON.parse((await w.get("/healthz")).text)).toMatchObject({ status: "ok" });
       });
 
-      test("when the key is deleted: at once, since no lock-delay holds back the next worker", async () => {
+      test("when the lease key is deleted from Consul, and without a graceful stop, because no lock-delay holds back the next worker", async () => {
         const w = await running();
         const ran = await measureRunAfterFault(w, () => consul.delete(LEASE_KEY));
         expect(ran).toBeLessThan(FAST_TIMING.renewEveryMs + SLACK_MS);
         expect(w.phases()[2]).toBe("killing");
       });
 
-      test("when the session is destroyed", async () => {
+      test("when the lease's Consul session is destroyed", async () => {
         const w = await running();
         const ran = await measureRunAfterFault(w, () => consul.end(String(consul.holder()), "destroyed"));
         expect(ran).toBeLessThan(FAST_TIMING.renewEveryMs + SLACK_MS);
       });
     });
 
-    test("after a partition that outlasts the deadline but not the session, the worker restarts without a lock-delay", async () => {
+    test("after a network partition that outlasts the worker's kill deadline but not the Consul session, the worker restarts without a lock-delay", async () => {
       const w = await running();
       for (const endpoint of [agent, server]) endpoint.fault = () => "silent";
       await w.waitForPhase("standby");
@@ -204,7 +204,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
       expect(testbed.assertSequentialRuns()).toEqual(["a", "a"]);
     });
 
-    describe("when the log's reader hangs", () => {
+    describe("when the log pipe is full because its reader hangs", () => {
       /**
        * Makes Consul fail while the log's pipe is full, and returns the milliseconds for which the worker kept running.
        */
@@ -229,13 +229,13 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
         return last - cut;
       }
 
-      test("the deadline is still met", async () => {
+      test("the worker is still killed by its lease deadline after Consul fails", async () => {
         const ran = await measureRunWithFullLog();
         expect(ran).toBeGreaterThan(1_000);
         expect(ran).toBeLessThan(FAST_TIMING.killAfterMs + SLACK_MS);
       });
 
-      test("a program that blocks on the log's reader misses the deadline", async () => {
+      test("a lease program modified to use blocking log writes fails to kill the worker by its lease deadline", async () => {
         expect(
           await measureRunWithFullLog(plantDefect("this.kind = descriptorKind(fd);", 'this.kind = "other";')),
         ).toBeGreaterThan(PAST_DEADLINE_MS);

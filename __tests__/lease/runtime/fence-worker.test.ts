@@ -32,35 +32,41 @@ describe("the worker's main thread", () => {
     [{ BUN_OPTIONS: `--preload=${PROGRAM} --smol` }, { BUN_OPTIONS: "--smol" }],
     [{ BUN_OPTIONS: `--preload=${PROGRAM}` }, {}],
     [{}, {}],
-  ])("waits for the timer, and hides the fence in %j from the worker's children", async (options, left) => {
-    const { started, armed } = arm({ ...options, WORKER_LEASE_FENCE: "3" });
-    const [{ thread, options: threadOptions }] = started;
-    expect(await Promise.race([armed, new Promise((done) => setImmediate(done, "waiting"))])).toBe("waiting");
-    thread.emit("message", "armed");
-    await armed;
-    expect([process.env, threadOptions, thread.unref.mock.calls.length]).toEqual([left, { eval: true }, 1]);
-  });
+  ])(
+    "waits until the kill timer is armed, and removes the fence's settings from the environment %j so that child processes do not inherit them",
+    async (options, left) => {
+      const { started, armed } = arm({ ...options, WORKER_LEASE_FENCE: "3" });
+      const [{ thread, options: threadOptions }] = started;
+      expect(await Promise.race([armed, new Promise((done) => setImmediate(done, "waiting"))])).toBe("waiting");
+      thread.emit("message", "armed");
+      await armed;
+      expect([process.env, threadOptions, thread.unref.mock.calls.length]).toEqual([left, { eval: true }, 1]);
+    },
+  );
 
   test.each([
     ["error", "no timer"],
     ["exit", "has closed the fence's channel"],
-  ])("does not start the worker after the thread's %s", async (event, message) => {
-    const { started, armed } = arm({});
-    started[0].thread.emit(event, new Error("no timer"));
-    await expect(armed).rejects.toThrow(message);
-  });
+  ])(
+    "does not run the worker's code if the kill timer's thread emits %s before the timer is armed",
+    async (event, message) => {
+      const { started, armed } = arm({});
+      started[0].thread.emit(event, new Error("no timer"));
+      await expect(armed).rejects.toThrow(message);
+    },
+  );
 
   test.each([
     ["is a file", () => false],
     ["is closed", () => fs.fstatSync(-1).isSocket()],
-  ])("does nothing in a process whose descriptor %s", async (_, isSocket) => {
+  ])("arms no kill timer if the file descriptor meant for the lease program's socket %s", async (_, isSocket) => {
     const { started, armed } = arm({ WORKER_LEASE_FENCE: "3" }, isSocket);
     expect([started, process.env]).toEqual([[], { WORKER_LEASE_FENCE: "3" }]);
     await armed;
   });
 });
 
-describe("the fence's thread", () => {
+describe("the worker's thread that maintains the kill timer (fence)", () => {
   const toModule = (code: string): string => `data:text/javascript,${encodeURIComponent(code)}`;
   let clock: Clock;
   beforeAll(() => {
@@ -104,13 +110,16 @@ describe("the fence's thread", () => {
     return { calls, confirmations };
   }
 
-  test.each(["libc.so.6", "librt.so.1"])("sets SIGKILL for an absolute time since boot, with %s", async (timersIn) => {
-    const { calls } = createLibc(["12345\n"], { timersIn });
-    await watchDeadlines(CHANNEL);
-    expect(calls).toEqual([`fcntl ${CHANNEL} 2 1`, "timer_create 7 9", "timer_settime 77 1 0,0,12,345000000"]);
-  });
+  test.each(["libc.so.6", "librt.so.1"])(
+    "sets a kernel timer that sends SIGKILL at the deadline, as absolute time since boot, using the timer functions of %s",
+    async (timersIn) => {
+      const { calls } = createLibc(["12345\n"], { timersIn });
+      await watchDeadlines(CHANNEL);
+      expect(calls).toEqual([`fcntl ${CHANNEL} 2 1`, "timer_create 7 9", "timer_settime 77 1 0,0,12,345000000"]);
+    },
+  );
 
-  test("confirms only the first deadline, and applies the newest complete line", async () => {
+  test("sets the timer to the newest fully received deadline, and sends the armed confirmation only for the first deadline", async () => {
     const incoming: Parameters<typeof createLibc>[0] = ["10"];
     const { calls, confirmations } = createLibc(incoming);
     await watchDeadlines(CHANNEL);
@@ -124,7 +133,7 @@ describe("the fence's thread", () => {
   });
 
   test.each(["", { code: "ECONNRESET" }])(
-    "stops when the channel closes (%j), and leaves the timer set",
+    "stops reading deadlines when the socket to the lease program closes (read result %j), and leaves the timer set",
     async (end) => {
       const { calls } = createLibc(["1000\n", end]);
       await watchDeadlines(CHANNEL);
@@ -134,7 +143,7 @@ describe("the fence's thread", () => {
   );
 
   test.each(["fcntl", "timer_create", "timer_settime", "EBADF"])(
-    "throws without confirming the fence after the failure %s",
+    "throws without confirming that the timer is armed when a system call fails (%s)",
     async (failing) => {
       const { confirmations } = createLibc([failing === "EBADF" ? { code: failing } : "1000\n"], { failing });
       await expect(watchDeadlines(CHANNEL)).rejects.toThrow(failing);

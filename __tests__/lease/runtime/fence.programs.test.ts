@@ -85,14 +85,14 @@ describeWithBun("the fence", "user namespaces", () => {
     /** Returns the PIDs below the lease program, so that they can be stopped and resumed separately from it. */
     const descendants = (w: Wrapper) => w.processTree().filter((pid) => pid !== w.pid);
 
-    test("is armed before the worker's code runs", async () => {
+    test("the kernel kill timer (fence) is already armed when the worker's code starts to run", async () => {
       const w = await running();
       expect(await state(w)).toMatchObject({ phase: "active", fence: "armed" });
       expect((await w.get("/metrics")).text).toContain("gvfx_worker_lease_fence_armed 1\n");
       expect(w.line("fence-armed")).toBeDefined();
     });
 
-    test("keeps a worker frozen past its deadline from resuming while the lease program is still stopped; a new worker starts later", async () => {
+    test("a worker paused past its lease deadline never runs again, even while the lease program is paused too; a new worker starts later", async () => {
       const w = await running();
       const frozenAt = readUptimeMs();
       signalAll([w.pid, ...descendants(w)], "SIGSTOP");
@@ -110,7 +110,7 @@ describeWithBun("the fence", "user namespaces", () => {
       expect(w.process.exitCode).toBeNull();
     });
 
-    test("without the fence, a frozen worker that resumes before the lease program runs past its deadline", async () => {
+    test("with the kill timer (fence) disabled, a paused worker that resumes while the lease program is still paused runs past its deadline", async () => {
       const w = await running({ settings: { fence: "none" } });
       const frozenAt = readUptimeMs();
       signalAll([w.pid, ...descendants(w)], "SIGSTOP");
@@ -122,7 +122,7 @@ describeWithBun("the fence", "user namespaces", () => {
       );
     });
 
-    test("with a planted defect, a timer on the process's CPU clock, a frozen worker runs past its deadline", async () => {
+    test("if the kill timer is modified to count CPU time instead of time since boot, a paused worker runs past its lease deadline", async () => {
       const w = await running({ program: plantDefect("CLOCK_BOOTTIME = 7", "CLOCK_BOOTTIME = 2") });
       // The planted clock, CLOCK_PROCESS_CPUTIME_ID, does not advance while the process is stopped.
       const frozenAt = readUptimeMs();
@@ -135,7 +135,7 @@ describeWithBun("the fence", "user namespaces", () => {
       );
     });
 
-    test("kills the worker within a tick of the deadline when only the lease program hangs", async () => {
+    test("the kernel timer kills the worker at its lease deadline when the lease program hangs and the worker keeps running", async () => {
       const w = await running();
       await pause(FAST_TIMING.renewEveryMs * 2);
       const hungAt = readUptimeMs();
@@ -148,7 +148,7 @@ describeWithBun("the fence", "user namespaces", () => {
       );
     });
 
-    test("does not kill a worker that computes for longer than the lease lasts", async () => {
+    test("a worker that blocks its event loop for longer than the lease deadline is not killed while the lease is being renewed", async () => {
       const w = await running({
         command: bunWorker(
           `const end = performance.now() + ${FAST_TIMING.killAfterMs * 2}; while (performance.now() < end); tick();`,
@@ -160,7 +160,7 @@ describeWithBun("the fence", "user namespaces", () => {
       expect(w.phases()).toEqual(["acquiring", "active"]);
     });
 
-    test("passes exit codes and signals through, and is not inherited by the worker's children", async () => {
+    test("a fenced worker's arguments, signals and exit code work as usual, and its child processes do not inherit the kill timer's settings", async () => {
       const seen = join(testbed.path, "seen");
       const w = await running({
         command: bunWorker(`
@@ -186,12 +186,12 @@ process.env.BUN_OPTIONS ?? null, fence: process.env.WORKER_LEASE_FENCE ?? null }
       expect(await w.ended).toBe(7);
     });
 
-    test("a worker that exits by itself ends the program with its exit code", async () => {
+    test("when a fenced worker exits by itself, the lease program exits with the worker's exit code", async () => {
       const w = await running({ command: bunWorker("setTimeout(() => process.exit(3), 300);") });
       expect(await w.ended).toBe(3);
     });
 
-    test("a worker that does not load the fence is killed", async () => {
+    test("when the worker never arms its kill timer (fence), the lease program reports a failed start and exits with 126", async () => {
       const w = testbed.wrapper({
         runtime,
         endpoints: [agent],

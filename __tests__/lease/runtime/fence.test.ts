@@ -11,13 +11,13 @@ afterEach(() => jest.useRealTimers());
 
 const FENCED = { fenced: true };
 
-test("the fence gets its first deadline at the worker's start, counted from before the session was requested", async () => {
+test("the kill timer (fence) gets its first deadline when the worker starts, counted from when the Consul session was requested", async () => {
   const { startUntilActive, actions } = createLoopFixture(FENCED);
   await startUntilActive();
   expect(actions).toEqual(['start bun worker.ts {"A":"1","FENCE":"1"}', "fence at 9000"]);
 });
 
-test("a successful renewal extends the deadline, and a failed one does not", async () => {
+test("a successful lease renewal extends the kill timer's deadline, and a failed renewal does not", async () => {
   const { startUntilActive, advance, actions, answers } = createLoopFixture(FENCED);
   await startUntilActive();
   await advance(2_000);
@@ -27,7 +27,7 @@ test("a successful renewal extends the deadline, and a failed one does not", asy
   expect(actions.slice(4)).toEqual([]);
 });
 
-test("a deadline counts from the renewal's request, not from its response", async () => {
+test("the kill timer's deadline counts from when the lease renewal was sent, not from when its response arrived", async () => {
   const { startUntilActive, advance, actions, answers } = createLoopFixture(FENCED);
   await startUntilActive();
   answers.renew = ({ session }) => ({ type: "renewed", session, sentAt: 500, owner: "nomad" });
@@ -35,7 +35,7 @@ test("a deadline counts from the renewal's request, not from its response", asyn
   expect(actions.at(-1)).toBe("fence at 9500");
 });
 
-test("a SIGKILL after the deadline is attributed to the fence, and the program returns to standby", async () => {
+test("a worker's death by SIGKILL after its lease deadline is attributed to the kill timer, and the lease program returns to standby", async () => {
   const { startUntilActive, advance, suspend, exitWorker, exits, loop, answers } = createLoopFixture(FENCED);
   await startUntilActive();
   await advance(1_000);
@@ -47,7 +47,7 @@ test("a SIGKILL after the deadline is attributed to the fence, and the program r
   expect(loop.state).toMatchObject({ phase: "standby", reason: "the lease is held by session s9" });
 });
 
-test("a SIGKILL before the deadline, such as an out-of-memory kill, counts as the worker's own exit", async () => {
+test("when the worker dies by SIGKILL before its lease deadline, as in an out-of-memory kill, the lease program exits with 137", async () => {
   const { startUntilActive, advance, exitWorker, exits } = createLoopFixture(FENCED);
   await startUntilActive();
   await advance(1_000);
@@ -56,7 +56,7 @@ test("a SIGKILL before the deadline, such as an out-of-memory kill, counts as th
   expect(exits).toEqual([137]);
 });
 
-test("a worker whose fence is not armed is killed, and the program exits with 126", async () => {
+test("a worker that does not arm its kill timer (fence) is killed, and the lease program exits with 126", async () => {
   const { startUntilActive, unarmed, advance, actions, exits, lines, loop } = createLoopFixture(FENCED);
   await startUntilActive();
   await unarmed("its fence was not armed");
@@ -97,7 +97,7 @@ function createFence({
   };
 }
 
-test("deadlines are sent as time since boot, and never rounded down", () => {
+test("kill deadlines are sent to the worker as milliseconds since boot, and are never rounded down", () => {
   jest.useFakeTimers();
   const { fence, started, writtenDeadlines, at } = createFence();
   fence.guard(started, 9_500.2, () => undefined);
@@ -135,7 +135,7 @@ test("the fence is reported as unarmed after 30 s without confirmation, unless t
   expect([second.fence.state, unarmed.length]).toEqual(["none", 1]);
 });
 
-test("keeps existing BUN_OPTIONS when it adds the preload", () => {
+test("adding the kill timer's --preload to the worker's BUN_OPTIONS keeps the options that are already set", () => {
   const { fence } = createFence();
   expect(fence.environment({ A: "1", BUN_OPTIONS: "--smol" })).toEqual({
     A: "1",
@@ -156,17 +156,20 @@ test.each([
     },
     /Mount \/proc/,
   ],
-])("reports why a fence is unavailable: %j", (parts, why) => {
-  expect(createFence(parts).fence.problem()).toMatch(why);
-  expect(createFence().fence.problem()).toBeUndefined();
-});
+])(
+  "reports why the kill timer (fence) cannot be used when the program's path has a space or /proc is unreadable: %j",
+  (parts, why) => {
+    expect(createFence(parts).fence.problem()).toMatch(why);
+    expect(createFence().fence.problem()).toBeUndefined();
+  },
+);
 
-test("a worker without a channel is refused", () => {
+test("setting up the kill timer (fence) throws if the worker process has no channel on which to receive deadlines", () => {
   const { fence, started } = createFence();
   expect(() => fence.guard({ ...started, channel: undefined }, 9_500, () => undefined)).toThrow("has no channel");
 });
 
-test("only the first confirmation arms the fence, and a broken channel is no error", () => {
+test("the kill timer counts as armed on the worker's first 'armed' message; other messages, repeats and channel errors are ignored", () => {
   jest.useFakeTimers();
   const { fence, started, lines } = createFence();
   expect(fence.state).toBe("none");

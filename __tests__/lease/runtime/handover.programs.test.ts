@@ -57,7 +57,7 @@ describeOnLinux("two lease programs", "user namespaces", () => {
         () => `a worker of ${name}; there were ${JSON.stringify(testbed.runs())}`,
       );
 
-    test("a stop hands over without a lock-delay", async () => {
+    test("after SIGTERM to the lease holder, the standby takes over the lease and starts its worker without a Consul lock-delay", async () => {
       const { a } = await pair();
       expect(await a.signal("SIGTERM").ended).toBe(7);
       await waitForWorker("b");
@@ -65,7 +65,7 @@ describeOnLinux("two lease programs", "user namespaces", () => {
       expect(consul.holders.map(({ how }) => how)).toEqual(["lock", "unlock", "lock"]);
     });
 
-    test("an owner change hands over to the other side and back, and both programs keep running", async () => {
+    test("changing the owner key moves the worker from Nomad to legacy and back without overlap, and both lease programs keep running", async () => {
       const nomad = testbed.wrapper({ runtime, endpoints: [agent], name: "nomad" });
       const legacy = testbed.wrapper({ runtime, endpoints: [agent], name: "legacy", settings: { owner: "legacy" } });
       await waitForWorker("nomad");
@@ -78,7 +78,7 @@ describeOnLinux("two lease programs", "user namespaces", () => {
       for (const { process } of [nomad, legacy]) expect(process.exitCode).toBeNull();
     });
 
-    test("an owner that matches neither program stops both workers", async () => {
+    test("setting the owner key to nobody stops the running worker, and the standby starts none", async () => {
       const { a, b } = await pair();
       consul.set(OWNER_KEY, "nobody");
       await a.waitForPhase("standby");
@@ -117,7 +117,7 @@ describeOnLinux("two lease programs", "user namespaces", () => {
       expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
     });
 
-    test("deleting the key causes no lock-delay, so two workers may overlap, but only until the next renewal", async () => {
+    test("deleting the lease key causes no lock-delay, so two workers may overlap, but only until the old holder's next renewal", async () => {
       await pair();
       consul.delete(LEASE_KEY);
       await until(
@@ -128,7 +128,7 @@ describeOnLinux("two lease programs", "user namespaces", () => {
       expect(first.last - second.first).toBeLessThan(FAST_TIMING.renewEveryMs + 250);
     });
 
-    test("a holder that resumes after its lease expired kills its worker first, while the other worker runs", async () => {
+    test("a paused lease holder that resumes after the standby has taken over kills its own worker within 250 ms", async () => {
       const { a } = await pair();
       const family = a.processTree();
       signalAll(family, "SIGSTOP");

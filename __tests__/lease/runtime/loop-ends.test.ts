@@ -15,7 +15,7 @@ test("a requested stop drains the worker, releases the lease, destroys the sessi
   expect(loop.counts.kill).toBe(0);
 });
 
-test("a worker that ignores the stop is killed after its grace period", async () => {
+test("a worker that ignores SIGTERM is killed when its grace period ends", async () => {
   const { startUntilActive, advance, actions, exits, loop } = createLoopFixture();
   await startUntilActive();
   loop.dispatch({ type: "stop", signal: "SIGTERM" });
@@ -97,7 +97,7 @@ test.each<[string, (s: ReturnType<typeof createLoopFixture>) => void]>([
   expect(s.loop.health().ok).toBe(false);
 });
 
-test("a kill that hangs does not block the program's exit, which kills the remaining processes", async () => {
+test("after an internal error, the lease program exits with 70 within about two seconds even if killing the worker hangs", async () => {
   const s = createLoopFixture();
   await s.startUntilActive();
   s.containment.killAll = () => new Promise(() => undefined);
@@ -108,7 +108,7 @@ test("a kill that hangs does not block the program's exit, which kills the remai
   expect(s.exits).toEqual([70]);
 });
 
-test("forwards the worker's signals while it runs, and tolerates a failure to forward one", async () => {
+test("signals are forwarded to the worker only while it runs, and a failure to forward one does not end the lease program", async () => {
   const { loop, startUntilActive, actions, containment, exits } = createLoopFixture();
   loop.forwardSignal("SIGHUP");
   expect(actions).toEqual([]);
@@ -126,7 +126,7 @@ test("forwards the worker's signals while it runs, and tolerates a failure to fo
 test.each<[string, string[], (fixture: ReturnType<typeof createLoopFixture>) => Promise<unknown>]>([
   ["exits when asked", [], ({ exitWorker }) => exitWorker(0)],
   ["ignores the request", ["killing"], ({ advance }) => advance(20_100)],
-])("stopping a worker that %s logs warnings for the phases %j", async (_, warned, end) => {
+])("stopping a worker that %s logs a warning on entering exactly these lease phases: %j", async (_, warned, end) => {
   const fixture = createLoopFixture();
   await fixture.startUntilActive();
   fixture.loop.dispatch({ type: "stop", signal: "SIGTERM" });
@@ -134,7 +134,7 @@ test.each<[string, string[], (fixture: ReturnType<typeof createLoopFixture>) => 
   expect(fixture.lines.filter(({ level }) => level === "warning").map(({ fields }) => fields.to)).toEqual(warned);
 });
 
-test("the kill after a drain for another owner is a warning, although the worker has exited", async () => {
+test("when the worker is stopped because the owner key changed, the killing phase is logged as a warning even if the worker already exited", async () => {
   const { startUntilActive, exitWorker, answers, lines, loop } = createLoopFixture();
   await startUntilActive();
   answers.observe = () => undefined;
@@ -158,7 +158,7 @@ test("the lease is released only after the killed worker's exit is reported, or 
   expect(lines.at(-1)?.message).toContain("no worker runs");
 });
 
-test("a stop signal in standby exits with 0, and the loop dispatches no further ticks", () => {
+test("a stop signal in standby makes the lease program exit with 0 and stops its periodic timer", () => {
   const { loop, exits, answers } = createLoopFixture();
   answers.observe = () => undefined;
   loop.run();
@@ -169,7 +169,7 @@ test("a stop signal in standby exits with 0, and the loop dispatches no further 
   expect([exits, dispatch.mock.calls]).toEqual([[0], []]);
 });
 
-test("after an internal error, events and further errors have no effect, and a failed kill still exits", async () => {
+test("after an internal error the lease program exits with 70 even if the kill fails, and ignores later events and errors", async () => {
   const { startUntilActive, containment, loop, exits, actions, lines } = createLoopFixture();
   await startUntilActive();
   containment.killAll = () => Promise.reject(new Error("no /proc"));

@@ -31,7 +31,7 @@ test("in standby, logs what it is waiting for whenever that changes", async () =
   ]);
 });
 
-test("ticks once a second in standby, and ten times a second while it holds the lease", async () => {
+test("the lease loop's timer fires once a second in standby, and ten times a second while the lease is held", async () => {
   const { loop, advance, answers } = createLoopFixture();
   let ticks = 0;
   const { dispatch } = loop;
@@ -55,7 +55,7 @@ test("ticks once a second in standby, and ten times a second while it holds the 
   expect(ticks).toBeLessThanOrEqual(11);
 });
 
-test("without a response, signals the worker to stop after exactly 8 s, kills it after 9 s, and returns to standby", async () => {
+test("when lease renewals get no response, the worker gets SIGTERM after 8 s and is killed after 9 s, and the program returns to standby", async () => {
   const { startUntilActive, advance, actions, answers, loop, lines, exits } = createLoopFixture();
   await startUntilActive();
   answers.renew = () => undefined;
@@ -79,7 +79,7 @@ test("without a response, signals the worker to stop after exactly 8 s, kills it
   ]);
 });
 
-test("after a suspend past the deadline, kills the worker on the first event, even if that is a late successful renewal", async () => {
+test("after the machine is suspended past the lease deadline, the first event kills the worker, even if it is a late successful renewal", async () => {
   const { startUntilActive, advance, suspend, actions, answers, loop } = createLoopFixture();
   await startUntilActive();
   answers.renew = () => undefined;
@@ -166,7 +166,7 @@ test("a draining worker that loses the lease is killed without waiting for its g
   expect(actions.slice(1)).toEqual(["signal SIGTERM", "kill"]);
 });
 
-test("a stall and a hanging kill are tolerated for five seconds, and a long phase for any time", async () => {
+test("the health check tolerates a stalled loop or a hanging kill for five seconds, and does not fail merely because a phase lasts long", async () => {
   const { loop, startUntilActive, suspend, advance, containment } = createLoopFixture();
   await startUntilActive();
   await advance(6_000);
@@ -178,7 +178,7 @@ test("a stall and a hanging kill are tolerated for five seconds, and a long phas
   expect(loop.health()).toEqual({ ok: true, detail: "killing" });
 });
 
-test("a standby polls on time, also at an interval that is no whole number of seconds", async () => {
+test("a standby polls Consul at the configured interval even if that is not a whole number of seconds", async () => {
   const { loop, advance, answers, requests, suspend } = createLoopFixture();
   Object.assign(loop, { settings: settingsWith({ timing: { ...TIMING, renewEveryMs: 1_500 } }) });
   answers.observe = () => ({ type: "observed", owner: "legacy", ownerIndex: 7, holder: null });
@@ -190,7 +190,7 @@ test("a standby polls on time, also at an interval that is no whole number of se
   expect(requests).toHaveLength(2);
 });
 
-test("each phase is logged once, with its session, the previous phase's duration and the time until the kill", async () => {
+test("each lease phase change is logged once, with the session, the previous phase's duration and the time left until the kill deadline", async () => {
   const { startUntilActive, advance, suspend, answers, lines, loop } = createLoopFixture();
   suspend(300);
   await startUntilActive();
@@ -212,7 +212,7 @@ test("each phase is logged once, with its session, the previous phase's duration
   expect(lines.find(({ event }) => event === "all-dead")?.fields).toEqual({ tookMs: 100 });
 });
 
-test("an event that is raised while another is processed waits for that one's effects", async () => {
+test("a stop event raised while the lease acquisition is being handled is queued, so the worker is started before it is signalled", async () => {
   const { loop, lines, actions } = createLoopFixture();
   lines.push = ({ fields }) => Number(fields.to === "active" && loop.dispatch({ type: "stop", signal: "SIGTERM" }));
   loop.run();

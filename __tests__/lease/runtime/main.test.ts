@@ -86,18 +86,21 @@ test.each([
   expect([exits, consul.sessions.size, kernel.processes.has(process.pid)]).toEqual([[3], 0, true]);
 });
 
-test.each(["uncaughtException", "unhandledRejection"])("an %s kills the fenced worker", async (event) => {
-  const { exits, events } = await run({ fence: "kernel-timer" });
-  await until(() => kernel.children.length);
-  const [{ options, received }] = kernel.children;
-  expect(options.env.BUN_OPTIONS).toBe("--preload=/local/lease.mjs");
-  expect(received).toEqual([`${clock.now + 9_020}\n`]);
-  events.emit(event, new Error("a bug"));
-  await until(() => exits.length);
-  expect([exits, kernel.processes.has(FIRST_CHILD)]).toEqual([[70], false]);
-});
+test.each(["uncaughtException", "unhandledRejection"])(
+  "an %s in the lease program kills the worker and makes the program exit with 70",
+  async (event) => {
+    const { exits, events } = await run({ fence: "kernel-timer" });
+    await until(() => kernel.children.length);
+    const [{ options, received }] = kernel.children;
+    expect(options.env.BUN_OPTIONS).toBe("--preload=/local/lease.mjs");
+    expect(received).toEqual([`${clock.now + 9_020}\n`]);
+    events.emit(event, new Error("a bug"));
+    await until(() => exits.length);
+    expect([exits, kernel.processes.has(FIRST_CHILD)]).toEqual([[70], false]);
+  },
+);
 
-test("exits with 75 from an address that is not on the allowlist", async () => {
+test("the lease program exits with 75 without starting the worker when the node's public IP address is not on the allowlist", async () => {
   const lookup = await double(() => ({ status: 200, body: "203.0.113.9" }));
   try {
     const { exits, lines } = await run({ egress: { addresses: ["198.51.100.7"], askedAt: [lookup.url] } });
@@ -116,19 +119,25 @@ test.each<[string, number, () => ReturnType<typeof run>]>([
   ["cannot-fence", 69, () => run({ fence: "kernel-timer" }, { program: "/a b/lease.mjs" })],
   ["cannot-listen", 69, async () => run({ port: Number(new URL((await consul.listen()).url).port) })],
   ["internal-error", 70, () => (replace(fs, "readdirSync", undefined), run())],
-])("after the error %s, it exits with %d and requests no lease", async (event, code, start) => {
-  const { lines, exits } = await start();
-  expect([exits, lines, clock.countTimers()]).toMatchObject([[code], [{ level: "error", event }], 0]);
-  expect(typeof lines[0].stack).toBe(code === 70 ? "string" : "undefined");
-});
+])(
+  "after the startup error %s, the lease program exits with %d and does not request the lease",
+  async (event, code, start) => {
+    const { lines, exits } = await start();
+    expect([exits, lines, clock.countTimers()]).toMatchObject([[code], [{ level: "error", event }], 0]);
+    expect(typeof lines[0].stack).toBe(code === 70 ? "string" : "undefined");
+  },
+);
 
 test.each([
   ["full", []],
   ["blocked socket", [`SIGKILL ${process.pid}`]],
-] as const)("waits half a second for a log that cannot be written (%s), and then exits", async (stdout, signals) => {
-  const { exits } = await run({ port: -1 }, { stdout });
-  clock.tick(490);
-  expect(exits).toEqual([]);
-  clock.tick(10);
-  expect([exits, kernel.signals]).toEqual([[64], signals]);
-});
+] as const)(
+  "when stdout cannot be written (%s), the exiting lease program waits half a second to flush its log and then exits anyway",
+  async (stdout, signals) => {
+    const { exits } = await run({ port: -1 }, { stdout });
+    clock.tick(490);
+    expect(exits).toEqual([]);
+    clock.tick(10);
+    expect([exits, kernel.signals]).toEqual([[64], signals]);
+  },
+);

@@ -39,7 +39,7 @@ describe("a pipe whose reader hangs", () => {
     }
   };
 
-  test("does not block: lines that fit are buffered, the rest are dropped and counted, and complete lines arrive in order", async () => {
+  test("does not block the log writer: lines that fit are buffered, the rest are dropped and counted, and complete lines arrive in order", async () => {
     const output = new NonBlockingWriter(writer);
     // Without /proc, a pipe cannot be reopened, so it is treated like a socket.
     expect(output.kind).toBe(process.platform === "linux" ? "pipe" : "socket");
@@ -65,7 +65,7 @@ describe("a pipe whose reader hangs", () => {
     expect(numbers.at(-1)).toBe(999);
   });
 
-  test("stays in blocking mode for the worker", async () => {
+  test("stays in blocking mode for a child process that shares it with the non-blocking log writer", async () => {
     const output = new NonBlockingWriter(writer);
     output.writeLine("ours");
     // This child shares the open pipe, and writes more than the pipe's capacity.
@@ -85,7 +85,7 @@ describe("a pipe whose reader hangs", () => {
   });
 });
 
-test("a pipe whose reader has closed only drops the lines", async () => {
+test("writing a log line to a pipe whose reader has closed drops the line without throwing", async () => {
   const path = join(folder, "gone");
   spawnSync("mkfifo", [path]);
   const reader = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
@@ -98,7 +98,7 @@ test("a pipe whose reader has closed only drops the lines", async () => {
   closeSync(writer);
 });
 
-test("a socket whose reader hangs does not block", async () => {
+test("writing log lines to a socket whose reader hangs does not block the process", async () => {
   const accepted = new Promise<Socket>((resolve) => {
     const server = createServer((socket) => {
       server.close();
@@ -135,7 +135,7 @@ test("a socket whose reader hangs does not block", async () => {
   client.destroy();
 });
 
-test("a file gets every line at once", () => {
+test("log lines written to a regular file are all written synchronously", () => {
   const path = join(folder, "file");
   const fd = openSync(path, "a");
   const output = new NonBlockingWriter(fd);
@@ -144,7 +144,7 @@ test("a file gets every line at once", () => {
   expect(readFileSync(path, "utf8")).toBe(`${LINE}\n`.repeat(500));
 });
 
-test("a line is one JSON object, with no token in any field", () => {
+test("a log line is one JSON object, with secret tokens redacted in every field", () => {
   const lines: string[] = [];
   const secrets = new Set<string>();
   const log = createJsonLog((line) => lines.push(line), { secrets, now: () => new Date(0) });
@@ -179,7 +179,7 @@ test("a persistent problem is logged when it begins, changes and ends, and every
   ]);
 });
 
-test("a problem's duration counts from its first failure", () => {
+test("the logged duration of a recurring failure counts from its first occurrence", () => {
   const { log, lines } = recordingLog();
   const times = [7_000, 37_000, 38_000];
   const failures = new FailureLog(log, () => times.shift()!);

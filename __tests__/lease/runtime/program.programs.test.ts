@@ -83,7 +83,7 @@ describeOnLinux("the lease program", "user namespaces", () => {
       expect(testbed.runs()).toEqual([]);
     });
 
-    test("kills a worker that ignores the stop after its grace period", async () => {
+    test("kills a worker that ignores SIGTERM when its grace period ends", async () => {
       const w = wrapper({ command: testbed.worker("", "trap '' TERM") });
       await w.waitForPhase("active");
       await until(
@@ -106,7 +106,7 @@ describeOnLinux("the lease program", "user namespaces", () => {
       expect(testbed.runs()).toEqual([run]);
     });
 
-    test("forwards the signals that are meant for the worker", async () => {
+    test("forwards SIGHUP, SIGUSR1 and SIGUSR2 to the worker", async () => {
       const w = wrapper({
         command: testbed.worker("", "trap 'echo got HUP' HUP; trap 'echo got USR1' USR1; trap 'echo got USR2' USR2"),
       });
@@ -125,7 +125,7 @@ describeOnLinux("the lease program", "user namespaces", () => {
       expect(w.phases().at(-1)).toBe("active");
     });
 
-    test("gives the worker no access to Consul, and shares its output with the worker", async () => {
+    test("does not pass the Consul token to the worker, and passes the worker's stdout and stderr through", async () => {
       const w = wrapper({ command: ["sh", "-c", 'echo "token=$CONSUL_HTTP_TOKEN name=$NAME"; echo said >&2'] });
       await w.ended;
       expect(w.output).toContain("token= name=a\n");
@@ -233,7 +233,7 @@ describeOnLinux("the lease program in a container", "root", () => {
         ] as const)
       : ([["PID 1", []]] as const);
     test.each(inits)(
-      "as %s, kills every process in the container except the init, and exits with the worker's code",
+      "running as %s, the lease program kills every process in the container except init on a stop, and exits with the worker's code",
       async (_, init) => {
         const left = testbed.worker("", "trap '' TERM HUP");
         const w = testbed.wrapper({

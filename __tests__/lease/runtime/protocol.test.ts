@@ -48,7 +48,7 @@ const TERMINATE = { type: "signal", signal: "SIGTERM" } as const;
 const RELEASE = { type: "release", session } as const;
 const DESTROY = { type: "destroy", session } as const;
 
-test("starts in standby without a worker, and polls at once", () => {
+test("the lease state machine starts in standby without a worker, and polls Consul on its first timer tick", () => {
   const state = initialProtocolState(NOW);
   expect(state).toMatchObject({ phase: "standby", running: false, signalled: false, exitCode: null });
   expect(apply(state, TICK).effects).toEqual([{ type: "observe" }]);
@@ -72,7 +72,7 @@ describe.each<[Event, ProtocolPhase[]]>([
   [{ type: "destroyed", session }, ["destroying"]],
   [{ type: "destroy-failed", session }, ["destroying"]],
 ])("the event %j", (event, phases) => {
-  test(`is ignored except in: ${phases.join(", ") || "no phase"}`, () => {
+  test(`changes nothing outside the lease phases that handle it (${phases.join(", ") || "no phase"})`, () => {
     for (const phase of PHASES.filter((it) => !phases.includes(it))) expectStep(stateIn(phase), event, {});
   });
 
@@ -87,13 +87,13 @@ test.each<[ProtocolPhase, ProtocolEffect]>([
   ["active", { type: "renew", session }],
   ["draining", { type: "renew", session }],
   ["killing", { type: "renew", session }],
-])("in %s, a tick sends %j once a second", (phase, request) => {
+])("in the lease phase %s, the timer sends the Consul request %j once a second", (phase, request) => {
   expectStep(stateIn(phase, { dueAt: NOW + 1 }), TICK, {});
   expectStep(stateIn(phase, { dueAt: NOW }), TICK, { dueAt: NOW + 1_000 }, request);
 });
 
 describe("in standby", () => {
-  test("a free lease is requested with the owner key's index", () => {
+  test("finding the lease free starts its acquisition: a Consul session is requested, and the owner key's modify index is remembered", () => {
     expectStep(stateIn("standby"), FREE, { ...enters("acquiring", null), ownerIndex: 9 }, { type: "create-session" });
   });
 
@@ -107,14 +107,14 @@ describe("in standby", () => {
     expectStep(stateIn("standby", { previousSession: session }), event, { reason });
   });
 
-  test("a lock that the previous session still holds is released, regardless of the owner", () => {
+  test("a lease lock still held by this program's previous Consul session is released, even if the owner key names another owner", () => {
     const change = { ...enters("releasing", "the previous session still held the lease"), session };
     const event = { ...FREE, owner: "legacy", holder: session };
     expectStep(stateIn("standby", { previousSession: session }), event, change, RELEASE);
   });
 });
 
-describe("while acquiring", () => {
+describe("while acquiring the lease", () => {
   const sessionless = { session: null, renewedAt: -Infinity, previousSession: "earlier" };
   const created = { type: "session-created", session, sentAt: NOW - 30 } as const;
   const acquired = { type: "acquired", session } as const;
@@ -127,38 +127,47 @@ describe("while acquiring", () => {
   test.each([
     [undefined, "no session could be created"],
     ["no leader", "no leader"],
-  ])("a failure to create a session (%s) keeps the previous session's ID", (why, reason) => {
-    const change = { ...WITHOUT_SESSION, ...enters("standby", reason) };
-    expectStep(stateIn("acquiring", sessionless), { type: "session-failed", why }, change);
-  });
+  ])(
+    "a failure to create a Consul session (reason: %s) returns to standby and still remembers the previous session's ID",
+    (why, reason) => {
+      const change = { ...WITHOUT_SESSION, ...enters("standby", reason) };
+      expectStep(stateIn("acquiring", sessionless), { type: "session-failed", why }, change);
+    },
+  );
 
-  test("the worker starts only if the lock is granted before the time at which it would be stopped", () => {
+  test("the worker starts only if the lock is granted less than 8 s after the session was requested; a later grant is released", () => {
     const start = { ...enters("active", null), running: true, dueAt: NOW };
     expectStep(stateIn("acquiring", { renewedAt: NOW - 7_999 }), acquired, start, { type: "start" });
     const late = enters("releasing", "the lease was granted too late to be used");
     expectStep(stateIn("acquiring", { renewedAt: NOW - 8_000 }), acquired, late, RELEASE);
   });
 
-  test.each([created, acquired])("after a stop signal, $type ends the session without starting the worker", (event) => {
-    const { state, effects } = apply(stateIn("acquiring", { exitCode: 0, reason: "stopped" }), event);
-    expect([state.phase, state.reason, state.running, effects]).toEqual(["releasing", "stopped", false, [RELEASE]]);
-  });
+  test.each([created, acquired])(
+    "after a stop signal, the event $type leads to releasing the lock instead of starting the worker",
+    (event) => {
+      const { state, effects } = apply(stateIn("acquiring", { exitCode: 0, reason: "stopped" }), event);
+      expect([state.phase, state.reason, state.running, effects]).toEqual(["releasing", "stopped", false, [RELEASE]]);
+    },
+  );
 
   test.each<[Event, string]>([
     [{ type: "acquire-refused", session }, expect.stringContaining("was refused")],
     [{ type: "acquire-refused", session, why: "lock-delay" }, "lock-delay"],
     [{ type: "acquire-failed", session }, expect.stringContaining("no answer")],
     [{ type: "acquire-failed", session, why: "timeout" }, "timeout"],
-  ])("the event %j releases the lock, because the session may hold it", (event, reason) => {
+  ])("the event %j triggers a release of the lock, in case the session did acquire it", (event, reason) => {
     expectStep(stateIn("acquiring"), event, enters("releasing", reason), RELEASE);
   });
 });
 
 describe("while the worker runs", () => {
-  test.each(["active", "draining", "killing"] as const)("a renewal in %s never moves the deadline back", (phase) => {
-    expectStep(stateIn(phase), RENEWED, { renewedAt: NOW - 100 });
-    expectStep(stateIn(phase), { ...RENEWED, sentAt: NOW - 900 }, {});
-  });
+  test.each(["active", "draining", "killing"] as const)(
+    "in the phase %s, a lease renewal extends the kill deadline, and an out-of-order older renewal does not shorten it",
+    (phase) => {
+      expectStep(stateIn(phase), RENEWED, { renewedAt: NOW - 100 });
+      expectStep(stateIn(phase), { ...RENEWED, sentAt: NOW - 900 }, {});
+    },
+  );
 
   test.each([
     ["legacy", "the owner is legacy"],
@@ -182,10 +191,13 @@ describe("while the worker runs", () => {
     ["draining", { since: NOW - 20_000 }, [KILL], "earlier; the worker did not exit within 20000 ms"],
     ["killing", { renewedAt: 0, since: 0 }, [], "earlier"],
     ["releasing", { renewedAt: 0, since: 0 }, [], "earlier"],
-  ])("in the phase %s with the state %j, the deadlines cause the effects %j", (phase, change, effects, reason) => {
-    const event = { type: "renew-failed", session } as const;
-    expect(apply(stateIn(phase, change), event)).toMatchObject({ effects, state: { reason } });
-  });
+  ])(
+    "in the phase %s with the timestamps %j, checking the renewal and grace-period deadlines produces the actions %j",
+    (phase, change, effects, reason) => {
+      const event = { type: "renew-failed", session } as const;
+      expect(apply(stateIn(phase, change), event)).toMatchObject({ effects, state: { reason } });
+    },
+  );
 
   test.each<[string, ProtocolPhase, Partial<ProtocolState>, number, number | null]>([
     ["by itself", "active", {}, 3, 3],
@@ -197,7 +209,7 @@ describe("while the worker runs", () => {
     ["for a stop signal", "draining", { exitCode: 0 }, 143, 143],
     ["after a failed start", "killing", { exitCode: 126 }, 137, 126],
   ])(
-    "sets the program's exit code, or leaves it unset, for a worker that ends %s",
+    "the lease program's exit code is set only if the worker's exit should end the program: a worker that ends %s",
     (_, phase, change, code, exitCode) => {
       expect(apply(stateIn(phase, change), { type: "child-exited", code })).toMatchObject({
         state: {
@@ -223,14 +235,14 @@ describe("after the kill", () => {
     expectStep(stateIn("releasing"), { type: "released", session }, enters("destroying", "earlier"), DESTROY);
   });
 
-  test("a failed release destroys the session only if the program exits", () => {
+  test("if releasing the lock fails, the Consul session is destroyed only when the lease program is exiting", () => {
     const event = { type: "release-failed", session } as const;
     expectStep(stateIn("releasing"), event, { ...ENDED, ...enters("standby", "earlier") });
     expectStep(stateIn("releasing", { exitCode: 0 }), event, enters("destroying", "earlier"), DESTROY);
   });
 
   test.each(["destroyed", "destroy-failed"] as const)(
-    "the event %s leads to standby, or to the exit if an exit code is set",
+    "the Consul session event %s returns the lease program to standby, or makes it exit if an exit code is set",
     (type) => {
       const drained = stateIn("destroying", { signalled: true, previousSession: "earlier" });
       expectStep(drained, { type, session }, { ...ENDED, ...enters("standby", "earlier") });
@@ -252,8 +264,9 @@ describe("a stop signal", () => {
     ["killing", {}, []],
     ["releasing", {}, []],
     ["destroying", {}, []],
-  ])("in the phase %s sets the exit code 0, with that phase's transition and effects", (phase, change, effects) =>
-    expectStep(stateIn(phase), stop, { ...change, exitCode: 0 }, ...effects),
+  ])(
+    "in the phase %s sets the exit code to 0, and is forwarded to the worker only if that is active or draining",
+    (phase, change, effects) => expectStep(stateIn(phase), stop, { ...change, exitCode: 0 }, ...effects),
   );
 
   test("can set a custom exit code and reason, unless the program is already exiting", () => {
@@ -263,7 +276,7 @@ describe("a stop signal", () => {
   });
 });
 
-test("the time until the kill is never negative, and absent without a session", () => {
+test("the time left until the worker's kill deadline is never negative, and is null without a Consul session", () => {
   const states = [stateIn("active"), stateIn("active", { renewedAt: 0 }), stateIn("standby")];
   expect(states.map((state) => msUntilKillDeadline(SETTINGS, state, NOW))).toEqual([8_500, 0, null]);
 });

@@ -58,7 +58,7 @@ function createLease() {
   };
 }
 
-test("a free lease is available from an allowlisted address", async () => {
+test("a free lease may be acquired when the node's public IP address is on the allowlist", async () => {
   const { deliver, address } = createLease();
   expect(await deliver(FREE)).toEqual(FREE);
   expect([address.address, address.expected]).toEqual([LISTED, true]);
@@ -67,7 +67,7 @@ test("a free lease is available from an allowlisted address", async () => {
   expect(lookupCount).toBe(1);
 });
 
-test("a free lease is withheld from an unlisted address, and a second later the program exits so that another node is tried", async () => {
+test("a node whose public IP is not on the allowlist does not acquire a free lease, and exits a second later so that another node is tried", async () => {
   reportedAddress = UNLISTED;
   const { deliver, lines } = createLease();
   expect(await deliver(FREE)).toEqual({
@@ -87,7 +87,7 @@ test("a free lease is withheld from an unlisted address, and a second later the 
   expect(lines.map(({ level }) => level)).toEqual(["warning", "info", "warning"]);
 });
 
-test("the second lookup shuts the program down, even less than a second after the first response", async () => {
+test("a second lookup that confirms a public IP outside the allowlist shuts the lease program down, even less than a second after the first", async () => {
   reportedAddress = UNLISTED;
   const { deliver } = createLease();
   await deliver(FREE);
@@ -96,7 +96,7 @@ test("the second lookup shuts the program down, even less than a second after th
   expect([lookupCount, shutdownReasons.length]).toEqual([2, 1]);
 });
 
-test("a worker that runs from an unlisted address releases the lease", async () => {
+test("the lease holder shuts down once two lookups show that its public IP address is no longer on the allowlist", async () => {
   const { deliver } = createLease();
   await deliver(RENEWED);
   reportedAddress = UNLISTED;
@@ -108,7 +108,7 @@ test("a worker that runs from an unlisted address releases the lease", async () 
   expect(shutdownReasons).toHaveLength(1);
 });
 
-test("an unknown address delays trading, but does not prevent it", async () => {
+test("when the public IP address cannot be determined, acquiring the lease is delayed by 15 s, and a running worker is not stopped", async () => {
   reportedAddress = "<html>maintenance</html>";
   const { deliver, address } = createLease();
   expect(await deliver(FREE)).toMatchObject({
@@ -122,7 +122,7 @@ test("an unknown address delays trading, but does not prevent it", async () => {
   expect(shutdownReasons).toEqual([]);
 });
 
-test("while legacy owns the worker, the address is still checked, but causes no shutdown", async () => {
+test("while the owner key is legacy, a public IP address outside the allowlist is detected but does not shut the lease program down", async () => {
   reportedAddress = UNLISTED;
   const { deliver, address } = createLease();
   const legacy = { ...FREE, owner: "legacy" };
@@ -154,7 +154,7 @@ test.each([
   expect(address.expected).toBe(expected);
 });
 
-test("the waits for an unknown or unlisted address count from when the address changed", async () => {
+test("an unknown public IP blocks the lease for 15 s from startup, and the shutdown delay for a disallowed IP counts from when it was first seen", async () => {
   now = 50_000;
   reportedAddress = "unknown";
   const { deliver } = createLease();
@@ -172,18 +172,21 @@ test("the waits for an unknown or unlisted address count from when the address c
 test.each<[ProtocolEventWithoutTimestamp, number]>([
   [{ ...FREE, holder: "another" }, 1],
   [{ type: "observe-failed" }, 0],
-])("the outcome %j passes through the address check unchanged, and starts %d lookups", async (outcome, lookups) => {
-  const { address } = createLease();
-  reportedAddress = UNLISTED;
-  const refresh = jest.spyOn(address, "refreshIfDue");
-  const lease = { perform: async () => outcome };
-  expect(await withPublicAddressCheck(lease, "nomad", address).perform({ type: "observe" })).toBe(outcome);
-  await Promise.all(refresh.mock.results.map(({ value }) => value));
-  expect(lookupCount).toBe(lookups);
-  expect(withPublicAddressCheck(lease, "nomad")).toBe(lease);
-});
+])(
+  "the Consul poll result %j passes through the public IP check unchanged, and starts %d IP lookups",
+  async (outcome, lookups) => {
+    const { address } = createLease();
+    reportedAddress = UNLISTED;
+    const refresh = jest.spyOn(address, "refreshIfDue");
+    const lease = { perform: async () => outcome };
+    expect(await withPublicAddressCheck(lease, "nomad", address).perform({ type: "observe" })).toBe(outcome);
+    await Promise.all(refresh.mock.results.map(({ value }) => value));
+    expect(lookupCount).toBe(lookups);
+    expect(withPublicAddressCheck(lease, "nomad")).toBe(lease);
+  },
+);
 
-test("concurrent callers share a lookup, which does not wait for the slower half of the services", async () => {
+test("concurrent callers share one public IP lookup, which finishes once half of the lookup services have answered", async () => {
   server.removeAllListeners("request").on("request", ({ url }, response) => {
     if (url === "/fast") response.end(((lookupCount += 1), LISTED));
   });

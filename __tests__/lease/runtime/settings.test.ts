@@ -103,7 +103,7 @@ test.each<[string, Partial<LeaseSettings>, RegExp]>([
   ["nobody to ask", { agents: [], servers: [] }, /agents and servers are both empty/],
   ["an address with a path", { agents: ["http://a:8500/v1"] }, /agents is/],
   ["an address with a password", { servers: ["http://a:b@c"] }, /servers is/],
-])("invalid keys or Consul endpoints are refused: %s", (_, changes, message) => {
+])("settings with invalid Consul key names or Consul endpoints are rejected (case: %s)", (_, changes, message) => {
   expect(errorsOf(settingsWith(changes))).toEqual([expect.stringMatching(message)]);
 });
 
@@ -128,12 +128,12 @@ describe("constraints between the durations", () => {
     ["t.terminateAfterMs < t.killAfterMs", { terminateAfterMs: 8_999 }],
     ["2 * t.requestTimeoutMs <= t.terminateAfterMs", { requestTimeoutMs: 4_000 }],
     ["3 * t.renewEveryMs <= t.terminateAfterMs", { renewEveryMs: 2_666 }],
-  ])("%s is accepted at its limit", (_, timing) => {
+  ])("timing settings exactly at the limit of the constraint %s are accepted", (_, timing) => {
     expect(timingErrors(timing)).toEqual([]);
   });
 });
 
-test("the worker inherits the environment, except for variables that give access to the lease", () => {
+test("the worker inherits the lease program's environment, except for Consul tokens and WORKER_LEASE_ variables", () => {
   expect(
     buildWorkerEnvironment({
       PATH: "/bin",
@@ -160,7 +160,9 @@ describe("each value", () => {
     { fence: "kernel-timer" },
     { egress },
     { timing: { ...TIMING, ttlMs: 86_400_000, lockDelayMs: 60_000, stopGraceMs: 1 } },
-  ])("of %j is accepted", (change) => expect(errorsOf(settingsWith(change))).toEqual([]));
+  ])("in the valid lease settings %j passes validation", (change) =>
+    expect(errorsOf(settingsWith(change))).toEqual([]),
+  );
 
   test.each<[object, string]>([
     [{ node: " " }, 'node is " "'],
@@ -185,12 +187,18 @@ describe("each value", () => {
     [{ timing: { ...TIMING, ttlMs: 86_400_001 } }, "milliseconds, 10000 to 86400000, for example"],
     [{ timing: { ...TIMING, lockDelayMs: 0 } }, "milliseconds, 1 to 60000, for example"],
     [{ timing: { ...TIMING, stopGraceMs: 0 } }, "milliseconds, for example"],
-  ])("of %j is refused", (change, message) => {
-    expect(errorsOf(settingsWith(change))).toEqual([expect.stringContaining(message)]);
-  });
+  ])(
+    "that is invalid in the lease settings %j is rejected with an error that names the setting or its valid range",
+    (change, message) => {
+      expect(errorsOf(settingsWith(change))).toEqual([expect.stringContaining(message)]);
+    },
+  );
 });
 
-test.each(["null", "7"])("the settings %s are refused also if the environment names a node", (text) => {
-  const environment = { WORKER_LEASE_NODE: "server-2" };
-  expect(errorsOf(text, { environment })).toEqual([expect.stringContaining("not a JSON object")]);
-});
+test.each(["null", "7"])(
+  "a settings file that contains only %s is rejected as not a JSON object, even if WORKER_LEASE_NODE is set",
+  (text) => {
+    const environment = { WORKER_LEASE_NODE: "server-2" };
+    expect(errorsOf(text, { environment })).toEqual([expect.stringContaining("not a JSON object")]);
+  },
+);

@@ -97,7 +97,7 @@ test("/state returns the full lease state", async () => {
   });
 });
 
-test("any other path returns 404 with the available paths", async () => {
+test("a request for an unknown path returns 404 and lists the available paths", async () => {
   expect(await (await startServer({ active: true })).get("/")).toMatchObject({
     status: 404,
     text: "not found; there are /healthz, /state, /metrics\n",
@@ -145,7 +145,7 @@ test("/metrics returns the metrics of a held lease, followed by the worker's", a
   expect(text.match(/^# TYPE gvfx_worker_lease_\w+/gm)).toHaveLength(11);
 });
 
-test("in standby, reports no remaining time and does not scrape the worker", async () => {
+test("in standby, /metrics omits the remaining lease time and does not scrape the worker's metrics", async () => {
   let requested = 0;
   const url = await serveWorkerMetrics((respond) => {
     requested += 1;
@@ -161,21 +161,24 @@ test.each<[string, () => Promise<string>, RegExp]>([
   ["is not there", () => Promise.resolve("http://127.0.0.1:1/metrics"), /ECONNREFUSED/],
   ["answers 500", () => serveWorkerMetrics((respond) => respond(500, "no")), /it answered 500/],
   ["never answers", () => serveWorkerMetrics(() => undefined), /no response within 1000 ms/],
-])("a worker whose metrics page %s adds at most a second, and a metric reports the failure", async (_, url, why) => {
-  const { get, lines } = await startServer({ active: true, changes: { childMetricsUrl: await url() } });
-  const { status, text } = await get("/metrics");
-  expect(status).toBe(200);
-  expect(text).toContain("gvfx_worker_lease_child_metrics_up 0\n");
-  expect(text).toContain('gvfx_worker_lease_phase{phase="active"} 1\n');
-  expect(lines).toEqual([
-    expect.objectContaining({
-      event: "child-metrics-fail",
-      fields: expect.objectContaining({ why: expect.stringMatching(why) }),
-    }),
-  ]);
-});
+])(
+  "when the worker's metrics endpoint %s, /metrics still returns the lease metrics and reports the failed scrape",
+  async (_, url, why) => {
+    const { get, lines } = await startServer({ active: true, changes: { childMetricsUrl: await url() } });
+    const { status, text } = await get("/metrics");
+    expect(status).toBe(200);
+    expect(text).toContain("gvfx_worker_lease_child_metrics_up 0\n");
+    expect(text).toContain('gvfx_worker_lease_phase{phase="active"} 1\n');
+    expect(lines).toEqual([
+      expect.objectContaining({
+        event: "child-metrics-fail",
+        fields: expect.objectContaining({ why: expect.stringMatching(why) }),
+      }),
+    ]);
+  },
+);
 
-test("a port in use is an error", async () => {
+test("starting the status server fails with EADDRINUSE when its port is in use", async () => {
   const { server } = await startServer({ active: true });
   await expect(startServer({ active: true, changes: { port: portOf(server) } })).rejects.toMatchObject({
     code: "EADDRINUSE",
@@ -185,19 +188,22 @@ test("a port in use is an error", async () => {
 test.each([
   ["armed", true, [1, 1]],
   ["arming", false, [0, 0]],
-])("a fence that is %s and the public address are reported", async (fence, expected, [armed, listed]) => {
-  const parts = { fence: { state: fence }, publicAddress: { address: "198.51.100.7", expected } };
-  const { get } = await startServer({ active: true, parts, changes: { node: 'a"\\\n' } });
-  expect(JSON.parse((await get("/state?any")).text)).toMatchObject({
-    fence,
-    publicAddress: "198.51.100.7",
-    publicAddressExpected: expected,
-  });
-  const { text } = await get("/metrics");
-  for (const part of [`fence_armed ${armed}\n`, `public_address_expected ${listed}\n`, 'node="a\\"\\\\\\n"'])
-    expect(text).toContain(part);
-  expect(text).not.toContain("child_metrics_up");
-});
+])(
+  "/state and /metrics report the kill timer's (fence's) state %s and whether the public IP address is on the allowlist",
+  async (fence, expected, [armed, listed]) => {
+    const parts = { fence: { state: fence }, publicAddress: { address: "198.51.100.7", expected } };
+    const { get } = await startServer({ active: true, parts, changes: { node: 'a"\\\n' } });
+    expect(JSON.parse((await get("/state?any")).text)).toMatchObject({
+      fence,
+      publicAddress: "198.51.100.7",
+      publicAddressExpected: expected,
+    });
+    const { text } = await get("/metrics");
+    for (const part of [`fence_armed ${armed}\n`, `public_address_expected ${listed}\n`, 'node="a\\"\\\\\\n"'])
+      expect(text).toContain(part);
+    expect(text).not.toContain("child_metrics_up");
+  },
+);
 
 test("a failed scrape of the worker's metrics is logged, and so is its recovery", async () => {
   const statuses = [500, 200];
@@ -207,7 +213,7 @@ test("a failed scrape of the worker's metrics is logged, and so is its recovery"
   expect(lines.map(({ event }) => event)).toEqual(["child-metrics-fail", "child-metrics-answers"]);
 });
 
-test("listens on the configured address only, and survives the error of a connection", async () => {
+test("the status server listens only on the configured address, and keeps serving after a socket error", async () => {
   const { server, get } = await startServer({ active: true });
   server.emit("error", new Error("EMFILE"));
   expect([(server.address() as AddressInfo).address, (await get("/healthz")).status]).toEqual(["127.0.0.1", 200]);

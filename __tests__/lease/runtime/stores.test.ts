@@ -87,7 +87,7 @@ test("a free lease is available once Postgres and Convex respond", async () => {
   expect(await observeWith(FREE)).toMatchObject({ type: "observe-failed", why: expect.stringContaining("503") });
 });
 
-test("no store is queried while another contender holds the lease", async () => {
+test("Postgres and Convex are not checked while another session holds the lease or the owner key names another owner", async () => {
   postgresReply = STARTING;
   const held = { ...FREE, holder: "another" };
   expect(await observeWith(held)).toEqual(held);
@@ -104,7 +104,7 @@ const run = (id: string, more = {}) => ({
 
 const inMinutes = (minutes: number) => new Date(Date.now() + minutes * 60_000).toISOString();
 
-test("also closes a run of a worker whose clock was an hour ahead", async () => {
+test("releasing the lease marks an unfinished ingestion run as abandoned even if its start time is an hour in the future", async () => {
   const lease = createLease();
   await lease.perform(ACQUIRE);
   runs = [run("ahead", { started_at: inMinutes(60) })];
@@ -112,14 +112,14 @@ test("also closes a run of a worker whose clock was an hour ahead", async () => 
   expect(runs[0].status).toBe("abandoned");
 });
 
-test("acquiring the lease closes abandoned scheduled runs, and no other runs", async () => {
+test("acquiring the lease marks leftover scheduled ingestion runs as abandoned, but not manual or newly started runs", async () => {
   runs = [run("left"), run("manual", { trigger: "manual" }), run("new", { started_at: inMinutes(1) })];
   await createLease().perform(ACQUIRE);
   await until(() => lines.length, "the runs are closed");
   expect(runs.map(({ status }) => status)).toEqual(["abandoned", "running", "running"]);
 });
 
-test("releasing the lease first closes its own worker's runs, but a refused session closes none", async () => {
+test("releasing the lease marks the worker's unfinished ingestion runs as abandoned, unless that session never acquired the lease", async () => {
   const lease = createLease();
   runs = [run("another's")];
   await lease.perform({ type: "release", session: "refused" });
@@ -146,11 +146,14 @@ test.each([
   [" OFF ", true],
   ["no", true],
   ["1", false],
-])("with the flag %j, the lease is free without Postgres: %s", async (flag, isFree) => {
-  postgresReply = STARTING;
-  const environment = { TIMESCALE_MARKET_DATA_ENABLED: flag, TIMESCALE_OTHER_ENABLED: "false", NEWS_ENABLED: "true" };
-  expect((await observeWith(FREE, environment)).type).toBe(isFree ? "observed" : "observe-failed");
-});
+])(
+  "with TIMESCALE_MARKET_DATA_ENABLED=%j, whether the lease can be acquired while Postgres is not ready is %s",
+  async (flag, isFree) => {
+    postgresReply = STARTING;
+    const environment = { TIMESCALE_MARKET_DATA_ENABLED: flag, TIMESCALE_OTHER_ENABLED: "false", NEWS_ENABLED: "true" };
+    expect((await observeWith(FREE, environment)).type).toBe(isFree ? "observed" : "observe-failed");
+  },
+);
 
 test("the Postgres check sends a valid startup message, and fails if Postgres closes the connection without a response", async () => {
   let received: Buffer | undefined;
@@ -164,7 +167,7 @@ test("the Postgres check sends a valid startup message, and fails if Postgres cl
   expect(received?.toString("latin1")).toBe("\0\0\0\x13\0\x03\0\0user\0gvfx\0\0");
 });
 
-test("closes the running runs that started before now, or more than five minutes ahead, and does so once", async () => {
+test("acquiring the lease marks running ingestion runs as abandoned if they started in the past or over five minutes in the future", async () => {
   const now = Date.now();
   replace(Date, "now", () => now);
   const lease = createLease();
@@ -179,7 +182,7 @@ test("closes the running runs that started before now, or more than five minutes
   expect([runs[0].status, lines]).toMatchObject(["running", [{ event: "runs-ended", fields: { ended: 2 } }]]);
 });
 
-test("a renewal and a poll close no run of the running worker", async () => {
+test("renewing or polling the lease does not mark the running worker's ingestion runs as abandoned", async () => {
   const lease = createLease({}, { ...FREE, holder: "a" });
   runs = [run("left")];
   await lease.perform(ACQUIRE);
@@ -192,7 +195,7 @@ test("a renewal and a poll close no run of the running worker", async () => {
   expect(runs[0].status).toBe("running");
 });
 
-test("without Convex, nothing waits for it, and no run is closed", async () => {
+test("with an empty CONVEX_URL, acquiring the lease does not wait for Convex, and no ingestion run is cleaned up", async () => {
   const lease = createLease({ CONVEX_URL: "" });
   expect(await lease.perform({ type: "observe" })).toEqual(FREE);
   await lease.perform(ACQUIRE);
@@ -200,7 +203,7 @@ test("without Convex, nothing waits for it, and no run is closed", async () => {
   expect(lines).toEqual([]);
 });
 
-test("an unreachable Convex withholds the lease, but does not prevent its release", async () => {
+test("an unreachable Convex prevents acquiring the lease, but not releasing it", async () => {
   const lease = createLease({ CONVEX_URL: "http://127.0.0.1:1" });
   expect(await lease.perform({ type: "observe" })).toMatchObject({ why: expect.stringContaining("ECONNREFUSED") });
   await lease.perform(ACQUIRE);

@@ -33,44 +33,50 @@ function createWriter(kind: "socket" | "other") {
   return { reader, output: new NonBlockingWriter(DESCRIPTOR) };
 }
 
-describe.each(["socket", "other"] as const)("a descriptor of the kind %s", (kind) => {
-  test("gets whole lines in order from partial writes", () => {
-    const { reader, output } = createWriter(kind);
-    reader.accepts = 4;
-    for (const line of ["first line", "second"]) output.writeLine(line);
-    expect(output.hasBlockedWrite).toBe(kind === "socket");
-    jest.advanceTimersByTime(10);
-    expect([reader.text, output.pending, output.hasBlockedWrite]).toEqual(["first line\nsecond\n", [], false]);
-  });
+describe.each(["socket", "other"] as const)(
+  "the non-blocking log writer on a file descriptor of the kind %s",
+  (kind) => {
+    test("delivers whole lines in order when each write accepts only a few bytes", () => {
+      const { reader, output } = createWriter(kind);
+      reader.accepts = 4;
+      for (const line of ["first line", "second"]) output.writeLine(line);
+      expect(output.hasBlockedWrite).toBe(kind === "socket");
+      jest.advanceTimersByTime(10);
+      expect([reader.text, output.pending, output.hasBlockedWrite]).toEqual(["first line\nsecond\n", [], false]);
+    });
 
-  test("that is full is retried after 50 ms, and does not block the exit meanwhile", () => {
-    const { reader, output } = createWriter(kind);
-    reader.accepts = 0;
-    output.writeLine("line");
-    jest.advanceTimersByTime(49);
-    expect([reader.attempts, output.hasBlockedWrite]).toEqual([1, false]);
-    reader.accepts = Infinity;
-    jest.advanceTimersByTime(5);
-    expect(reader.text).toBe("line\n");
-  });
+    test("retries after 50 ms when the descriptor is full (EAGAIN), and does not block the process's exit meanwhile", () => {
+      const { reader, output } = createWriter(kind);
+      reader.accepts = 0;
+      output.writeLine("line");
+      jest.advanceTimersByTime(49);
+      expect([reader.attempts, output.hasBlockedWrite]).toEqual([1, false]);
+      reader.accepts = Infinity;
+      jest.advanceTimersByTime(5);
+      expect(reader.text).toBe("line\n");
+    });
 
-  test.each(["written", "discarded"])("has a buffer of 256 KiB again after earlier lines were %s", (earlier) => {
-    const { reader, output } = createWriter(kind);
-    if (earlier === "discarded") Object.assign(reader, { accepts: 0, error: "EPIPE" });
-    for (let count = 0; count < 3; count++) output.writeLine(KIB);
-    jest.advanceTimersByTime(10);
-    const dropped = earlier === "discarded" ? 3 : 0;
-    expect([output.pending.length, output.dropped]).toEqual([0, dropped]);
-    Object.assign(reader, { accepts: 0, error: "EAGAIN" });
-    for (let line = 0; line < 258; line++) output.writeLine(String(line).padEnd(KIB.length));
-    expect([output.pending.length, output.dropped]).toEqual([256, dropped + 2]);
-    expect(output.pending.slice(0, 2).map((line) => String(line).trim())).toEqual(["0", "3"]);
-  });
+    test.each(["written", "discarded"])(
+      "has its full 256 KiB buffer available again after earlier lines were %s",
+      (earlier) => {
+        const { reader, output } = createWriter(kind);
+        if (earlier === "discarded") Object.assign(reader, { accepts: 0, error: "EPIPE" });
+        for (let count = 0; count < 3; count++) output.writeLine(KIB);
+        jest.advanceTimersByTime(10);
+        const dropped = earlier === "discarded" ? 3 : 0;
+        expect([output.pending.length, output.dropped]).toEqual([0, dropped]);
+        Object.assign(reader, { accepts: 0, error: "EAGAIN" });
+        for (let line = 0; line < 258; line++) output.writeLine(String(line).padEnd(KIB.length));
+        expect([output.pending.length, output.dropped]).toEqual([256, dropped + 2]);
+        expect(output.pending.slice(0, 2).map((line) => String(line).trim())).toEqual(["0", "3"]);
+      },
+    );
 
-  test("keeps the first and the newest line, however long they are", () => {
-    const { reader, output } = createWriter(kind);
-    reader.accepts = 0;
-    for (const letter of "abc") output.writeLine(letter.repeat(300_000));
-    expect(output.pending.map((line) => line.toString("utf8", 0, 1))).toEqual(["a", "c"]);
-  });
-});
+    test("keeps the oldest and the newest pending line when its buffer overflows, however long they are", () => {
+      const { reader, output } = createWriter(kind);
+      reader.accepts = 0;
+      for (const letter of "abc") output.writeLine(letter.repeat(300_000));
+      expect(output.pending.map((line) => line.toString("utf8", 0, 1))).toEqual(["a", "c"]);
+    });
+  },
+);

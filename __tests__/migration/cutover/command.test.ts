@@ -19,7 +19,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const cutover = (...args: readonly string[]) => operator.types(...args);
 
-test("cuts over and rolls back, with a status in between", async () => {
+test("run and roll-back print their expected output, and status reports the state before, between and after them", async () => {
   await operator.reads("never begun", "status");
   await operator.reads("", "run");
   await operator.reads("done", "status");
@@ -28,7 +28,7 @@ test("cuts over and rolls back, with a status in between", async () => {
   await operator.reads("rolled back", "status");
 });
 
-test("a plan shows every step and changes nothing", async () => {
+test("cutover plan lists every step and changes nothing", async () => {
   await operator.reads("", "plan");
   expect([ledger.texts, clients.changes]).toEqual([[], []]);
 });
@@ -44,7 +44,7 @@ test("all blockers are reported at once, and nothing is started", async () => {
   expect(ledger.texts).toEqual([]);
 });
 
-test("a failed gate stops the run with a fix and the next options; an inconclusive gate has its own exit status", async () => {
+test("a failed check stops the cutover with a fix and the next options; an inconclusive check exits with 3 and can be accepted", async () => {
   clients.planted.smoke = { verdict: "fail", detail: "a stale feed", fix: "see the worker" };
   await operator.reads("a gate that fails", "run");
   await operator.reads("", "status");
@@ -55,7 +55,7 @@ test("a failed gate stops the run with a fix and the next options; an inconclusi
   expect((await cutover("status", "--json")).out).toContain('"reason": "no model is trained yet"');
 });
 
-test("a gate that may not be accepted cannot be overridden with a reason", async () => {
+test("--accept is refused for a step that cannot be overridden, for an unknown step, and without a reason", async () => {
   clients.planted.doctor = { verdict: "inconclusive", detail: "a node does not answer", fix: "log in" };
   expect((await cutover("run")).out).not.toContain("--accept");
   const accept = ["--accept", "preflight=it will be fine", "--accept", "smok=typo"];
@@ -63,18 +63,18 @@ test("a gate that may not be accepted cannot be overridden with a reason", async
   await expect(cutover("run", "--accept", "smoke=")).rejects.toMatchObject({ code: "commander.invalidArgument" });
 });
 
-test("a trigger stops the run before a step, and the rollback is suggested first", async () => {
+test("a failing rollback trigger stops the cutover before the next step, and the output suggests rolling back first", async () => {
   clients.planted.triggers = { verdict: "fail", detail: "apiErrorRatio: 0.2", fix: "" };
   expect((await operator.reads("a roll-back is due", "run")).status).toBe(1);
 });
 
-test("a second operator is refused with the name of the first", async () => {
+test("a cutover is refused while another operator holds its lock, and the message names that operator", async () => {
   ledger.holder = { held: false, who: "trader@desk, process 9", since: "2026-01-01T11:00:00.000Z" };
   await operator.reads("somebody is at it", "run");
   expect(ledger.texts).toEqual([]);
 });
 
-test("a lost lock is reported as such, and the same command resumes", async () => {
+test("a cutover that loses its lock stops and says so, and running the same command again resumes it", async () => {
   ledger.afterAppend = async (body) => {
     if (body.kind === "ended" && body.step === "preflight") ledger.lost.abort();
   };
@@ -84,7 +84,7 @@ test("a lost lock is reported as such, and the same command resumes", async () =
   expect(await cutover("run")).toMatchObject({ status: 0 });
 });
 
-test("an interrupt while no worker runs is reported as such, here and on another machine", async () => {
+test("a rollback that fails while no worker runs says so, also in status, and blocks another machine's procedure until it is finished", async () => {
   await cutover("run");
   clients.before = async (call) => {
     if (call === "legacy.start worker") throw new Error("the connection is lost");
@@ -97,12 +97,12 @@ test("an interrupt while no worker runs is reported as such, here and on another
   expect([clients.most, operator.kv.value]).toEqual([1, undefined]);
 });
 
-test("a data move that is suspended on another machine is reported here too", async () => {
+test("cutover status reports an unfinished data move from another machine, and exits with 1", async () => {
   await (await claimsIn(operator.kv).take("data-move", "m1")).suspend();
   expect((await operator.reads("a data move has not ended", "status")).status).toBe(1);
 });
 
-test("data that a rollback left in place can be moved back afterwards", async () => {
+test("after a rollback without --data, roll-back --data still undoes the data move", async () => {
   await cutover("run");
   await cutover("roll-back");
   await operator.reads("rolled back already", "roll-back");
@@ -110,7 +110,7 @@ test("data that a rollback left in place can be moved back afterwards", async ()
   expect(ledger.lines()).toContain("ended data-back: pass");
 });
 
-test("a rollback that undid the data move ends with the halt, also when it was resumed after that step", async () => {
+test("a rollback that undid the data move ends by reporting that trading is halted, even if it was resumed after that step", async () => {
   await cutover("run");
   const { holder } = clients.lease;
   clients.undoDataMove = async () => {
@@ -145,7 +145,7 @@ test.each([
   expect([await clients.switches(), clients.most]).toMatchObject([{ owner: "legacy", traffic: "legacy" }, 1]);
 });
 
-test("the status of a finished cutover says so when Consul cannot confirm it", async () => {
+test("when Consul is unavailable, the status of a finished cutover says that it rests only on the recorded history (ledger)", async () => {
   await cutover("run");
   jest.spyOn(clients, "switches").mockRejectedValue(new Error("no leader"));
   expect(await cutover("status")).toMatchObject({
@@ -161,12 +161,12 @@ describe("a saved plan", () => {
     expect(await cutover("plan", "--save", file)).toMatchObject({ status: 0 });
   });
 
-  test("is executed exactly as saved, and only once", async () => {
+  test("is executed by cutover run --plan, and a cutover plan is refused by roll-back --plan", async () => {
     expect(await cutover("run", "--plan", file)).toMatchObject({ status: 0 });
     expect((await operator.reads("a plan of the way forward", "roll-back", "--plan", file)).status).toBe(2);
   });
 
-  test("is refused once the ledger has advanced, listing the newer entries", async () => {
+  test("is refused, listing the newer entries, when the cutover's ledger has changed since the plan was saved", async () => {
     // Creates a second plan from the same ledger, one second later.
     clients.now += 1_000;
     clients.planted.smoke = { verdict: "fail", detail: "a stale feed", fix: "see the worker" };
@@ -181,7 +181,7 @@ describe("a saved plan", () => {
   test.each([
     ["a plan that somebody changed", (text: string) => text.replace(/\s*"one-writer",/, "")],
     ["a file that holds no plan", () => "{}"],
-  ])("%s is refused", async (scene, change) => {
+  ])("is refused with exit status 2, and no step is recorded, when --plan is given %s", async (scene, change) => {
     writeFileSync(file, change(readFileSync(file, "utf8")));
     expect((await operator.reads(scene, "run", "--plan", file)).status).toBe(2);
     expect(ledger.texts).toEqual([]);

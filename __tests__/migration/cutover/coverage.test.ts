@@ -59,14 +59,14 @@ test.each<readonly [string, Parameters<typeof judge>[0], string, string, number]
   ["a silent live feed", (feed) => feed === "trades", "fail", "pass", 0],
   ["unreadable candles", (feed) => feed === "candles" && failToRead(), "inconclusive", "inconclusive", 0],
 ])(
-  "the coverage gates before and after the handover give the expected verdicts for %s",
+  "the market data coverage checks before and after the worker's handover give the expected verdicts for %s",
   async (_, isAbsent, ...expected) => {
     const { before, outcome, missingRows } = await judge(isAbsent);
     expect([before.verdict, outcome.verdict, missingRows]).toEqual(expected);
   },
 );
 
-test("only a hole in the same series excuses a missing candle, and it is named", async () => {
+test("a missing candle passes the coverage check only if the exchange has a known gap for the same pair and interval, which is then reported", async () => {
   expect((await judge(oneCandle, [hole("XAUTUSDT", "1m")])).outcome).toEqual(
     pass(expect.stringMatching(/Gold-USDT 1m: .* 1 candle between \S+T10:59/) as string),
   );
@@ -81,7 +81,7 @@ test.each([
   ["stops filling them after 20 minutes", 10, 30, undefined],
   ["fills none", 30, 10, undefined],
 ])(
-  "the traffic switch waits only while gaps are being filled: a worker that %s",
+  "the cutover waits to switch traffic only while candle gaps keep shrinking, and stops otherwise: a worker that %s",
   async (_, left, minutes, switched) => {
     const clients = new ClientsDouble();
     const began = clients.now;
@@ -100,7 +100,7 @@ test.each([
   ["waits for a restarted worker's first poll", ["fresh"], 145, 145, false],
   ["gives up on a feed that stays stale", ["fresh"], Infinity, 300, true],
   ["does not wait if anything else fails", ["fresh", "alive"], Infinity, 0, true],
-])("the smoke gate %s", async (_, ids, until, seconds, fails) => {
+])("when the smoke test finds stale feeds, the cutover's smoke step %s", async (_, ids, until, seconds, fails) => {
   let now = 0;
   const checks = await waitForPolledFeeds(
     async () => ids.map((id) => ({ id, title: id, outcome: now < until * 1e3 ? fail("", "") : pass("") })),

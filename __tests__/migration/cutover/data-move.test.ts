@@ -21,7 +21,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const commands = { status: "gvfx data move status", undo: "gvfx data move undo --give-up-new-writes" };
 const never = () => Promise.reject(new Error("nothing was to be opened"));
 
-test("the evidence names the move, and the move's folder has its snapshot", () => {
+test("the snapshot's path is derived from the move ID in the data move's Consul record, and is undefined without an ID", () => {
   expect(toDataMoveStatus({ verdict: "pass", record: JSON.stringify({ move: "20260101T120000Z" }) }, folder)).toEqual({
     verdict: "pass",
     snapshot: join(folder, "20260101T120000Z", "legacy.zip"),
@@ -33,7 +33,7 @@ test("the evidence names the move, and the move's folder has its snapshot", () =
   expect(toDataMoveStatus({ verdict: "pass", record: "{}" }, folder).snapshot).toBeUndefined();
 });
 
-test("a missing or damaged snapshot does not count as kept", async () => {
+test("the data move's snapshot counts as intact only if its file exists and passes validation", async () => {
   const path = join(folder, "legacy.zip");
   const check = (problems: number) => () =>
     Promise.resolve({
@@ -47,7 +47,7 @@ test("a missing or damaged snapshot does not count as kept", async () => {
 
 const noEvidence = () => Promise.resolve({ verdict: undefined, record: undefined });
 
-test("fails when this machine has no move to undo, and says how to find the move", async () => {
+test("undoing the data move fails when this machine has no record of a move, and suggests the data move status command", async () => {
   expect(
     await undoDataMove({ folder, storedMoves: [], evidence: noEvidence, openMove: never, commands }),
   ).toMatchObject({
@@ -56,7 +56,7 @@ test("fails when this machine has no move to undo, and says how to find the move
   });
 });
 
-describe("after a move that was refused", () => {
+describe("a rollback's data undo, when a completed data move was followed by one that its preflight refused", () => {
   /** Creates the journal that `gvfx data move` leaves when its preflight finds a blocker. */
   const refused = (id: string): void => {
     mkdirSync(join(folder, id));
@@ -86,7 +86,7 @@ describe("after a move that was refused", () => {
     refused("m2");
   });
 
-  test("legacy's data is restored by undoing the move that transferred it", async () => {
+  test("undoes the completed move, not the refused one, and points legacy back at its own Convex", async () => {
     expect(await back()).toMatchObject({ verdict: "pass", detail: expect.stringContaining(join(folder, "m1")) });
     expect(clients.state.files["backend/.env"]).toContain("CONVEX_URL='http://127.0.0.1:3210'");
     expect(await back()).toMatchObject({ verdict: "pass", detail: expect.stringMatching(/\bm1\b/) });
@@ -101,7 +101,7 @@ describe("after a move that was refused", () => {
     expect(clients.state.running).toEqual({ worker: true, api: true });
   });
 
-  test("another machine's move is not mistaken for this machine's", async () => {
+  test("fails, naming the move, when Consul's record belongs to a move that was made on another machine", async () => {
     clients.state.evidence = { verdict: "pass", record: '{"move":"m9"}' };
     expect(await back()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("m9") });
   });

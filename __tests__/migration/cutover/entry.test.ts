@@ -17,7 +17,7 @@ test("a valid chain of ledger entries is parsed unchanged", async () => {
   expect(parseEntryChain([])).toEqual([]);
 });
 
-test("a removed entry is named, and so is a changed one", async () => {
+test("parsing the ledger's hash chain fails with the entry's number when an entry was removed or changed", async () => {
   const all = await texts();
   for (let at = 0; at < all.length - 1; at++)
     expect(() => parseEntryChain(all.toSpliced(at, 1))).toThrow(

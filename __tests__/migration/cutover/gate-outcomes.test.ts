@@ -4,7 +4,7 @@ import { fail, inconclusive, pass, type CheckOutcome } from "../../../scripts/co
 
 const result = (title: string, outcome: CheckOutcome) => ({ id: title, title: `server-1: ${title}`, outcome });
 
-test("passes when all checks pass, and otherwise names each failed check with its fix", () => {
+test("a combined result passes when all its checks pass, and otherwise names each failed check with its fix", () => {
   const [ahead, silent] = [fail("3 s ahead", "start chrony"), inconclusive("no answer", "log in")];
   expect(combineCheckResults([result("clock", pass("0 ms")), result("disk", pass("fast"))], "gvfx doctor")).toEqual(
     pass(expect.stringMatching(/^2 /) as string),
@@ -25,7 +25,7 @@ test("passes when all checks pass, and otherwise names each failed check with it
   );
 });
 
-test("an empty list of checks does not pass, and more than a few are counted instead of listed", () => {
+test("combining no checks is inconclusive, and only the first six failed checks are listed while the rest are counted", () => {
   expect(combineCheckResults([], "gvfx doctor").verdict).toBe("inconclusive");
   const many = Array.from({ length: 9 }, (_, index) => result(`check ${index}`, fail("bad", "fix it")));
   expect(combineCheckResults(many, "gvfx doctor")).toMatchObject({

@@ -32,7 +32,7 @@ test("a successful cutover records the start and end of every step in the ledger
   expect(ledger.holder).toBeUndefined();
 });
 
-test("after a kill before or after any entry, the same command reaches the same end state, and nothing is changed twice", async () => {
+test("a cutover killed before or after writing any ledger entry finishes when it is run again, and applies no change twice", async () => {
   const whole = new MemoryLedger();
   await run(whole, new Clients());
   for (let point = 0; point < whole.texts.length; point++) {
@@ -106,7 +106,7 @@ describe("a gate that does not pass stops the cutover", () => {
     expect(ledger.lines()).toContain("accepted smoke: the exchange is closed");
   });
 
-  test("neither a failed gate nor one that others rely on can be accepted", async () => {
+  test("an operator cannot override a failed check, or an inconclusive one-writer check, with --accept", async () => {
     clients.outcomes.set("smoke", { verdict: "fail", detail: "500", fix: "mend" });
     expect(await run(ledger, clients, { accept: { smoke: "never mind" } })).toMatchObject({
       outcome: "stopped",
@@ -123,7 +123,7 @@ describe("a gate that does not pass stops the cutover", () => {
     expect(clients.traffic).toBe("legacy");
   });
 
-  test("a gate that throws is inconclusive", async () => {
+  test("a step whose check throws an error gets the verdict inconclusive, with the error's message", async () => {
     const steps = STEPS.map((step) =>
       step.id === "smoke" ? { ...step, perform: () => Promise.reject(new Error("ECONNRESET")) } : step,
     );
@@ -196,7 +196,7 @@ test("a rollback after a kill or a stop at any step restores the initial state, 
   }
 });
 
-test("the data is moved back only on request", async () => {
+test("a rollback undoes the data move only when its data option is set", async () => {
   await run(ledger, clients);
   await run(ledger, clients, { direction: "roll-back" });
   expect(ledger.lines()).not.toContain("began data-back");
@@ -206,7 +206,7 @@ test("the data is moved back only on request", async () => {
   expect(ledger.lines().at(-2)).toBe(`ended ${ROLL_BACK.at(-1)!.id}: pass`);
 });
 
-test("a second operator is refused, with the lock's holder and start time", async () => {
+test("a cutover is refused while another operator holds the lock, and the refusal gives the holder and start time", async () => {
   ledger.holder = { held: false, who: "other@desk, process 7", since: "2026-01-01T11:00:00.000Z" };
   expect(await run(ledger, clients)).toEqual({ outcome: "refused", why: "locked", holder: ledger.holder });
   expect(ledger.texts).toEqual([]);
@@ -232,7 +232,7 @@ test("a plan that is older than another operator's steps is refused, and those s
   expect([ledger.texts.length, clients.changes]).toEqual([before, []]);
 });
 
-test("of two operators that got past the lock, the one whose entry comes second stops", async () => {
+test("if two cutover runs both get the lock, the one that appends to the ledger second fails with a conflict", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = (writes: MemoryLedger) =>
     runCutover({
@@ -264,7 +264,7 @@ test("Ctrl-C stops the run between steps or during one, and the same command res
   expect(await run(ledger, clients)).toEqual({ outcome: "finished" });
 });
 
-test("a step that this version does not know is reported before execution reaches it", async () => {
+test("a plan that contains an unknown step is rejected, naming the step, before any step runs", async () => {
   const plan = { ...planOf(planCutover(inputs([]))), steps: ["preflight", "no-such-step"] };
   await expect(
     runCutover({

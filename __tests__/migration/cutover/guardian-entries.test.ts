@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => nomad.stop());
 
-test("reads the entries since a given time, plus the newest one before it, and skips invalid entries", async () => {
+test("reading the guardian's ledger returns the entries since a given time plus the newest one before it, and skips invalid entries", async () => {
   let now = Date.UTC(2026, 0, 1, 12);
   const written = new CutoverLedgerWriter(
     { folder: GUARDIAN_LEDGER, namespace: "gvfx", writer: "8a3f" },

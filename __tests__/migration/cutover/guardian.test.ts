@@ -31,7 +31,7 @@ const start = (n: number): GuardianEntry => ({ kind: "start", at: minute(n) });
 const read = (entries: readonly GuardianEntry[], now: number) =>
   computeGuardianStatus(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
 
-test("no entries means no verdict, and unbounded silence", () => {
+test("when the guardian has written no ledger entries, its status has no verdict and the rollback trigger check is inconclusive", () => {
   expect(read([], 0)).toEqual({ verdict: undefined, healthySince: undefined, silentFor: Infinity, failing: [] });
   expect(judgeRollbackTriggers(read([], 0), SILENT, "roll back")).toMatchObject({
     verdict: "inconclusive",
@@ -39,13 +39,13 @@ test("no entries means no verdict, and unbounded silence", () => {
   });
 });
 
-test("the platform counts as healthy since the guardian's first entry while summaries keep arriving", () => {
+test("the platform counts as healthy since the guardian's first ledger entry as long as passing summaries keep arriving", () => {
   const seen = read([start(0), summary(5), summary(15), summary(25)], 30);
   expect(seen).toEqual({ verdict: "pass", healthySince: minute(0), silentFor: 300, failing: [] });
   expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "pass" });
 });
 
-test("a failed trigger is reported, and healthy time counts from its recovery", () => {
+test("a failing rollback trigger is reported, and once it recovers the platform counts as healthy from the time of the recovery", () => {
   const failing = [start(0), summary(5), verdict(7, "apiErrorRatio", "fail"), summary(15, { apiErrorRatio: "fail" })];
   expect(read(failing, 16)).toMatchObject({
     verdict: "fail",
@@ -64,7 +64,7 @@ test("a failed trigger is reported, and healthy time counts from its recovery", 
   });
 });
 
-test("a past silence restarts the healthy time, and a current silence is not healthy", () => {
+test("a gap of over 15 minutes between the guardian's reports restarts the healthy period, and an ongoing gap is inconclusive", () => {
   expect(read([summary(0), summary(10), summary(26), summary(36)], 40).healthySince).toBe(minute(26));
   const silent = read([summary(0), summary(10)], 26);
   expect(silent).toMatchObject({ healthySince: undefined, silentFor: 960 });
@@ -74,13 +74,13 @@ test("a past silence restarts the healthy time, and a current silence is not hea
   });
 });
 
-test("a restarted guardian is inconclusive, and healthy time counts from the restart, not from before an earlier failure", () => {
+test("right after the guardian restarts, its verdict is inconclusive and the healthy period counts from the restart", () => {
   const seen = read([summary(0), verdict(2, "apiErrorRatio", "fail"), start(4)], 5);
   expect(seen).toMatchObject({ verdict: "inconclusive", healthySince: minute(4), failing: [] });
   expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "inconclusive" });
 });
 
-test("an entry without a verdict for some trigger leaves that trigger unknown", () => {
+test("a guardian summary that lacks the verdict of one rollback trigger makes the overall verdict inconclusive", () => {
   expect(read([{ kind: "summary", at: minute(0), apiErrorRatio: "pass: x" }], 1).verdict).toBe("inconclusive");
   expect(parseGuardianEntry({ kind: "summary" })).toBeUndefined();
   expect(parseGuardianEntry({ kind: "start", at: minute(0), mode: "act" })).toMatchObject({ kind: "start" });

@@ -56,7 +56,7 @@ const side = () =>
     wait: (ms) => Promise.resolve(void (waited += ms)),
   });
 
-test("the worker is the process in its pid file, and a process in no pid file is a stray", async () => {
+test("the legacy worker is identified by its pid file, and a worker process that no pid file names is reported as foreign", async () => {
   expect(await side().worker()).toEqual({
     running: `process 12 (${WORKER})`,
     ours: true,
@@ -84,7 +84,7 @@ test("the frontend is started and stopped by the environment's commands, unless 
   expect(host.ran).toEqual(["stop-frontend.sh", "start-frontend.sh"]);
 });
 
-test("a command that exits 0 without any effect is detected", async () => {
+test("a frontend start or stop command that exits with 0 but has no effect causes an error after 60 s", async () => {
   host.stuck = true;
   await expect(side().stop("frontend")).rejects.toThrow(/scripts\/stop-frontend\.sh.*http:\/\/127\.0\.0\.1:3000\//);
   host.frontend = false;

@@ -4,7 +4,7 @@ import { findWorkers } from "../../../scripts/migration/cutover/adapters/machine
 
 const healthy = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
 
-test("every machine is inspected, and an unreachable one is reported with the others' results", async () => {
+test("the search for running workers covers every machine, and reports an unreachable machine along with the others' results", async () => {
   const scripts: string[] = [];
   const seen = await findWorkers({
     machines: [
@@ -27,7 +27,7 @@ test("every machine is inspected, and an unreachable one is reported with the ot
   expect(scripts[0]).toContain("'open-api.bingx.com'");
 });
 
-test("an empty process list is not evidence that no worker runs", async () => {
+test("a machine that returns an empty process list is reported as not inspected, not as having no worker", async () => {
   expect((await findWorkers({ machines: [healthy("legacy", [])], exchange: [] })).hidden).toEqual([
     expect.stringMatching(/^legacy \(.*no processes/),
   ]);

@@ -127,24 +127,27 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
   ["legacy-serves", "a process list", (w) => (w.workers = silentMachines), /no processes/],
 ];
 
-test("every cutover and rollback step has a missing-evidence test case", () => {
+test("every cutover and rollback step has a test case in which the thing that it verifies is absent", () => {
   expect([...new Set(ABSENT.map(([id]) => id))]).toEqual(all.map(({ id }) => id));
 });
 
-test.each(ABSENT)("the step %s stops the run without %s", async (step, _, plant, message) => {
-  const [ledger, clients] = [new MemoryLedger(), new ClientsDouble()];
-  const isForward = FORWARD.includes(step);
-  if (!isForward) await perform(ledger, clients);
-  const execution = await perform(ledger, clients, isForward ? "forward" : "roll-back", {
-    data: !isForward,
-    beforeStep: (id) => id === step && plant(clients),
-  });
-  expect(execution).toMatchObject({ outcome: "stopped", step, detail: expect.stringMatching(message) });
-  if (isForward) {
-    expect(clients.changes).not.toContain("legacy frontend stopped");
-    expect(clients.watchEvidence).toBe("none");
-  }
-});
+test.each(ABSENT)(
+  "the step %s stops the cutover or rollback when what it must verify is silently absent: %s",
+  async (step, _, plant, message) => {
+    const [ledger, clients] = [new MemoryLedger(), new ClientsDouble()];
+    const isForward = FORWARD.includes(step);
+    if (!isForward) await perform(ledger, clients);
+    const execution = await perform(ledger, clients, isForward ? "forward" : "roll-back", {
+      data: !isForward,
+      beforeStep: (id) => id === step && plant(clients),
+    });
+    expect(execution).toMatchObject({ outcome: "stopped", step, detail: expect.stringMatching(message) });
+    if (isForward) {
+      expect(clients.changes).not.toContain("legacy frontend stopped");
+      expect(clients.watchEvidence).toBe("none");
+    }
+  },
+);
 
 test.each([
   ["does not respond in time", 28],
@@ -173,7 +176,7 @@ test.each([
   20_000,
 );
 
-test("a host without curl does not report its frontend as stopped", () => {
+test("the frontend's reachability check fails with an error on a host without curl, instead of reporting the frontend as stopped", () => {
   const { status, stderr } = spawnSync("/bin/sh", ["-c", buildCheckUrlScript("file:///dev/null")], {
     env: { PATH: "/none" },
   });

@@ -18,7 +18,7 @@ const freePort = () =>
     });
   });
 
-describeUnless(missing, "with a Nomad server", () => {
+describeUnless(missing, "the cutover's ledger on a real Nomad server", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-nomad-"));
   let agent: ChildProcess;
   let address: string;

@@ -34,10 +34,10 @@ afterAll(async () => {
 
 const endpoint = () => ({ addresses: [address], namespace: "gvfx", token: "" });
 
-describe("with a double of Nomad", () => {
+describe("the cutover's ledger on a fake Nomad server", () => {
   ledgerTests(endpoint, pass);
 
-  test("the lock survives 20 s without a leader, and is given up after 35 s", async () => {
+  test("the cutover lock survives 20 s without a Nomad leader, and counts as lost after 35 s", async () => {
     const folder = mkdtempSync(join(tmpdir(), "gvfx-ledger-"));
     const variables = new NomadVariablesClient(endpoint());
     const lock = await new NomadVariableLedger({
@@ -65,7 +65,7 @@ describe("with a double of Nomad", () => {
     }
   });
 
-  test("a response lost after the write is not mistaken for another operator", async () => {
+  test("retrying an append whose response was lost succeeds without a duplicate entry or a conflict error", async () => {
     const ledger = new NomadVariableLedger({
       variables: new NomadVariablesClient(endpoint()),
       folder: "/nowhere",

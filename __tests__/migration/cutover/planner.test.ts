@@ -19,18 +19,18 @@ beforeEach(() => {
 });
 const stopAt = (id: string) => clients.outcomes.set(id, { verdict: "fail", detail: "", fix: "" });
 
-test("an empty ledger plans the whole cutover, and has nothing to roll back", async () => {
+test("with no recorded steps, the cutover plan has every step, and a rollback is refused", async () => {
   expect(steps(planCutover(inputs(await entries())))).toEqual(ALL);
   expect(problems(planCutover(inputs(await entries(), "roll-back")))).toMatch(/gvfx cutover status$/);
 });
 
-test("after a stop before the first change, every step is repeated, because old checks prove nothing now", async () => {
+test("when a cutover stopped before its first change, the next plan repeats every step, including the checks that had passed", async () => {
   stopAt("give-worker");
   await run(ledger, clients);
   expect(planCutover(inputs(await entries()))).toMatchObject({ plan: { steps: ALL }, done: [] });
 });
 
-test("after a stop that follows a change, the plan has the preflight and the steps after that change", async () => {
+test("when a cutover stopped after a step that made a change, the next plan has only the preflight and the steps after that one", async () => {
   stopAt("switch-traffic");
   await run(ledger, clients);
   expect(planCutover(inputs(await entries()))).toMatchObject({
@@ -45,7 +45,7 @@ test("after a stop that follows a change, the plan has the preflight and the ste
   });
 });
 
-test("after a kill during a change, every later plan repeats that change, but not the checks before it", async () => {
+test("when a cutover was killed in a step that makes a change, later plans repeat the preflight and that step, but no other earlier check", async () => {
   await run(ledger, clients);
   const all = await entries();
   const killed = all.slice(0, all.findIndex(({ body }) => body.kind === "began" && body.step === "give-worker") + 1);
@@ -69,7 +69,7 @@ test("after a kill during a change, every later plan repeats that change, but no
   ).toEqual(ALL);
 });
 
-test("a plan that was killed after its last step is complete, and is not refused", async () => {
+test("the planner reports a cutover or rollback whose last step has ended as already complete", async () => {
   const atItsEnd = async (direction: "forward" | "roll-back") => planCutover(inputs(await entries(), direction));
   await run(ledger, clients);
   expect(await atItsEnd("forward")).toMatchObject({ atItsEnd: true });
@@ -78,7 +78,7 @@ test("a plan that was killed after its last step is complete, and is not refused
   expect(planCutover(inputs([], "roll-back"))).toMatchObject({ atItsEnd: false });
 });
 
-test("a finished cutover has no forward steps left, and plans the whole rollback", async () => {
+test("after a finished cutover, another cutover is refused, and a rollback plan has every rollback step", async () => {
   await run(ledger, clients);
   expect(problems(planCutover(inputs(await entries())))).toMatch(/gvfx cutover status.*gvfx cutover roll-back$/);
   expect(steps(planCutover(inputs(await entries(), "roll-back")))).toEqual(BACK);
@@ -120,14 +120,14 @@ test("all blockers are reported at once", () => {
   );
 });
 
-test("another environment's ledger is not mistaken for this one's", async () => {
+test("planning is refused, naming both environments, when the cutover's ledger belongs to another environment", async () => {
   await run(ledger, clients);
   expect(problems(planCutover(inputs(await entries(), "roll-back", { environment: "staging" })))).toMatch(
     /"production".*"staging"/,
   );
 });
 
-test("a plan depends only on its inputs, and on each of them", async () => {
+test("a plan's hash is the same for the same inputs and changes with the settings or time, and the plan refers to the last ledger entry", async () => {
   const hash = (changes: Partial<Parameters<typeof planCutover>[0]> = {}) =>
     planOf(planCutover(inputs([], "forward", changes))).hash;
   expect(hash()).toBe(hash());

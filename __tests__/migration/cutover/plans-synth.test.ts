@@ -18,7 +18,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-test("the stacks are synthesized once, before the first plan", async () => {
+test("the CDKTF stacks are synthesized only once, before the first Terraform plan", async () => {
   const app = join("cdktf.out", "stacks", "app", "cdk.tf.json");
   const hasChanges = createStackChangeDetector("production", { hasChanges: async () => existsSync(app) });
   expect(await hasChanges("app")).toBe(true);
@@ -26,7 +26,7 @@ test("the stacks are synthesized once, before the first plan", async () => {
   expect(await hasChanges("app")).toBe(false);
 }, 120_000);
 
-test("the synth runs in another process; if it fails, its message is passed on and nothing is planned", async () => {
+test("CDKTF synthesis runs in a child process; if it fails, its error is reported and no Terraform plan runs", async () => {
   writeFileSync("gvfx.broken.ts", "throw new Error(`read by a child of ${process.ppid}.`);");
   const terraform = { hasChanges: jest.fn() };
   const error = await createStackChangeDetector("broken", terraform)("app").catch(String);

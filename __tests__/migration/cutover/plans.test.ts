@@ -26,7 +26,7 @@ test("every stack is planned, even after one fails, and Terraform's message is p
   ]);
 });
 
-test("nothing more is planned after an interrupt", async () => {
+test("no Terraform plan is run for any stack once the operator has interrupted the command", async () => {
   const planned: string[] = [];
   await expect(
     checkStacksForChanges({

@@ -49,7 +49,7 @@ const checks = async (egress?: PreflightOptions["egress"], planted: Partial<Pref
     ).map(({ id, outcome }) => [id, `${outcome.verdict}: ${outcome.detail}`]),
   );
 
-test("legacy's address must be on the API key's configured allowlist", async () => {
+test("the preflight passes only if the legacy host's public IP address is on the exchange API key's configured allowlist", async () => {
   const from = async (address: string | undefined) =>
     (await checks({ addresses: ["198.51.100.7"], legacy: async () => address }))["legacy-address"];
   expect(await from("198.51.100.7")).toMatch(/^pass/);
@@ -57,7 +57,7 @@ test("legacy's address must be on the API key's configured allowlist", async () 
   expect(await from(undefined)).toMatch(/^inconclusive/);
 });
 
-test("passes with a quorum, both nodes and a reachable legacy host", async () => {
+test("the preflight passes when Nomad has a quorum, both app nodes are ready and the legacy host is reachable", async () => {
   expect(await checks()).toEqual({
     "nomad-quorum": expect.stringMatching(/^pass: 3 .*100\.64\.0\.21:4647/),
     "nomad-nodes": "pass: server-1, server-2",

@@ -37,7 +37,7 @@ test("a cutover without faults finishes", async () => {
   expect([clients.most, clients.watchEvidence]).toEqual([1, "pass"]);
 });
 
-test("cuts over, rolls back, cuts over again, and rolls back with the data", async () => {
+test("a cutover and its rollback can be repeated, and legacy serves again after a rollback with or without undoing the data move", async () => {
   for (const data of [false, true]) {
     const began = clients.now;
     expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
@@ -173,7 +173,7 @@ describe("each gate stops the cutover before any harm is done", () => {
     ],
   ];
 
-  test("every step has a planted fault", () => {
+  test("every cutover step except retire-legacy has a test case with an injected fault", () => {
     const held = new Set(faults.map(([step]) => step));
     expect(FORWARD.filter((id) => !held.has(id))).toEqual(["retire-legacy"]);
   });
@@ -192,7 +192,7 @@ describe("each gate stops the cutover before any harm is done", () => {
     expect([await clients.switches(), clients.most]).toEqual([NOMAD_SERVES, 1]);
   });
 
-  test("retire-legacy reports failed user requests", async () => {
+  test("the retire-legacy step reports user requests that fail while it shuts the legacy app down", async () => {
     let polls = 0;
     const seen = clients.traffic.bind(clients);
     clients.traffic = async (requests) =>
@@ -239,7 +239,7 @@ async function killAt(nth: number, direction: "forward" | "roll-back"): Promise<
   return outcome === "dead";
 }
 
-test("after a kill at any call, the same command reaches the same end state, and so does a rollback from there", async () => {
+test("a cutover killed at any call to an external system can be either finished by running it again or rolled back", async () => {
   for (let nth = 0; ; nth++) {
     ledger = new MemoryLedger();
     clients = new ClientsDouble();
@@ -267,7 +267,7 @@ test("after a kill at any call, the same command reaches the same end state, and
   }
 });
 
-test("a rollback that is killed at any call resumes, and reaches the same end state", async () => {
+test("a rollback killed at any call to an external system finishes when it is run again, with legacy serving", async () => {
   for (let nth = 0; ; nth++) {
     ledger = new MemoryLedger();
     clients = new ClientsDouble();
@@ -281,7 +281,7 @@ test("a rollback that is killed at any call resumes, and reaches the same end st
   }
 });
 
-test("a trigger that failed while no command was running restarts the watch", async () => {
+test("a cutover resumed after a failed rollback trigger has recovered runs the full 48-hour observation period again", async () => {
   clients.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" };
   await perform(ledger, clients);
   clients.planted.guardian = undefined;
@@ -336,7 +336,7 @@ describe("a legacy worker that was started without the lease", () => {
     expect([await clients.switches(), clients.most]).toEqual([LEGACY_SERVES, 1]);
   });
 
-  test("stops the rollback if it is not running after its start, before users are sent to legacy", async () => {
+  test("stops the rollback before traffic is switched to legacy if its process is not running after being started", async () => {
     clients.planted.legacyWorker = undefined;
     await perform(ledger, clients);
     clients.planted.legacyWorker = { underLease: false, running: undefined, ours: false };

@@ -38,7 +38,7 @@ async function made(...answers: Parameters<typeof gateway>[0][number][]) {
 }
 afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
-test("every gateway gets an equal share of requests, and responses are counted by side", async () => {
+test("the traffic check sends each gateway an equal share of requests, and counts the responses served by Nomad and by legacy", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([404, "nomad"])];
   expect(await countGatewayResponsesBySide({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
     requests: 20,
@@ -48,7 +48,7 @@ test("every gateway gets an equal share of requests, and responses are counted b
   expect([one.requested(), two.requested()]).toEqual([10, 10]);
 });
 
-test("a gateway that has not applied the switch is detected", async () => {
+test("the traffic check reveals a gateway that still routes to legacy after traffic was switched to Nomad", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([200, "legacy"])];
   expect(await countGatewayResponsesBySide({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
     requests: 10,
@@ -57,7 +57,7 @@ test("a gateway that has not applied the switch is detected", async () => {
   });
 });
 
-test("errors, broken connections, refused connections and responses from neither side are failures", async () => {
+test("the traffic check counts 5xx responses, broken or refused connections, and responses from neither Nomad nor legacy as failures", async () => {
   const double = await made([200, "nomad"], [503, "nomad"], "nothing", [200, undefined], [200, "somebody"]);
   expect(await countGatewayResponsesBySide({ urls: [double.url], requests: 5, signal })).toEqual({
     requests: 5,

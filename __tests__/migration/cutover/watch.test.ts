@@ -40,12 +40,12 @@ test.each<readonly [string, number, Parameters<typeof createWatch>[0]]>([
     120,
     (planted, s) => (planted.workerReport = s < 100 ? new Error("503") : undefined),
   ],
-])("when %s, the watch passes after %i s", async (_, seconds, change) => {
+])("when %s, the cutover's 120 s observation period passes after %i s", async (_, seconds, change) => {
   const { operator, elapsed, clients } = createWatch(change);
   expect([(await operator.types("run")).status, elapsed(), clients.watchEvidence]).toEqual([0, seconds, "pass"]);
 });
 
-test("a stopped worker fails the watch, also on resume, and a full watch follows its recovery", async () => {
+test("a stopped worker fails the cutover's observation period, also on resume, and the full period is observed after it recovers", async () => {
   const { operator, elapsed, clients } = createWatch((planted, s) => (planted.notTaken = s < 280));
   expect([(await operator.reads("the worker is stopped as the watch begins", "run")).status, elapsed()]).toEqual([
     1, 130,
@@ -60,7 +60,7 @@ test.each([
   ["inconclusive: Consul is unreachable", 3],
   ["unreadable", 3],
 ])(
-  "while the guardian's trading verdict stays %j, the cutover exits with %i and keeps legacy",
+  "while the guardian's trading health verdict stays %j, the cutover exits with %i and leaves the legacy API and frontend running",
   async (trading, status) => {
     const { operator, clients } = createWatch((planted) => (planted.guardian = { trading }));
     expect((await operator.types("run")).status).toBe(status);
@@ -73,15 +73,18 @@ test.each<readonly [string, number, number, (now: number) => ClientsDouble["plan
   ["the app lacks a function", 1, 60, (now) => ({ ...reportAt(now), missing: ["listBingxCandles in src/db"] })],
   ["the comparison is out of date", 3, 730, () => reportAt(0)],
   ["the candle feed is paused", 3, 730, (now) => ({ ...reportAt(now), isPaused: true })],
-])("when %s, the watch exits %i after %i s", async (scene, status, seconds, report) => {
-  const { operator, elapsed, clients } = createWatch(
-    (planted, s) => s >= 60 && (planted.workerReport = report(clients.now)),
-  );
-  expect([(await operator.reads(scene, "run")).status, elapsed()]).toEqual([status, seconds]);
-  expectLegacyKept(clients);
-});
+])(
+  "when the worker's market data report shows that %s, the cutover's observation period ends with exit status %i after %i s",
+  async (scene, status, seconds, report) => {
+    const { operator, elapsed, clients } = createWatch(
+      (planted, s) => s >= 60 && (planted.workerReport = report(clients.now)),
+    );
+    expect([(await operator.reads(scene, "run")).status, elapsed()]).toEqual([status, seconds]);
+    expectLegacyKept(clients);
+  },
+);
 
-test("an older guardian stops the watch at once, and its time does not count after the upgrade", async () => {
+test("an outdated guardian without a trading verdict stops the observation period at once, and time before its upgrade is not counted", async () => {
   const { operator, elapsed, clients } = createWatch(
     (planted, s) => (planted.guardian = s < 150 ? { trading: undefined } : {}),
   );
@@ -91,7 +94,7 @@ test("an older guardian stops the watch at once, and its time does not count aft
   expect([(await operator.types("run")).status, elapsed()]).toEqual([0, 270]);
 });
 
-test("a run that was killed in retire-legacy checks the worker again on resume", async () => {
+test("a cutover killed in the retire-legacy step checks the worker again on resume, and keeps legacy running if no worker runs", async () => {
   const { operator, clients } = createWatch();
   await new Promise<void>((killed) => {
     clients.before = async (call) => (call === "legacy.stop frontend" ? new Promise(() => killed()) : undefined);
@@ -104,7 +107,7 @@ test("a run that was killed in retire-legacy checks the worker again on resume",
   expectLegacyKept(clients);
 });
 
-test("the smoke test includes the watch's data freshness checks, and the worker's downtime budget covers a failover", () => {
+test("the smoke test includes the observation period's data freshness checks, and the worker's allowed downtime exceeds a failover's", () => {
   const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
   expect(ids).toEqual(expect.arrayContaining(FRESH_DATA_CHECK_IDS));
   expect(WORKER_DOWNTIME_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);
@@ -135,11 +138,14 @@ test.each<readonly [string, Record<number, string>, number, number | undefined]>
     undefined,
   ],
   ["a restart forgets the verdict", { 0: "pass", 8000: "start" }, 0, 8120],
-])("computes the watch's healthy time: %s", (_, timeline, healthy, breachAt) => {
-  const entries = Object.entries(timeline).map(([second, verdict]): GuardianEntry => ({
-    at: new Date(Number(second) * 1_000).toISOString(),
-    ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
-  }));
-  const { healthyMs, breach } = computeHealthWatchProgress(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
-  expect([healthyMs / 1_000, breach && breach.at / 1_000]).toEqual([healthy, breachAt]);
-});
+])(
+  "the observation period's healthy time is computed from the guardian's verdicts and a budget for unhealthy gaps (case: %s)",
+  (_, timeline, healthy, breachAt) => {
+    const entries = Object.entries(timeline).map(([second, verdict]): GuardianEntry => ({
+      at: new Date(Number(second) * 1_000).toISOString(),
+      ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
+    }));
+    const { healthyMs, breach } = computeHealthWatchProgress(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
+    expect([healthyMs / 1_000, breach && breach.at / 1_000]).toEqual([healthy, breachAt]);
+  },
+);

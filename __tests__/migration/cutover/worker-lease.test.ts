@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => consul.close());
 
-test("the lease holder is undefined when free, nomad while Nomad is the owner, and other when its session cannot be attributed", async () => {
+test("the lease holder is reported as undefined for a free lease, 'nomad' if held while Nomad is the owner, and 'other' for an unknown session", async () => {
   expect(await lease.holder()).toBeUndefined();
   consul.take("somebody", "a hand-made session");
   expect(await lease.holder()).toBe("nomad");
@@ -30,7 +30,7 @@ test("the lease holder is undefined when free, nomad while Nomad is the owner, a
   expect(await lease.holder()).toBe("other");
 });
 
-test("taking the worker from Nomad returns once the lease is released", async () => {
+test("setting the worker's owner to nobody returns only after Nomad's worker has released the lease", async () => {
   consul.take("nomads", "nomad");
   const taken = lease.giveToNobody(signal);
   setTimeout(() => consul.release(), 300);
@@ -43,7 +43,7 @@ test("a missing owner key is reported with how to create it", async () => {
   await expect(lease.giveToNobody(signal)).rejects.toThrow("npm run gvfx -- deploy cutover");
 });
 
-test("an interrupt during the wait reports that the owner is already nobody", async () => {
+test("an interrupt while waiting for the lease's release throws CommandInterrupted, and leaves the owner key set to nobody", async () => {
   consul.take("nomads", "nomad");
   const stop = new AbortController();
   setTimeout(() => stop.abort(), 300);
@@ -51,7 +51,7 @@ test("an interrupt during the wait reports that the owner is already nobody", as
   expect(consul.keys.get(OWNER)?.value).toBe("nobody");
 });
 
-test("only the owner is set for a side that takes no lease; a concurrent change of owner is reported", async () => {
+test("assigning the worker to legacy sets the owner key without waiting for the lease, and a concurrent change of that key is an error", async () => {
   await lease.assign("legacy");
   await lease.assign("legacy");
   expect(consul.keys.get(OWNER)?.value).toBe("legacy");

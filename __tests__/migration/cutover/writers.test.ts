@@ -90,24 +90,24 @@ describe("on this machine", () => {
     expect(seen().map(({ exchangeSockets }) => exchangeSockets)).toEqual([1]);
   });
 
-  test("finds none when none runs, even if an editor has the worker's file open", () => {
+  test("finds no worker when none runs, even if another program has the worker's source file on its command line", () => {
     const editor = spawn("tail", ["-f", join(folder, "jobs/worker.ts")], { stdio: "ignore", detached: true });
     running.push(editor);
     expect(seen()).toEqual([]);
   });
 });
 
-test("an empty process list is not evidence that no worker runs", () => {
+test("parsing an empty or partial process list throws, instead of reporting that no worker runs", () => {
   expect(() => parseWorkerList([], "server-1")).toThrow(/server-1 lists no processes/);
   expect(() => parseWorkerList(["process 10 1"], "server-1")).toThrow(/only some/);
 });
 
-test("details of a worker that cannot be read are not guessed", () => {
+test("a worker's unreadable environment is an error, and its unreadable connection count is reported as unknown", () => {
   expect(() => parseWorkerList(["process 1 0", "worker 10 ? 0"], "server-1")).toThrow(/process 10.*environment/);
   expect(parseWorkerList(["process 1 0", "worker 10 - ?"], "legacy")[0].exchangeSockets).toBeUndefined();
 });
 
-test("a worker's descendants belong to it, at any depth", () => {
+test("a worker's descendant processes at any depth count as the same worker, and their exchange connections are added up", () => {
   expect(
     parseWorkerList(
       ["process 1 0", "process 10 1", "process 11 10", "process 12 11", "worker 10 - 1", "worker 12 - 2"],

@@ -67,14 +67,14 @@ const CHANGED: readonly (readonly [string, (clients: ClientsDouble) => void, str
 ];
 
 describe.each(CHANGED)("a change to %s during a move", (_, change, known) => {
-  test("keeps legacy from being stopped", async () => {
+  test("makes the resumed move fail before it stops the legacy processes", async () => {
     const { clients, a } = await stoppedOnA();
     change(clients);
     await expect(performMove(options(clients, a))).rejects.toThrow(known);
     expect([replayJournal(a.entries()).failure?.step, clients.calls.includes("host.stop")]).toEqual(["stop", false]);
   });
 
-  test("prevents the import", async () => {
+  test("makes the move fail before it imports the data into the platform's Convex", async () => {
     const clients = new ClientsDouble();
     const { validate } = clients.snapshots;
     Object.assign(clients.snapshots, {

@@ -45,7 +45,7 @@ const answered = (status: number): Error => expect.objectContaining({ name: "Une
 
 const api = (address: string, token?: string) => createLegacyApiClient(address, async () => token);
 
-test("the kill switch is read from the stored configuration, and the app's fallback is not accepted", async () => {
+test("the kill switch is read from the app's stored configuration, and reading it fails if the app returns its built-in fallback instead", async () => {
   const { address } = await serve({
     "GET /agent/config": { id: "c1", kill_switch: true, kill_switch_reason: "drawdown" },
   });
@@ -74,7 +74,7 @@ test("a kill switch change that had no effect is an error, and so is an unexpect
   );
 });
 
-test("a failed reconciliation is an error", async () => {
+test("an order reconciliation request throws when the legacy API answers 500, and otherwise returns the checked and error counts", async () => {
   const { address } = await serve({ "POST /ops/trading/reconcile": 500 });
   await expect(api(address).reconcile()).rejects.toThrow(answered(500));
   const fine = await serve({
@@ -83,7 +83,7 @@ test("a failed reconciliation is an error", async () => {
   expect(await api(fine.address).reconcile()).toEqual({ checked: 2, errors: 0 });
 });
 
-test("an API is unhealthy when it is unreachable or reports that it is unhealthy", async () => {
+test("the legacy API's health check throws when the API is unreachable or answers 503", async () => {
   const unhealthy = await serve({ "GET /health": 503 });
   await expect(api(unhealthy.address).healthy()).rejects.toThrow(answered(503));
   await expect(api("http://127.0.0.1:9").healthy()).rejects.toThrow(/127\.0\.0\.1:9/);
@@ -93,7 +93,7 @@ describe("Consul", () => {
   const value = (text: string): unknown => [{ Value: Buffer.from(text).toString("base64"), ModifyIndex: 7 }];
   const keys = (...addresses: string[]) => createMoveConsulKeys(addresses, "tok", kvPaths("gvfx"));
 
-  test("owners and evidence are read, a missing key is undefined, and a server without a leader is skipped", async () => {
+  test("the owner keys and the data move's verdict are read, a missing key is undefined, and a server without a leader is skipped", async () => {
     const lost = await serve({
       "GET /v1/kv/gvfx/worker-owner?consistent": 500,
       "GET /v1/kv/gvfx/traffic?consistent": 500,
@@ -115,7 +115,7 @@ describe("Consul", () => {
     await expect(readHalt(500)).rejects.toThrow("500");
   });
 
-  test("a halt replaces a resumed record, keeps an active one, and is not stored if access is denied", async () => {
+  test("setting a trading halt overwrites the record of a resumed halt, keeps an active halt, and stores nothing if access is denied", async () => {
     const wanted = { since: "U", reason: "undo" };
     const setHalt = async (stored: unknown, applied: unknown = true) => {
       const { address, heard } = await serve({
@@ -131,7 +131,7 @@ describe("Consul", () => {
     await expect(setHalt(resumed, 500)).rejects.toThrow("500");
   });
 
-  test("verdict and record are written in one transaction, and deleted in one", async () => {
+  test("the data move's verdict key and record key are written in one transaction, and deleted in one transaction", async () => {
     const { address, heard } = await serve({ "PUT /v1/txn": {} });
     await keys(address).setEvidence({ verdict: "pass", record: '{"move":"m"}' });
     await keys(address).setEvidence({ verdict: undefined, record: undefined });
@@ -147,7 +147,7 @@ describe("Consul", () => {
     ]);
   });
 
-  test("a denied token is reported with the token that has permission", async () => {
+  test("a 403 from Consul is reported with the denied key and the command that prints the operator's token", async () => {
     const { address } = await serve({
       "PUT /v1/txn": 403,
       "GET /v1/kv/gvfx/worker-owner?consistent": 403,
@@ -162,7 +162,7 @@ describe("Consul", () => {
   });
 });
 
-test("an announcement has the format of an alert; an unreachable receiver gives a message, never a failure", async () => {
+test("the trading halt announcement is posted in the alert format, and a failed delivery returns a message instead of throwing", async () => {
   const { address, heard } = await serve({ "POST /alerts": {} });
   const say = (destination: string, token?: string) =>
     createTradingHaltAnnouncer({
@@ -186,7 +186,7 @@ test("an announcement has the format of an alert; an unreachable receiver gives 
   expect(await say("http://127.0.0.1:9/", "secret")).toMatch(/127\.0\.0\.1:9/);
 });
 
-test("live positions come from every page, without the closed ones", async () => {
+test("live positions are read from every page of the app's trades, leaving out closed positions", async () => {
   const trade = { instrument: "X", side: "long", status: "filled", mode: "live", quantity: 3 };
   const page = (status: string, number: number) =>
     `GET /trades?mode=live&status=${status}&page=${number}&page_size=100`;
@@ -205,7 +205,7 @@ test("live positions come from every page, without the closed ones", async () =>
   expect(await api(address).livePositions()).toEqual([{ id: "c", instrument: "X", side: "long", size: 3 }]);
 });
 
-test("live positions continue after a full page, whose length is the app's total with Postgres", async () => {
+test("reading live positions continues after a full page even if the app reports the page's length as the total, as it does with Postgres", async () => {
   const trade = { instrument: "X", side: "long", status: "filled", mode: "live", quantity: 3 };
   const page = (status: string, number: number, length: number) => ({
     [`GET /trades?mode=live&status=${status}&page=${number}&page_size=100`]: {

@@ -33,7 +33,7 @@ const options = (given: { checkout?: string } = {}) => ({
 const pinned = (revision = git("rev-parse", "HEAD")) =>
   ({ from: "repository", repository: checkout, revision }) as const;
 
-test("a repository's pinned commit is used, not a later one", async () => {
+test("the app's Convex functions are taken from the pinned commit, not from a later one", async () => {
   const source = pinned();
   writeFileSync(join(checkout, "convex/schema.ts"), "two");
   git("commit", "--quiet", "-am", "two");
@@ -47,7 +47,7 @@ test("a repository's pinned commit is used, not a later one", async () => {
   expect(app.name).toBe(`${source.revision} of ${checkout}`);
 });
 
-test("a commit that the repository lacks is reported, with the alternative", async () => {
+test("a pinned commit that is missing from the repository is an error that suggests --app-source or git fetch", async () => {
   const app = await resolveConvexFunctionsSourceCode(pinned("0123456789012345678901234567890123456789"), options());
   await expect(app.check()).rejects.toThrow(/0123.*--app-source FOLDER/);
   const here = await resolveConvexFunctionsSourceCode(
@@ -57,7 +57,7 @@ test("a commit that the repository lacks is reported, with the alternative", asy
   await expect(here.check()).rejects.toThrow(/git -C .* fetch origin 0123/);
 });
 
-test("a checkout with changes in its functions is refused, and other changes are ignored", async () => {
+test("a checkout with uncommitted changes to its Convex functions is refused, and changes to other files are ignored", async () => {
   const app = await resolveConvexFunctionsSourceCode(pinned(), options({ checkout }));
   writeFileSync(join(checkout, "other.txt"), "changed");
   await app.check();
@@ -65,7 +65,7 @@ test("a checkout with changes in its functions is refused, and other changes are
   await expect(app.check()).rejects.toThrow("convex/new.ts");
 });
 
-test("where the environment pins nothing, a checkout's own commit counts", async () => {
+test("when the environment pins no commit, the given checkout's HEAD is used, and a folder that is not a checkout is refused", async () => {
   const app = await resolveConvexFunctionsSourceCode({ from: "folder", folder: "nowhere" }, options({ checkout }));
   expect(app.name).toBe(`${git("rev-parse", "HEAD")} of ${checkout}`);
   await expect(
@@ -73,7 +73,7 @@ test("where the environment pins nothing, a checkout's own commit counts", async
   ).rejects.toThrow(problem("no-checkout", { folder }));
 });
 
-test("a commit without functions is refused as not being the app", async () => {
+test("a commit that contains no Convex functions is refused as the app's source", async () => {
   git("rm", "--quiet", "-r", "convex");
   git("commit", "--quiet", "-m", "gone");
   await expect((await resolveConvexFunctionsSourceCode(pinned(), options({ checkout }))).check()).rejects.toThrow(
@@ -81,7 +81,7 @@ test("a commit without functions is refused as not being the app", async () => {
   );
 });
 
-test("a folder of this repository is copied", async () => {
+test("when the app's source is a folder of this repository, its Convex functions are copied, and a folder without any is refused", async () => {
   const app = await resolveConvexFunctionsSourceCode({ from: "folder", folder: "lab/convex-app" }, options());
   await app.check();
   await app.place(join(folder, "lab"));

@@ -23,22 +23,25 @@ function setUp(overrides = {}) {
   return { clients, journal, run: options(clients, journal, { settings, ...overrides }) };
 }
 
-test.each([true, false])("archives only the market rows, and can be undone; change log: %s", async (hasChangeLog) => {
-  const { clients, run } = setUp();
-  clients.hasChangeLog = hasChangeLog;
-  const { source, target } = clients.state;
-  const rows = structuredClone(source.rows);
-  await performMove(run);
-  expect([target.rows.trades, target.rows.bingx_candles]).toEqual([rows.trades, undefined]);
-  expect([source.rows, clients.disk.get(clients.nodes.archived!)]).toMatchObject(
-    Array(2).fill({ bingx_candles: rows.bingx_candles, trades: rows.trades }),
-  );
-  expect(clients.calls.filter((call) => call === "legacy.exportTo")).toHaveLength(hasChangeLog ? 2 : 3);
-  expect(clients.said.join("\n")).toMatch(/A full import: .* With dataMove.archiveMarketData[^]*bingx_candles 2/);
-  expect(clients.nodes.importMode).toBe(false);
-  await undoMove(run, true);
-  expect(target.rows).toEqual({});
-});
+test.each([true, false])(
+  "with archiveMarketData, market data is archived instead of imported, and the move can be undone (Convex change log available: %s)",
+  async (hasChangeLog) => {
+    const { clients, run } = setUp();
+    clients.hasChangeLog = hasChangeLog;
+    const { source, target } = clients.state;
+    const rows = structuredClone(source.rows);
+    await performMove(run);
+    expect([target.rows.trades, target.rows.bingx_candles]).toEqual([rows.trades, undefined]);
+    expect([source.rows, clients.disk.get(clients.nodes.archived!)]).toMatchObject(
+      Array(2).fill({ bingx_candles: rows.bingx_candles, trades: rows.trades }),
+    );
+    expect(clients.calls.filter((call) => call === "legacy.exportTo")).toHaveLength(hasChangeLog ? 2 : 3);
+    expect(clients.said.join("\n")).toMatch(/A full import: .* With dataMove.archiveMarketData[^]*bingx_candles 2/);
+    expect(clients.nodes.importMode).toBe(false);
+    await undoMove(run, true);
+    expect(target.rows).toEqual({});
+  },
+);
 
 test.each<[string, (clients: ClientsDouble) => unknown]>([
   ["changed by the import", (clients) => (clients.faults.importChanges = "trades")],
@@ -48,15 +51,18 @@ test.each<[string, (clients: ClientsDouble) => unknown]>([
     (clients) => (clients.target.closeRuns = async () => ((clients.state.source.rows.bingx_candles[0] = "new"), 0)),
   ],
   ["import failed", (clients) => (clients.target.importFrom = () => Promise.reject(new Error("import failed")))],
-])("a failed move records no passing evidence, and takes Postgres out of import mode: %s", async (message, plant) => {
-  const { clients, run } = setUp();
-  plant(clients);
-  await expect(performMove(run)).rejects.toThrow(message);
-  expect([clients.state.evidence.verdict, clients.nodes.importMode]).toEqual([undefined, false]);
-});
+])(
+  "a failed move records no pass verdict, and turns off the Postgres tuning for imports (failure: %s)",
+  async (message, plant) => {
+    const { clients, run } = setUp();
+    plant(clients);
+    await expect(performMove(run)).rejects.toThrow(message);
+    expect([clients.state.evidence.verdict, clients.nodes.importMode]).toEqual([undefined, false]);
+  },
+);
 
 test.each(["resume", "undo"])(
-  "after a kill during the import, the %s takes Postgres out of import mode, and ignores a changed archiveMarketData",
+  "after a move is killed during the import, the %s turns off the Postgres tuning for imports, and ignores a changed archiveMarketData",
   async (next) => {
     const whole = setUp();
     await performMove(whole.run);
@@ -75,7 +81,7 @@ test.each(["resume", "undo"])(
   },
 );
 
-test("the archive is refused where legacy's or the platform's app reads the tables", async () => {
+test("archiveMarketData is refused when the legacy app or the platform's app still reads market data from Convex", async () => {
   expect(await problems(() => undefined, settings)).toEqual([expect.stringContaining("Do not switch it on")]);
   const off = { [SWITCH]: "false" };
   const dataMove = { ...production.dataMove, archiveMarketData: true };
@@ -85,7 +91,7 @@ test("the archive is refused where legacy's or the platform's app reads the tabl
 });
 
 test.each(["open", "unreadable"])(
-  "with %s positions, an interactive operator can decline the halt, and a non-interactive run gets a warning",
+  "with %s positions, an interactive operator can decline the move's trading halt, and a non-interactive run gets a warning",
   async (state) => {
     const { clients, run } = setUp({ ask: async () => "" });
     clients.positions = [{ id: "t1", instrument: "XAUTUSDT", side: "long", size: 2 }];
@@ -99,7 +105,7 @@ test.each(["open", "unreadable"])(
   },
 );
 
-test("an export in Convex's format is valid with an emptied table", async () => {
+test("a copy of a Convex export with one table emptied is still a valid snapshot", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-reduce-"));
   const [from, to] = ["__tests__/data/snapshot/exports/convex-export-2026-08.zip", join(folder, "reduced.zip")];
   const { tables, files } = await validateSnapshot(from);
@@ -114,7 +120,7 @@ test("an export in Convex's format is valid with an emptied table", async () => 
   rmSync(folder, { recursive: true });
 });
 
-test("the move is unfinished until the archive is stored, but trading resumes", async () => {
+test("when storing the market data archive fails, the move stays unfinished, but trading has already resumed", async () => {
   const { clients, journal, run } = setUp();
   clients.nodes.keepArchive = () => Promise.reject(new Error("no route"));
   await expect(performMove(run)).rejects.toThrow("no route");

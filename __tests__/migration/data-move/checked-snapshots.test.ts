@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createCachingValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
 import type { SnapshotProblem } from "../../../scripts/data/snapshot/types";
 
-test("a valid file is checked once, a changed file again, and a file with problems every time", async () => {
+test("snapshot validation is cached for a valid unchanged file, and repeated for a file that has changed or has problems", async () => {
   const folder = mkdtempSync(join(tmpdir(), "checked-"));
   try {
     const file = join(folder, "a.zip");

@@ -16,7 +16,7 @@ beforeEach(() => ({ clients, folder } = operator = new Operator()));
 
 const typed = (...args: readonly string[]) => operator.types(...args);
 
-test("a move prints its steps and the freeze's duration, and leaves its record", async () => {
+test("a successful move prints its steps and how long trading was halted, and writes record.json", async () => {
   await operator.reads("", "move");
   const record = JSON.parse(readFileSync(join(folder, listMoveIds(folder)[0], "record.json"), "utf8")) as {
     freeze: { haltedSeconds: number };
@@ -54,7 +54,7 @@ test("a move that stops reports how long legacy has been down, and how to resume
   expect(listMoveIds(folder)).toHaveLength(2);
 });
 
-test("a killed move is resumed by the next command, but not with different functions", async () => {
+test("a killed move can be resumed with --resume, but not with a different version of the app's Convex functions", async () => {
   clients.killAt = { call: 80, after: true };
   expect((await typed("move")).code).toBe(2);
   clients.dead = false;
@@ -76,7 +76,7 @@ test("a move that is refused before any change leaves nothing to resume, so the 
 });
 
 test.each([["--replace-everything"], ["--app-cannot-trade"], ["--accept-mixed-numbers"]])(
-  "%s is refused for a move that was started without it, and accepted for one that was started with it",
+  "resuming with %s is refused for a move that was started without that flag, and accepted for one that was started with it",
   async (flag) => {
     clients.faults.importLoses = "trades";
     await typed("move");
@@ -106,7 +106,7 @@ test("--accept-mixed-numbers applies to the whole move, including its resume and
   expect(operator.accepted.at(-1)).toBe(false);
 });
 
-test("an interrupt prints the status command, as it is typed in this environment", async () => {
+test("an interrupted move prints the status command in the form needed for the current environment", async () => {
   const { announce } = clients;
   clients.announce = async (message) => {
     process.emit("SIGINT");
@@ -115,7 +115,7 @@ test("an interrupt prints the status command, as it is typed in this environment
   await operator.reads("interrupted", "move");
 });
 
-test("an undo that stops after the thaw reports what is still in effect, and no longer does once it has finished", async () => {
+test("an undo of a finished move that fails midway reports which changes are still in effect, and stops reporting them once it completes", async () => {
   await typed("move");
   const { exportTo } = clients.target;
   Object.assign(clients.target, { exportTo: async () => Promise.reject(new Error("no space left")) });
@@ -131,7 +131,7 @@ test("a finished move is undone only with --give-up-new-writes", async () => {
   expect(clients.state.files["backend/.env"]).toContain("'http://127.0.0.1:3210'");
 });
 
-test("without a move there is nothing to resume, undo or show", async () => {
+test("--resume, undo and status each report that there is no move when none was ever started", async () => {
   await operator.reads("nothing to take up", "move", "--resume");
   await operator.reads("none was ever begun", "move undo");
   await operator.reads("none was ever begun", "move status");

@@ -27,7 +27,7 @@ async function exportingSteps(clients: ClientsDouble, atStep?: (step: string) =>
 
 const withChangeLog = (): ClientsDouble => Object.assign(new ClientsDouble(), { hasChangeLog: true });
 
-test("with a change log, both exports start before either is compared, and after the marker", async () => {
+test("when legacy's Convex has a change log, its position is recorded first, and both verification exports start before any comparison", async () => {
   const clients = withChangeLog();
   expect(await exportingSteps(clients)).toEqual(["trial", "export", "compare"]);
   const calls = clients.calls.slice(clients.calls.lastIndexOf("legacy.markWrites"));
@@ -36,18 +36,18 @@ test("with a change log, both exports start before either is compared, and after
   );
 });
 
-test("without a change log, legacy is exported last", async () => {
+test("when legacy's Convex has no change log, its verification export runs later, in the step that records the verdict", async () => {
   expect(await exportingSteps(new ClientsDouble())).toEqual(["trial", "export", "evidence"]);
 });
 
-test("a change log that becomes unreadable is replaced by an export", async () => {
+test("when the change log of legacy's Convex becomes unreadable during a move, legacy is exported again to check for new writes", async () => {
   const clients = withChangeLog();
   const steps = await exportingSteps(clients, (step) => void (clients.hasChangeLog = step !== "evidence"));
   expect(steps).toEqual(["trial", "export", "compare", "evidence"]);
 });
 
 test.each(["import", "compare", "timescale", "evidence", "switch"])(
-  "an in-place update at the start of %s stops the move before the switch",
+  "a legacy row that is updated in place at the start of the step %s stops the move before CONVEX_URL is switched",
   async (at) => {
     const clients = withChangeLog();
     const update = (step: string): void => void (step === at && (clients.state.source.rows.trades[0] += " filled"));

@@ -1,7 +1,7 @@
 import fc from "../../support/properties";
 import { hasAssignment, restoreAssignments, replaceEnvValues } from "../../../scripts/migration/data-move/env-file";
 
-test("only the value changes: comments, order, line ends and other keys stay, byte by byte", () => {
+test("replacing a value in an env file keeps its comments, line order, line endings and other keys byte for byte", () => {
   const text =
     '# CONVEX_URL=http://commented\n  export CONVEX_URL="http://a:1"\r\nOTHER_CONVEX_URL=x\nCONVEX_URL_2=y\nCONVEX_URL=http://b\nLAST=z';
   expect(replaceEnvValues(text, { CONVEX_URL: "http://new:3210" })).toBe(
@@ -40,7 +40,7 @@ test("a value set and set back leaves the file as it was, for any content and an
   );
 });
 
-test("another editor's change is kept when a key is reverted", () => {
+test("restoring a key's old assignment keeps lines that someone else has added to the env file, and throws if the key was removed", () => {
   expect(restoreAssignments("NEW=1\nCONVEX_URL=http://new\n", "CONVEX_URL='http://old' # here\n", ["CONVEX_URL"])).toBe(
     "NEW=1\nCONVEX_URL='http://old' # here\n",
   );

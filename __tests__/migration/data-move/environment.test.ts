@@ -37,10 +37,10 @@ test.each(PLANTED)("validation reports the field at fault for %s", (_, edits, pa
   expect(findings(edits)).toEqual([path]);
 });
 
-test("production and the lab are valid, and so is legacy without a database", () =>
+test("the production and lab configurations pass validation, and so does production without dataMove.timescale", () =>
   expect([findings({}), findings({}, lab), findings({ "dataMove.timescale": undefined })]).toEqual([[], [], []]));
 
-test("the legacy host reaches the platform's Postgres only where its database is to be moved", () => {
+test("the tailnet policy lets the legacy host reach the platform's Postgres only if dataMove.timescale is set", () => {
   const toPostgres = (edits: Readonly<Record<string, unknown>>): boolean => {
     const environment = parseEnvironment("test", edited(production, edits)) as Parameters<typeof accessGrants>[0];
     return JSON.stringify(
@@ -50,7 +50,7 @@ test("the legacy host reaches the platform's Postgres only where its database is
   expect([toPostgres({}), toPostgres({ "dataMove.timescale": undefined })]).toEqual([true, false]);
 });
 
-test("the suggested next command names the environment", () => {
+test("the data move commands suggested to the operator start with GVFX_ENV in the lab, but not in production", () => {
   expect(moveSettings(parseEnvironment("lab", lab)).commands).toMatchObject({
     move: "GVFX_ENV=lab npm run gvfx -- data move",
     undo: "GVFX_ENV=lab npm run gvfx -- data move undo",

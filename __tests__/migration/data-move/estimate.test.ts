@@ -68,13 +68,13 @@ test("without measurements, each step's estimate uses a reference rate and scale
 test.each([
   [0.1, 89],
   [1, 1_347],
-])("the import of %d GB is estimated within 10 %% of the real Convex's %i s", (scale, measured) => {
+])("the estimated time to import %d GB is within 10 %% of the %i s measured on a real Convex", (scale, measured) => {
   const size = convex(scale, { fileBytes: scale * 0.2 * GB, documents: scale * 2.23e6, indexEntries: scale * 6.83e6 });
   const { seconds } = stepOf(estimateTradingHalt(size, QUIET, []), "import")!;
   expect(Math.abs(seconds / measured - 1)).toBeLessThan(0.1);
 });
 
-test("an import takes longer with more documents or indexes, is quicker for files, and never beats the throttle", () => {
+test("the import estimate grows with documents and indexes, is lower for files, and is never faster than Convex's write rate limit allows", () => {
   const seconds = (more: Partial<DataSize>) =>
     stepOf(estimateTradingHalt(convex(1, more), QUIET, []), "import")!.seconds;
   expect(seconds({ indexEntries: 18e6 })).toBeGreaterThan(seconds({}));
@@ -84,7 +84,7 @@ test("an import takes longer with more documents or indexes, is quicker for file
   expect(seconds(fewDocuments)).toBeGreaterThan(GB / THROTTLE_BYTES_PER_SECOND);
 });
 
-test("concurrent exports save the time of one export", () => {
+test("running the two verification exports concurrently shortens the estimated trading halt by the duration of one export", () => {
   const [serial, concurrent] = [false, true].map((concurrentExports) =>
     estimateTradingHalt(convex(1, { concurrentExports }), QUIET, [
       { move: "m", size: convex(1), seconds: { trial: 500 } },
@@ -93,7 +93,7 @@ test("concurrent exports save the time of one export", () => {
   expect(Math.abs(serial.seconds - concurrent.seconds - 500)).toBeLessThanOrEqual(1);
 });
 
-test("the newest measurement of a step counts, unless it was of far less data", () => {
+test("a step's duration is estimated from its newest measurement, unless that was taken on far less data", () => {
   const measurements: MoveMeasurement[] = [
     { move: "tiny", size: convex(0.01), seconds: { import: 5 } },
     { move: "empty", size: convex(0), seconds: { import: 0 } },
@@ -108,7 +108,7 @@ test("the newest measurement of a step counts, unless it was of far less data", 
   expect(stepOf(estimate, "validate")!.basis).toBe("reference");
 });
 
-test("the trial export refines the estimate, and a move that was undone predicts the next one", async () => {
+test("the trading halt estimate uses the trial export's duration, and the step durations of an earlier move that was undone", async () => {
   const operator = new Operator(largeClients());
   expect(stepOf((await dryRun(operator)).estimate, "export")!.basis).toBe("reference");
   await operator.reads("5 GB", "move", "--dry-run");
@@ -123,7 +123,7 @@ test("the trial export refines the estimate, and a move that was undone predicts
   await operator.reads("5 GB, after an earlier move", "move", "--dry-run");
 });
 
-test("a size that cannot be read stops the move, because the disk space cannot be checked", async () => {
+test("the move stops when the size of legacy's data cannot be read, because the required disk space cannot be checked", async () => {
   const operator = new Operator();
   operator.clients.source.size = () => Promise.reject(new Error("no page"));
   expect(await dryRun(operator)).toMatchObject({ code: 1, estimate: null, estimateError: "no page" });
@@ -131,7 +131,7 @@ test("a size that cannot be read stops the move, because the disk space cannot b
   expect([code, said]).toEqual([1, expect.stringContaining("cannot be read (no page)")]);
 });
 
-test("a journal without estimates, as earlier releases wrote it, provides measurements for the steps that ran once", () => {
+test("step durations are read from an earlier release's journal that has no estimates, but only for steps that completed on the first try", () => {
   const at = (seconds: number): string => new Date(seconds * 1_000).toISOString();
   const entries: JournalEntry[] = [
     { at: at(0), event: "done", step: "trial", facts: { seconds: 30 } },
@@ -156,7 +156,7 @@ test("a journal without estimates, as earlier releases wrote it, provides measur
   ]);
 });
 
-test("a large Postgres beside a small Convex counts, and its copy gets the downtime that it needs", async () => {
+test("the trading halt estimate includes copying a large Postgres database, and the declared downtime is over twice that copy's estimate", async () => {
   const clients = new ClientsDouble().withTimescale();
   clients.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=true\nTIMESCALE_URL=postgres://legacy";
   const settings = { ...SETTINGS, switchesOn: ["TIMESCALE_MARKET_DATA_ENABLED"] };

@@ -14,7 +14,7 @@ const timescaleClients = (): ClientsDouble => {
 };
 
 describe("the database of TIMESCALE_URL", () => {
-  test("is moved, compared and switched with the rest", async () => {
+  test("is copied to the platform and verified by the data move, which switches TIMESCALE_URL without revealing its password", async () => {
     const { said, state } = (await moved(timescaleClients())).clients;
     expect(state.timescale.target).toEqual({ orders: ["o1"] });
     expect(state.files["backend/.env"]).toContain(`\nTIMESCALE_URL=${TARGET}\n`);
@@ -22,14 +22,14 @@ describe("the database of TIMESCALE_URL", () => {
     expect(JSON.stringify([said, state.evidence])).not.toContain("app:pw");
   });
 
-  test("records the TimescaleDB-only objects that are not copied", async () => {
+  test("has its TimescaleDB-only objects, which are not copied, listed in the data move's record", async () => {
     const clients = timescaleClients();
     clients.faults.leftBehind = ["continuous aggregate public.hourly"];
     await moved(clients);
     expect(clients.state.evidence.record).toContain('"leftBehind":["continuous aggregate public.hourly"]');
   });
 
-  describe("when its address is set in a different file from CONVEX_URL", () => {
+  describe("when TIMESCALE_URL is set in a different env file from CONVEX_URL", () => {
     const inAnotherFile = (): ClientsDouble => {
       const clients = new ClientsDouble().withTimescale();
       clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n";
@@ -37,7 +37,7 @@ describe("the database of TIMESCALE_URL", () => {
       return clients;
     };
 
-    test("is switched and reverted in that file", async () => {
+    test("the move changes TIMESCALE_URL in that file, and the undo restores it there", async () => {
       const clients = inAnotherFile();
       const before = structuredClone(clients.state.files);
       const operator = await moved(clients);
@@ -49,7 +49,7 @@ describe("the database of TIMESCALE_URL", () => {
       expect({ ...clients.state.files }).toMatchObject(before);
     });
 
-    test("does not count as switched while a file with higher precedence overrides it", () =>
+    test("the move stops if an env file with higher precedence overrides the new TIMESCALE_URL", () =>
       stops(
         "a file before it has another database",
         ({ keys, state }) => {
@@ -64,7 +64,7 @@ describe("the database of TIMESCALE_URL", () => {
         inAnotherFile(),
       ));
 
-    test("does not count as switched while its own file still has the old address", () =>
+    test("the move stops if that file still has the old TIMESCALE_URL after it was rewritten", () =>
       stops(
         "its own file still has the old database",
         ({ host }) => {
@@ -88,17 +88,17 @@ describe("the database of TIMESCALE_URL", () => {
       });
     };
 
-    test("is detected in processes that start with the old address", () =>
+    test("the move stops if the legacy processes restart with the old TIMESCALE_URL", () =>
       stops("started with the old database", (clients) => startsWith(clients, "postgres://old"), inAnotherFile()));
 
-    test("is verified as reverted before the platform's database is emptied", async () => {
+    test("an undo stops without emptying the platform's database if the restarted legacy processes still use it", async () => {
       const operator = await moved(inAnotherFile());
       startsWith(operator.clients, TARGET);
       await operator.reads("processes that still have the platform's database", ...GIVE_UP);
       expect(operator.clients.state.timescale.target).toEqual({ orders: ["o1"] });
     });
 
-    test("is reported when an undo fails to revert its file", async () => {
+    test("an undo reports an error if that file still has the new TIMESCALE_URL after it was restored", async () => {
       const operator = await moved(inAnotherFile());
       const { host, state } = operator.clients;
       Object.assign(host, {
@@ -109,14 +109,14 @@ describe("the database of TIMESCALE_URL", () => {
       await operator.reads("a file that is not set back", ...GIVE_UP);
     });
 
-    test("is refused when a running process uses a different database", () =>
+    test("the move is refused if a running legacy process uses a different database from the one in that file", () =>
       stops(
         "processes with another database",
         (clients) => (clients.processVariables.TIMESCALE_URL = "postgres://s3cret"),
         inAnotherFile(),
       ));
 
-    test("is refused when no file sets it, because it could not be switched", () =>
+    test("the move is refused if no env file sets TIMESCALE_URL, because it could not be switched", () =>
       stops(
         "no file with the database",
         (clients) => (clients.state.files[".env.local"] = "# none\n"),
@@ -124,7 +124,7 @@ describe("the database of TIMESCALE_URL", () => {
       ));
   });
 
-  test("that is changed in place after the copy stops the move", () =>
+  test("stops the move if one of its legacy rows is updated in place after the copy", () =>
     stops(
       "a database that is changed in place",
       ({ state, target }) => {
@@ -153,7 +153,7 @@ describe("the database of TIMESCALE_URL", () => {
     expect(state.timescale.target).toEqual({});
   });
 
-  test("with other contents stops the move", () =>
+  test("stops the move if its copy on the platform differs from the legacy original", () =>
     stops(
       "a database with other contents",
       ({ state, timescale }) => {
@@ -168,7 +168,7 @@ describe("the database of TIMESCALE_URL", () => {
       timescaleClients(),
     ));
 
-  test("that preflight cannot use is reported together with the other blockers", async () => {
+  test("has its failed prerequisites, such as a missing pg_dump, reported among the preflight's blockers", async () => {
     const missing = "pg_dump is not on the legacy host";
     const clients = timescaleClients();
     Object.assign(clients.timescale!, { check: async () => [missing] });

@@ -7,7 +7,7 @@ import { MemoryJournal, options, problems, type Plant } from "./support/run-move
 import { ClientsDouble, NEW_URL, SETTINGS } from "./support/clients-double";
 import { Operator, stops } from "./support/operator";
 
-test("without a defect there are no blockers", async () => {
+test("the data move's preflight reports no blockers for a healthy setup", async () => {
   expect(await problems(() => undefined)).toEqual([]);
 });
 
@@ -63,7 +63,7 @@ test("all blockers are reported at once, even when an earlier check cannot run",
     clients.snapshots.freeBytes = () => Promise.reject(new Error("no such folder"));
   }));
 
-test("a switch is off when the app reads it as off, from any of its files", async () => {
+test("the preflight reads TIMESCALE_ flags as the app does, taking each from the env file with the highest precedence", async () => {
   expect(
     await problems((clients) => (clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=false\n")),
   ).toEqual([]);
@@ -81,7 +81,7 @@ test("a switch is off when the app reads it as off, from any of its files", asyn
   ).toEqual([]);
 });
 
-test("a switch that only a unit or a shell has set counts as on, even if the files say off", () =>
+test("a TIMESCALE_ flag that is on in the running process's environment stops the move, even if the env files set it to off", () =>
   stops("on by a unit alone", (clients) => {
     clients.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=off\n";
     clients.processVariables.TIMESCALE_MARKET_DATA_ENABLED = "1";
@@ -99,11 +99,11 @@ describe("--app-cannot-trade while TIMESCALE_RL_OPS_ENABLED is on", () => {
   test.each<[string, Plant]>([
     ["an env file", inFile],
     ["a unit", (it) => (it.processVariables.TIMESCALE_RL_OPS_ENABLED = "true")],
-  ])("by %s is refused before anything is changed", (_, plant) =>
+  ])("is refused before anything is changed, when the variable is set by %s", (_, plant) =>
     stops("an app that trades all the same", plant, clients(), "--app-cannot-trade"),
   );
 
-  test("switched on after the preflight stops the freeze", async () => {
+  test("stops the move before the legacy processes are stopped, when the variable was turned on after the preflight", async () => {
     const plant: Plant = (it) => {
       const { announce } = it;
       it.announce = async (said) => {
@@ -124,7 +124,7 @@ test("a stopped worker is not a blocker, unless starting the API would start it"
   ]);
 });
 
-test("the required disk space comes from the environment", async () => {
+test("the preflight takes the required free disk space from the environment's configuration", async () => {
   expect(await problems((clients) => (clients.free = 3 * 2 ** 30), { room: Size.parse("2GiB") })).toEqual([]);
 });
 
@@ -138,14 +138,14 @@ const FROZEN: readonly (readonly [string, Plant])[] = [
 ];
 
 test.each(FROZEN)(
-  "the move stops during the freeze, without switching CONVEX_URL or recording evidence: %s",
+  "a fault after the trading halt begins stops the move without switching CONVEX_URL or recording a verdict (case: %s)",
   async (scene, plant) => {
     const { files, evidence } = (await stops(scene, plant)).state;
     expect([files["backend/.env"].includes(NEW_URL), evidence.verdict]).toEqual([false, undefined]);
   },
 );
 
-test("a process that starts with the old address is detected", () =>
+test("the move stops if a legacy process restarts with the old CONVEX_URL", () =>
   stops("started with the old address", (clients) => {
     const { start } = clients.host;
     Object.assign(clients.host, {
@@ -157,13 +157,13 @@ test("a process that starts with the old address is detected", () =>
   }));
 
 describe("a row that is changed in place after the export", () => {
-  test("is detected before the evidence is recorded, although counts and runs are unchanged", async () => {
+  test("stops the move before its verdict is recorded, although row counts and ingestion runs are unchanged", async () => {
     const { state, disk } = await stops("changed in place", (it) => (it.faults.changedInPlace = true));
     expect(state.evidence.verdict).toBeUndefined();
     expect([...disk.keys()]).toContainEqual(expect.stringMatching(/\/legacy-again\.zip$/));
   });
 
-  test("is also detected before the switch, when that comes long after the evidence", async () => {
+  test("stops a move that is resumed long after its verdict was recorded, before CONVEX_URL is switched", async () => {
     const operator = new Operator();
     const { calls, clock, faults, keys, state } = operator.clients;
     const { setEvidence } = keys;
@@ -183,8 +183,8 @@ describe("a row that is changed in place after the export", () => {
   });
 });
 
-describe("an address that resolves to a different Convex on the legacy host", () => {
-  test("is detected before anything is changed, if that Convex has other imports", () =>
+describe("the check that the new CONVEX_URL leads from the legacy host to the platform's Convex", () => {
+  test("stops the move before any change if the URL leads to a Convex with a different import history", () =>
     stops("another Convex from the beginning", (clients) => (clients.faults.hostSeesOther = true)));
 
   const afterImport =
@@ -199,13 +199,13 @@ describe("an address that resolves to a different Convex on the legacy host", ()
       });
     };
 
-  test("is detected right after the import", () =>
+  test("stops the move if the URL leads to a different Convex right after the import", () =>
     stops(
       "another Convex after the import",
       afterImport((clients) => (clients.faults.hostSeesOther = true)),
     ));
 
-  test("is detected before the switch, if the name's resolution has changed", async () => {
+  test("stops the move before CONVEX_URL is switched if the URL has since begun to lead to a different Convex", async () => {
     const { state } = await stops("another Convex before the switch", (clients) => {
       const { setEvidence } = clients.keys;
       Object.assign(clients.keys, {
@@ -218,13 +218,13 @@ describe("an address that resolves to a different Convex on the legacy host", ()
     expect(state.files["backend/.env"]).not.toContain(NEW_URL);
   });
 
-  test("cannot be distinguished from the right one when neither has an import", () =>
+  test("stops the move if there is no completed import by which to identify the Convex", () =>
     stops("no import to tell a Convex by", (clients) => {
       Object.assign(clients, { importsFromHost: async () => [] });
       Object.assign(clients.target, { imports: async () => [] });
     }));
 
-  test("is not verified when it refuses the key or does not respond", () =>
+  test("stops the move if the Convex at that URL rejects the admin key", () =>
     stops(
       "a Convex that refuses the key",
       afterImport((clients) =>
@@ -233,7 +233,7 @@ describe("an address that resolves to a different Convex on the legacy host", ()
     ));
 });
 
-test("CONVEX_URL is not changed when the evidence is not on record", async () => {
+test("CONVEX_URL is not changed when the move's pass verdict was not stored in Consul", async () => {
   const { state } = await stops("evidence that is not on record", ({ keys }) => {
     const { setEvidence } = keys;
     Object.assign(keys, { setEvidence: async () => setEvidence({ verdict: "fail", record: undefined }) });
@@ -241,7 +241,7 @@ test("CONVEX_URL is not changed when the evidence is not on record", async () =>
   expect(state.files["backend/.env"]).not.toContain(NEW_URL);
 });
 
-test("the move stops if the evidence in Consul belongs to another move", () =>
+test("the move stops if the pass verdict stored in Consul belongs to another move", () =>
   stops("evidence of another move", ({ keys }) => {
     const { evidence } = keys;
     let requested = 0;
@@ -272,7 +272,7 @@ test("a kill switch that cannot be read stops the move, until the operator state
   expect(clients.calls).not.toContain("api.setKillSwitch");
 });
 
-test("the wait for orders ends after the environment's timeout", async () => {
+test("the move fails when open orders have not settled within the configured timeout", async () => {
   const clients = new ClientsDouble();
   clients.faults.ordersStay = true;
   const settings = { ...SETTINGS, ordersWithin: Duration.parse("10s") };

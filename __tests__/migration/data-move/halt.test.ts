@@ -16,7 +16,7 @@ function recordSwitches(clients: ClientsDouble): unknown[] {
   return written;
 }
 
-test("an earlier halt keeps its reason through the move and its undo", async () => {
+test("a trading halt that was active before a data move keeps its kill switch and reason through the move and its undo", async () => {
   const clients = new ClientsDouble();
   const journal = new MemoryJournal(clients);
   clients.state.halt = HALT;
@@ -29,7 +29,7 @@ test("an earlier halt keeps its reason through the move and its undo", async () 
   expect(written).toEqual(written.map(() => MARKED));
 });
 
-test("a halt ordered while legacy's API is stopped takes over the kill switch, which is never turned off", async () => {
+test("if an operator halts trading while a move has legacy's API stopped, the move leaves the kill switch on with that halt's reason", async () => {
   const clients = new ClientsDouble();
   const written = recordSwitches(clients);
   const stop = clients.host.stop;

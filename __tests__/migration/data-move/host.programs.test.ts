@@ -83,7 +83,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("a started process is reported with its identity and environment, and no strays; a stopped one is not reported", async () => {
+test("inspecting the legacy host reports a started process with its command line and environment, and no longer reports it once it is stopped", async () => {
   const legacy = host();
   appendFileSync(
     join(checkout, "backend/.env"),
@@ -122,7 +122,7 @@ test("a process that ignores SIGTERM is killed after the grace period", async ()
   expect((await legacy.inspect()).writers.worker.running).toBeUndefined();
 });
 
-test("a pid file that names another process is detected, and no process is stopped", async () => {
+test("when the worker's pid file names an unrelated process, stopping the worker fails and leaves that process running", async () => {
   const other = spawn("sleep", ["60"]);
   children.push(other);
   writeFileSync(join(checkout, ".pids/backend-jobs.pid"), `${other.pid}\n`);
@@ -136,7 +136,7 @@ test("a pid file that names another process is detected, and no process is stopp
   expect(other.exitCode).toBeNull();
 });
 
-test("a second worker of the checkout is a stray; an editor and another checkout's worker are not", async () => {
+test("a second worker from the same checkout is reported as a foreign process, but an editor or another checkout's worker is not", async () => {
   const legacy = host();
   await legacy.start(["worker"]);
   const second = spawn(join(folder, "bun"), ["run", "src/jobs/worker.ts"], { cwd: join(checkout, "backend") });
@@ -148,14 +148,14 @@ test("a second worker of the checkout is a stray; an editor and another checkout
   expect(foreign.map(({ pid }) => pid)).toEqual([second.pid]);
 });
 
-test("a worker's child process is not a stray", async () => {
+test("a child process of the legacy worker is not reported as a foreign worker", async () => {
   writeFileSync(join(folder, "bun"), `#!/bin/bash\nif [ -z "$BELOW" ]; then BELOW=1 "$0" "$@"; else sleep 60; fi\n`);
   const legacy = host();
   await legacy.start(["worker"]);
   expect((await legacy.inspect()).writers.worker).toMatchObject({ ours: true, foreign: [] });
 });
 
-test("a stop command is used instead of the PID; if it has no effect, SIGKILL follows", async () => {
+test("a configured stop command is used instead of signalling the PID, and SIGKILL follows if the process keeps running", async () => {
   const legacy = host({ stop: { worker: "echo asked > asked", api: undefined } });
   await legacy.start(["worker"]);
   await legacy.stop("worker");
@@ -166,14 +166,14 @@ test("a stop command is used instead of the PID; if it has no effect, SIGKILL fo
   await expect(broken.stop("worker")).rejects.toThrow(/exit 7.* 7$/);
 });
 
-test("a failed start reports its output", async () => {
+test("when a legacy process's start command fails, the error includes its output and exit status", async () => {
   await expect(
     host({ start: { worker: "echo no bun here >&2; exit 5", api: "true" } }).start(["worker"]),
   ).rejects.toThrow(/no bun here.*\b5\b/);
 });
 
 describe("files", () => {
-  test("are replaced atomically, byte for byte, with their mode and a backup, and only if they are unchanged", async () => {
+  test("on the legacy host are replaced byte for byte, keeping their mode and a backup, and only if unchanged since they were read", async () => {
     const legacy = host();
     const path = join(checkout, "backend/.env");
     const odd = Buffer.concat([readFileSync(path), Buffer.from([0xff, 0xfe, 0x0d, 0x0a, 0x27, 0x24])]);
@@ -197,7 +197,7 @@ describe("files", () => {
     expect(await legacy.readFile("none")).toBeUndefined();
   });
 
-  test("that are links stay links", async () => {
+  test("that are symbolic links stay links when their content is replaced", async () => {
     writeFileSync(join(folder, "shared.env"), "A=1\n");
     symlinkSync(join(folder, "shared.env"), join(checkout, "link.env"));
     const legacy = host();
@@ -215,7 +215,7 @@ describe("files", () => {
     expect((await legacy.readFile("backend/.env"))!.text).toBe(text);
   });
 
-  test("are read as a shell reads them", async () => {
+  test("with environment variables are parsed as a shell would parse them, including quotes, expansions and empty values", async () => {
     expect(await host().envValues("backend/.env", ["CONVEX_URL", "API_TOKEN", "EMPTY", "NONE"])).toEqual({
       CONVEX_URL: "http://old:1",
       API_TOKEN: "to ken",
@@ -225,7 +225,7 @@ describe("files", () => {
   });
 });
 
-test("reports whether an address is reachable", async () => {
+test("the legacy host client reports whether a URL is reachable from that host", async () => {
   const server = createServer((_, response) => response.end("ok")).listen(0, "127.0.0.1");
   await new Promise((done) => server.once("listening", done));
   const { port } = server.address() as AddressInfo;
@@ -234,7 +234,7 @@ test("reports whether an address is reachable", async () => {
   expect(await host().reaches(`http://127.0.0.1:${port}/version`)).toBe(false);
 });
 
-describe("a Convex queried from the host", () => {
+describe("listing a Convex's imports from the legacy host", () => {
   const answered = async (
     status: number,
     body: unknown,
@@ -260,7 +260,7 @@ describe("a Convex queried from the host", () => {
     }
   };
 
-  test("shows the imports that it has completed to a caller with its key", async () => {
+  test("authenticates with the admin key, and returns the IDs of only the completed imports", async () => {
     const { ids, requested } = await answered(200, {
       status: "success",
       value: [
@@ -281,17 +281,17 @@ describe("a Convex queried from the host", () => {
     [401, { code: "BadAdminKey" }],
     [200, "<html>"],
     [502, "bad gateway"],
-  ])("is an error when the response is not Convex's: status %d", async (status, body) => {
+  ])("throws on an error response or a body that is not JSON (HTTP status %d)", async (status, body) => {
     await expect(answered(status, body)).rejects.toThrow(`status ${status}`);
   });
 
-  test("is an error when it is unreachable", async () => {
+  test("throws when the Convex is unreachable", async () => {
     await expect(
       createRemoteConvexImportLister({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9"),
     ).rejects.toThrow(/curl: \(7\)/);
   });
 });
 
-test("a missing checkout is reported", async () => {
+test("inspecting the legacy host fails, naming the path, when the app's checkout does not exist", async () => {
   await expect(host({ checkout: join(folder, "gone") }).inspect()).rejects.toThrow(/gone/);
 });

@@ -28,7 +28,7 @@ function written(): string {
   return join(folder, "m1", "journal.jsonl");
 }
 
-test("appended entries are available to the next process, and readable only by their owner", () => {
+test("journal entries persist when the journal is reopened, and its file and folder are accessible only to their owner", () => {
   const path = written();
   const entries = new JournalFile(join(folder, "m1")).entries();
   expect(entries.map(({ event }) => event)).toEqual(["start", "begin", "done"]);
@@ -53,13 +53,13 @@ test("after truncation at any point, the complete lines are kept, and later entr
   );
 });
 
-test("a damaged line in the middle is refused, with its location", () => {
+test("opening a journal with a corrupt line in the middle throws an error with the file name and line number", () => {
   const path = written();
   appendFileSync(path, '{\n{"event":"undone"}\n');
   expect(() => new JournalFile(join(folder, "m1"))).toThrow(/journal\.jsonl: line 4\b/);
 });
 
-test("moves are listed by time, and other entries are left out", () => {
+test("move IDs are listed in chronological order, ignoring other files in the journal folder", () => {
   for (const id of [createMoveId(new Date("2026-02-01T00:00:00Z")), createMoveId(new Date("2025-12-31T23:59:59Z"))])
     new JournalFile(join(folder, id)).append(START);
   acquireDataMoveFileLock(folder)();
@@ -76,7 +76,7 @@ test("a second command is locked out while the first is alive, and a dead comman
   acquireDataMoveFileLock(folder)();
 });
 
-test("a reader changes nothing: a line that another process is writing is not cut off", () => {
+test("opening and reading a journal does not truncate a partial last line that another process is still writing", () => {
   const path = written();
   appendFileSync(path, '{"event":"done","st');
   const before = readFileSync(path);

@@ -73,14 +73,14 @@ function createMove() {
   return { clients, mover: options(clients, journal, { settings }), situation: () => replayJournal(journal.entries()) };
 }
 
-test("every step has a missing-evidence test case, or a reason why it is not a gate", () => {
+test("every data move step has a test case in which the thing that it verifies is absent, or a stated reason for having none", () => {
   expect([...new Set(ABSENT.map(([id]) => id)), ...Object.keys(NOT_GATES)].sort()).toEqual(
     MOVE_STEPS.map(({ id }) => id).sort(),
   );
 });
 
 for (const [id, what, plant, message, gate = id] of ABSENT)
-  test(`the move stops if the step ${id} runs without ${what}`, async () => {
+  test(`the move stops when a result that the step ${id} needs is silently absent: ${what}`, async () => {
     const { clients, mover, situation } = createMove();
     const plan = MOVE_STEPS.map((step): DataMoveStep => ({
       ...step,
@@ -101,10 +101,13 @@ test.each<readonly [string, Plant, RegExp]>([
   ["an export of the new writes", emptyExport("target"), /no rows of/],
   ["the old address", (w) => (w.host.replaceFile = doNothing), /still reads/],
   ["the worker", (w) => (w.host.start = async () => void (w.state.running.api = true)), /worker is not running/],
-])("an undo without %s stops before it replaces the platform's rows", async (_, plant, message) => {
-  const { clients, mover } = createMove();
-  await performMove(mover);
-  plant(clients);
-  await expect(undoMove(mover, true)).rejects.toThrow(message);
-  expect(clients.state.target.rows.trades).toEqual(["t1", "t2"]);
-});
+])(
+  "an undo that cannot confirm %s stops before it replaces the rows in the platform's Convex",
+  async (_, plant, message) => {
+    const { clients, mover } = createMove();
+    await performMove(mover);
+    plant(clients);
+    await expect(undoMove(mover, true)).rejects.toThrow(message);
+    expect(clients.state.target.rows.trades).toEqual(["t1", "t2"]);
+  },
+);

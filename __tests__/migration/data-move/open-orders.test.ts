@@ -22,14 +22,17 @@ const move = (clients: ClientsDouble): Promise<void> =>
     options(clients, new MemoryJournal(clients), { settings: { ...SETTINGS, ordersWithin: Duration.minutes(10) } }),
   );
 
-test.each([[[]], [["--dry-run"]]])("the preflight names a stuck order, and nothing halts: %j", async (flags) => {
-  const clients = withOrder({ ageMs: UNSETTLED_AFTER_MS });
-  const { code, out, said } = await new Operator(clients).types("move", ...flags);
-  expect(out + said).toMatch(NAMES_TRADE_AND_RUNBOOK);
-  expect([code, count(clients, "api.setKillSwitch"), count(clients, "api.reconcile")]).toEqual([1, 0, 0]);
-});
+test.each([[[]], [["--dry-run"]]])(
+  "the preflight refuses the move and names an order that has been pending too long, without halting trading (flags: %j)",
+  async (flags) => {
+    const clients = withOrder({ ageMs: UNSETTLED_AFTER_MS });
+    const { code, out, said } = await new Operator(clients).types("move", ...flags);
+    expect(out + said).toMatch(NAMES_TRADE_AND_RUNBOOK);
+    expect([code, count(clients, "api.setKillSwitch"), count(clients, "api.reconcile")]).toEqual([1, 0, 0]);
+  },
+);
 
-test("an order in flight passes the preflight, and orders that cannot be read do not", async () => {
+test("the preflight passes with a recently placed pending order, and fails if the pending orders cannot be read", async () => {
   expect(await problems(() => undefined, {}, withOrder({ ageMs: UNSETTLED_AFTER_MS - 1 }))).toEqual([]);
   expect(
     await problems((clients) =>
@@ -51,11 +54,14 @@ test.each([
   ["unanswered", 0],
   ["unsent", 0],
   ["accepted", 11],
-] as const)("a wait of ten minutes for an %s order reconciles %i times", async (stage, times) => {
-  const clients = withOrder({ stage });
-  await expect(move(clients)).rejects.toThrow(/still open after 10m[^]*reconcile\.md[^]*trade-9/);
-  expect([count(clients, "api.reconcile"), count(clients, "host.stop")]).toEqual([times, 0]);
-});
+] as const)(
+  "while the move waits ten minutes for an %s order to settle, it requests order reconciliation %i times and then fails",
+  async (stage, times) => {
+    const clients = withOrder({ stage });
+    await expect(move(clients)).rejects.toThrow(/still open after 10m[^]*reconcile\.md[^]*trade-9/);
+    expect([count(clients, "api.reconcile"), count(clients, "host.stop")]).toEqual([times, 0]);
+  },
+);
 
 test("a trade whose order the app refused to send is not waited for", async () => {
   const clients = withOrder({ stage: "unsent", ageMs: 30_000 });

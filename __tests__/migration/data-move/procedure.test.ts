@@ -40,7 +40,7 @@ function haltedStart({ state }: ClientsDouble): unknown {
   return settled(clients);
 }
 
-test("a move ends with the data in the new Convex, the legacy processes on it, and everything else as it was", async () => {
+test("a finished move leaves the data in the new Convex and the legacy processes running against it, with only CONVEX_URL changed", async () => {
   const { clients, journal } = await moved();
   expect(replayJournal(journal.entries()).state).toBe("finished");
   const { state } = clients;
@@ -89,7 +89,7 @@ test("trading halts before orders are reconciled, the worker stops before the AP
   expect(at("host.replaceFile")).toBeLessThan(at("host.start"));
 });
 
-describe("a killed move resumes", () => {
+describe("a data move that is killed", () => {
   let ENTRIES = 0;
   let CALLS = 0;
   let end: unknown;
@@ -98,7 +98,7 @@ describe("a killed move resumes", () => {
     [ENTRIES, CALLS, end] = [journal.lines.length, clients.calls.length, settled(clients)];
   });
 
-  test("after any entry of the journal, and reaches the same end state", async () => {
+  test("after any journal entry can be resumed, and reaches the same end state as an uninterrupted move", async () => {
     for (let entry = 1; entry < ENTRIES; entry++) {
       const clients = new ClientsDouble();
       const journal = new MemoryJournal(clients);
@@ -108,7 +108,7 @@ describe("a killed move resumes", () => {
     }
   });
 
-  test("before or after any call, and reaches the same end state", async () => {
+  test("before or after any call to an external system can be resumed, and reaches the same end state as an uninterrupted move", async () => {
     for (let call = 1; call <= CALLS; call++) {
       for (const after of [false, true]) {
         const clients = new ClientsDouble();
@@ -123,7 +123,7 @@ describe("a killed move resumes", () => {
     }
   });
 
-  test("an undo from any point before the thaw restores the initial state, even if the undo is killed", async () => {
+  test("at any call before legacy restarts on the new Convex is undone to the initial state, even if the undo is killed too", async () => {
     const start = settled(new ClientsDouble());
     await fc.assert(
       fc.asyncProperty(
@@ -149,7 +149,7 @@ describe("a killed move resumes", () => {
     );
   });
 
-  test("an undo after any journal entry before the thaw restores the initial state", async () => {
+  test("after any journal entry before legacy restarts on the new Convex is undone to the initial state", async () => {
     const start = settled(new ClientsDouble());
     for (let entry = 1; entry < ENTRIES; entry++) {
       const clients = new ClientsDouble();
@@ -166,7 +166,7 @@ describe("a killed move resumes", () => {
   });
 });
 
-test("an undo restores the target's previous data", async () => {
+test("undoing a failed move restores the rows that the target Convex had before the import", async () => {
   const clients = new ClientsDouble();
   clients.state.target.rows = { old: ["o1", "o2"] };
   const journal = new MemoryJournal(clients, true);
@@ -176,7 +176,7 @@ test("an undo restores the target's previous data", async () => {
   expect(clients.state.target.rows).toEqual({ old: ["o1", "o2"] });
 });
 
-test("after the thaw an undo is refused, unless the new writes are given up", async () => {
+test("once legacy has restarted on the new Convex, an undo is refused unless --give-up-new-writes is passed", async () => {
   const operator = new Operator();
   const { disk, faults } = operator.clients;
   faults.workerWritesNothing = true;
@@ -214,7 +214,7 @@ test("an interrupt stops the move between two steps, and the journal matches the
   expect(clients.state.running).toEqual({ worker: true, api: true });
 });
 
-test("step ids are unique, and the freeze and thaw phases are each contiguous", () => {
+test("the data move's step IDs are unique, and its steps are grouped by phase in the order prepare, freeze, thaw", () => {
   expect(new Set(MOVE_STEPS.map(({ id }) => id)).size).toBe(MOVE_STEPS.length);
   expect(MOVE_STEPS.map(({ phase }) => phase).join(" ")).toMatch(/^(prepare ?)+(freeze ?)+(thaw ?)+$/);
 });

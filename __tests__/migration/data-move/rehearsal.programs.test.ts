@@ -277,7 +277,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   };
   const killSwitch = async () => (await clients.api.killSwitch()).enabled;
 
-  test("finds no blockers", async () => {
+  test("the data move's preflight finds no blockers on a healthy legacy host and an empty target Convex", async () => {
     expect(
       (
         await runPreflight({
@@ -289,7 +289,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     ).toEqual([]);
   });
 
-  test("after an interrupt that follows the import and an undo, legacy runs as before", async () => {
+  test("undoing a move that was interrupted after the import empties the target Convex, and legacy runs as before", async () => {
     const before = readFileSync(join(checkout, "backend/.env"), "utf8");
     const interrupted = new AbortController();
     const first = mover("m1", {

@@ -19,7 +19,7 @@ async function expectHalted({ state, api }: ClientsDouble): Promise<void> {
   expect(await api.killSwitch()).toEqual({ enabled: true, reason: formatKillSwitchReason(state.halt!) });
 }
 
-test("the undo leaves both the halt record and the kill switch set, and its last lines say why and what to do", async () => {
+test("undoing a finished move leaves trading halted in Consul and by the kill switch, and the output ends with why and how to resume", async () => {
   const operator = await moved();
   const { code, out } = await operator.types("move", "undo", "--give-up-new-writes");
   await expectHalted(operator.clients);
@@ -30,13 +30,13 @@ test("the undo leaves both the halt record and the kill switch set, and its last
   ]);
 });
 
-test("with --json, the undo reports the halt", async () => {
+test("undoing a finished move with --json reports that trading is halted", async () => {
   const operator = await moved();
   const { out } = await operator.types("move", "undo", "--give-up-new-writes", "--json");
   expect(JSON.parse(out)).toMatchObject({ state: "undone", now: { halted: true }, halt: operator.clients.state.halt });
 });
 
-test("wherever the undo is killed, legacy never runs on its own data without both the halt record and the kill switch", async () => {
+test("wherever an undo of a finished move is killed, legacy never runs on its old data without both the trading halt and the kill switch", async () => {
   const whole = await finishMove();
   const [calls, entries] = [whole.clients.calls.length, whole.journal.lines.length];
   await undoMove(options(whole.clients, whole.journal), true);
@@ -61,7 +61,7 @@ test("wherever the undo is killed, legacy never runs on its own data without bot
   }
 });
 
-test("a kill switch that was turned off during the freeze is on again before legacy starts", async () => {
+test("an undo turns the kill switch in legacy's own database back on before it restarts legacy, if it was turned off there meanwhile", async () => {
   const clients = new ClientsDouble().withTimescale();
   clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\nTIMESCALE_URL=postgres://legacy/app\n";
   const operator = await moved(clients);
@@ -80,7 +80,7 @@ test("a kill switch that was turned off during the freeze is on again before leg
   expect(clients.switches.nomad.killSwitch).toEqual(clients.switches.legacy.killSwitch);
 });
 
-test("the undo replaces the circuit breaker's kill switch reason, because the app would turn that switch off", async () => {
+test("an undo replaces a kill switch reason set by the app's circuit breaker with its own, so that the app does not resume trading itself", async () => {
   const { clients, journal } = await finishMove();
   await clients.api.setKillSwitch("agent", { enabled: true, reason: CIRCUIT_BREAKER_REASON });
   await undoMove(options(clients, journal), true);
@@ -88,7 +88,7 @@ test("the undo replaces the circuit breaker's kill switch reason, because the ap
 });
 
 test.each(["halt-again", "start", "stop", "halt-trading"])(
-  "an undo that an earlier release left after %s ends with a halt",
+  "an undo that an earlier release left unfinished after the step %s ends with trading halted when it is resumed",
   async (last) => {
     const { clients, journal } = await finishMove();
     const say = (): void => {
@@ -105,7 +105,7 @@ test.each(["halt-again", "start", "stop", "halt-trading"])(
   },
 );
 
-test("an undo before the thaw rewinds nothing, and trading resumes", async () => {
+test("undoing a move before legacy has restarted on the new Convex leaves no trading halt, and turns the kill switch off", async () => {
   const operator = new Operator();
   const { api, faults, state } = operator.clients;
   faults.importLoses = "trades";

@@ -35,18 +35,18 @@ test.each<[string, Plant, RegExp]>([
   ["a full data node", ({ nodes }) => void (nodes.free.data = 1e9), /^data needs/],
   ["a full backup node", ({ nodes }) => void (nodes.free.backup = 1e9), /^backup needs/],
   ["an unreachable node", ({ nodes }) => void (nodes.failure = "no route"), /cannot be read \(no route\)/],
-])("the preflight refuses %s", async (_, plant, problem) => {
+])("the data move's disk space preflight reports a blocker for %s", async (_, plant, problem) => {
   expect(await problems(plant)).toEqual([expect.stringMatching(problem)]);
 });
 
-test("a disk that fills after the preflight stops the move before the halt", async () => {
+test("a disk that fills up after the preflight stops the move before trading is halted", async () => {
   const clients = new ClientsDouble();
   const plan = plantBefore("functions", () => void (clients.nodes.free.data = 1e9));
   await expect(performMove(options(clients, new MemoryJournal(clients), { plan }))).rejects.toThrow(/data needs/);
   expect(clients.calls).not.toContain("api.setKillSwitch");
 });
 
-test("the base backup is requested after trading has resumed, and a move without one says so", async () => {
+test("a move requests a base backup after trading has resumed, and succeeds with a warning if that backup fails", async () => {
   const operator = new Operator();
   const { nodes, calls } = operator.clients;
   nodes.run = "fails";
@@ -55,7 +55,7 @@ test("the base backup is requested after trading has resumed, and a move without
   expect(calls.indexOf("storage.requestBaseBackup")).toBeGreaterThan(calls.lastIndexOf("api.setKillSwitch"));
 });
 
-test("a first move erases nothing, and its undo does", async () => {
+test("a first move does not erase the platform's Convex, and its undo erases it after legacy has restarted", async () => {
   const clients = new ClientsDouble();
   const journal = new MemoryJournal(clients);
   await performMove(options(clients, journal));
@@ -65,7 +65,7 @@ test("a first move erases nothing, and its undo does", async () => {
   expect(clients.state.target).toEqual({ rows: {}, variables: {}, functions: "v2" });
 });
 
-test("a rehearsal's data is erased before the halt; a move killed from then until the halt resumes or is undone without loss", async () => {
+test("data left by a rehearsal is erased before trading halts, and a move killed between the two can be resumed or undone without loss", async () => {
   const whole = rehearsed();
   await performMove(options(whole.clients, whole.journal));
   const { calls } = whole.clients;
@@ -116,20 +116,23 @@ test.each<[string, Plant]>([
 describe.each(["first", "rehearsed"])(
   "another client writes to the platform's Convex before a %s move's import",
   (kind) => {
-    test.each(["undo", "resume"])("its rows survive the refusal and the %s", async (action) => {
-      const fresh = new ClientsDouble();
-      const { clients, journal } =
-        kind === "first" ? { clients: fresh, journal: new MemoryJournal(fresh) } : rehearsed();
-      const plan = plantBefore("import", () => void (clients.state.target.rows.orders = ["foreign"]));
-      await expect(performMove(options(clients, journal, { plan }))).rejects.toThrow(/another client/);
-      if (action === "undo") await undoMove(options(clients, journal), false);
-      else await expect(performMove(options(clients, journal))).rejects.toThrow(/another client/);
-      expect(clients.state.target.rows).toEqual({ orders: ["foreign"] });
-    });
+    test.each(["undo", "resume"])(
+      "the move is refused, and that client's rows are still there after the %s",
+      async (action) => {
+        const fresh = new ClientsDouble();
+        const { clients, journal } =
+          kind === "first" ? { clients: fresh, journal: new MemoryJournal(fresh) } : rehearsed();
+        const plan = plantBefore("import", () => void (clients.state.target.rows.orders = ["foreign"]));
+        await expect(performMove(options(clients, journal, { plan }))).rejects.toThrow(/another client/);
+        if (action === "undo") await undoMove(options(clients, journal), false);
+        else await expect(performMove(options(clients, journal))).rejects.toThrow(/another client/);
+        expect(clients.state.target.rows).toEqual({ orders: ["foreign"] });
+      },
+    );
   },
 );
 
-test("an undo finishes without erasing if the nodes cannot be reached", async () => {
+test("an undo finishes without erasing the platform's Convex if the platform's nodes are unreachable", async () => {
   const { clients, journal } = rehearsed();
   await performMove(options(clients, journal));
   clients.nodes.failure = "no route";
@@ -140,7 +143,7 @@ test("an undo finishes without erasing if the nodes cannot be reached", async ()
   ]);
 });
 
-test("a variable that only the platform's Convex has is never erased", async () => {
+test("neither a move nor its undo erases the platform's Convex if it has an environment variable that legacy's Convex lacks", async () => {
   const { clients, journal } = rehearsed();
   clients.state.target.variables.OWN = "value";
   await performMove(options(clients, journal));

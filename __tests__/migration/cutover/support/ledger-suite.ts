@@ -43,7 +43,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     });
   };
 
-  test("another operator reads the entries back in their order", async () => {
+  test("ledger entries written by one operator are read by another in the order in which they were written", async () => {
     const writer = ledger();
     const first = await writer.append(EMPTY_LEDGER_HEAD, { kind: "began", step: "preflight" });
     const second = await writer.append(first, {
@@ -62,7 +62,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     );
   });
 
-  test("of two clients that write the same entry, one is refused, and nothing is rewritten", async () => {
+  test("when two clients append at the same ledger position at once, one gets a conflict error and only one entry is stored", async () => {
     const both = await Promise.allSettled([
       ledger().append(EMPTY_LEDGER_HEAD, { kind: "began", step: "a" }),
       ledger("other@desk", 2).append(EMPTY_LEDGER_HEAD, { kind: "began", step: "b" }),
@@ -87,7 +87,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     if (theirs.held) await theirs.release();
   });
 
-  test("after a kill, the same machine's next run gets the lock at once; another machine waits until Nomad expires it", async () => {
+  test("after the lock's holder is killed, a new run on the same machine gets the lock at once, while another machine is still refused", async () => {
     expect((await ledger().lock()).held).toBe(true);
     processes.delete(1);
     expect((await ledger("other@desk", 2).lock()).held).toBe(false);
@@ -137,7 +137,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     await held.release();
   });
 
-  test("a whole cutover is recorded, entry by entry", async () => {
+  test("a whole cutover runs to its end on this ledger, whose last entry records that it finished", async () => {
     const kept = ledger();
     const clients = new Clients();
     expect(await run(kept, clients)).toEqual({ outcome: "finished" });
