@@ -21,14 +21,14 @@ const variables = (blocks: readonly PolicyBlock[]) =>
   labelled(only(namespaceOf(blocks).blocks, "variables").blocks, "path", "capabilities");
 
 describe("namespace and scheduler", () => {
-  test("the namespace admits containers only and is not destroyed", () => {
+  test("the Nomad namespace allows only the Docker task driver, and has prevent_destroy set", () => {
     expect(named(resource, "nomad_namespace", "gvfx")).toMatchObject({
       capabilities: { enabled_task_drivers: ["docker"] },
       lifecycle: { prevent_destroy: true },
     });
   });
 
-  test("without protect, the namespace can be destroyed", () => {
+  test("with protect = false in the environment, the Nomad namespace does not set prevent_destroy", () => {
     const lab = synthesize({ ...production, protect: false });
     expect(named(lab.resource, "nomad_namespace", "gvfx").lifecycle).toEqual({ prevent_destroy: false });
   });
@@ -53,26 +53,29 @@ describe("namespace and scheduler", () => {
 });
 
 describe("holders", () => {
-  test.each(NOMAD_ROLES)("%s has one policy, one role and one client token without expiry", (role) => {
-    const name = `gvfx-${role}`;
-    named(resource, "nomad_acl_policy", name);
-    expect(named(resource, "nomad_acl_role", name).policy).toEqual([
-      { name: expect.stringMatching(/^\$\{nomad_acl_policy\.access_policy-/) },
-    ]);
-    const token = named(resource, "nomad_acl_token", name);
-    expect(token).toMatchObject({
-      type: "client",
-      role: [{ id: expect.stringMatching(/^\$\{nomad_acl_role\.access_role-/) }],
-    });
-    expect(Object.keys(token)).not.toContain("expiration_ttl");
-    expect(Object.keys(token)).not.toContain("policies");
-  });
+  test.each(NOMAD_ROLES)(
+    "the Nomad role %s has one ACL policy, one ACL role and one client token that never expires",
+    (role) => {
+      const name = `gvfx-${role}`;
+      named(resource, "nomad_acl_policy", name);
+      expect(named(resource, "nomad_acl_role", name).policy).toEqual([
+        { name: expect.stringMatching(/^\$\{nomad_acl_policy\.access_policy-/) },
+      ]);
+      const token = named(resource, "nomad_acl_token", name);
+      expect(token).toMatchObject({
+        type: "client",
+        role: [{ id: expect.stringMatching(/^\$\{nomad_acl_role\.access_role-/) }],
+      });
+      expect(Object.keys(token)).not.toContain("expiration_ttl");
+      expect(Object.keys(token)).not.toContain("policies");
+    },
+  );
 
-  test("no other token exists", () => {
+  test("the stack creates exactly one Nomad ACL token per role, and no others", () => {
     expect(all(resource, "nomad_acl_token")).toHaveLength(NOMAD_ROLES.length);
   });
 
-  test("the deployer submits jobs and writes the catalog's variables, and nothing else", () => {
+  test("the deployer's Nomad policy allows managing jobs and writing the market and tuning variables, and no other variables", () => {
     expect(capabilities("gvfx-deployer")).toEqual([
       "list-jobs",
       "read-job",
@@ -103,7 +106,7 @@ describe("holders", () => {
     );
   });
 
-  test("the operator also drains, reads logs, executes and restarts, but only reads the ledger and the backup status", () => {
+  test("the operator's Nomad policy adds node drains, logs, exec and restarts to the deployer's, and only reads cutover and backup variables", () => {
     expect(capabilities("gvfx-operator")).toEqual(
       expect.arrayContaining([
         ...capabilities("gvfx-deployer"),
@@ -130,13 +133,13 @@ describe("holders", () => {
     });
   });
 
-  test("the guardian reads jobs and writes only the ledger", () => {
+  test("the Nomad policy of the guardian's token allows reading jobs, and writing only the variables under gvfx/cutover/", () => {
     expect(rules("gvfx-guardian")).toHaveLength(1);
     expect(capabilities("gvfx-guardian")).toEqual(["list-jobs", "read-job"]);
     expect(variables(rules("gvfx-guardian"))).toEqual({ "gvfx/cutover/*": ["read", "write"] });
   });
 
-  test("the policy bound to the guardian's job writes its ledger, reads what it needs and reverts jobs, but registers none", () => {
+  test("the policy bound to the guardian's job allows writing its own variables and reverting jobs, but not registering jobs", () => {
     const policy = named(resource, "nomad_acl_policy", "gvfx-ledger-guardian");
     expect(policy.job_acl).toEqual({ namespace: "gvfx", job_id: "gvfx-guardian" });
     const granted = rules("gvfx-ledger-guardian");
@@ -174,7 +177,7 @@ describe("holders", () => {
     ]);
   });
 
-  test("the backup stream writes its own status and forces periodic jobs, and nothing else", () => {
+  test("the backup stream job's policy allows only writing its status variables, listing jobs and forcing periodic jobs", () => {
     const name = "gvfx-status-backup-stream";
     expect(named(resource, "nomad_acl_policy", name).job_acl).toEqual({
       namespace: "gvfx",
@@ -188,7 +191,7 @@ describe("holders", () => {
     });
   });
 
-  test("the rehearsal writes only its own status", () => {
+  test("the backup rehearsal job's policy allows writing only its own status variable", () => {
     expect(writes(rules("gvfx-status-backup-rehearsal"))).toEqual(["write gvfx/backup/rehearsal"]);
   });
 
@@ -199,11 +202,11 @@ describe("holders", () => {
       "register-job",
     ],
     ["draining nodes", { ...guardianJobRules("gvfx"), node: { policy: "write" } }, 'policy "write"'],
-  ])("detects a write permission if the guardian's job is given %s", (_, planted, finding) => {
+  ])("the test's search for write permissions finds one in a guardian policy that allows %s", (_, planted, finding) => {
     expect(writes(readPolicy(nomadPolicyText(planted)))).toContain(finding);
   });
 
-  test("the cutover operator writes the ledger, never deletes an entry, and submits no job", () => {
+  test("the cutover operator's policy allows writing the variables under gvfx/cutover/, but not deleting them or submitting jobs", () => {
     const cutover = readPolicy(nomadPolicyText(cutoverOperatorRules("gvfx")));
     expect(variables(cutover)["gvfx/cutover/*"]).toEqual(["read", "write"]);
     expect(writes(cutover)).toEqual(["write gvfx/cutover/*"]);
@@ -235,29 +238,35 @@ describe("the reader's policy", () => {
 });
 
 describe("variables of jobs", () => {
-  test.each(APP_SERVICES)("%s reads its own variables and no other service's", (service) => {
-    const policy = named(resource, "nomad_acl_policy", `gvfx-variables-${service}`);
-    expect(policy.job_acl).toEqual({ namespace: "gvfx", job_id: APP_SERVICE_JOB[service] });
-    const read = service === "rl-service" ? {} : { "gvfx/market": ["read"] };
-    expect(variables(readPolicy(policy.rules_hcl as string))).toEqual({
-      ...read,
-      [`gvfx/tuning/${service}`]: ["read"],
-    });
-  });
+  test.each(APP_SERVICES)(
+    "the job of the service %s may read its own Nomad variables, and no other service's",
+    (service) => {
+      const policy = named(resource, "nomad_acl_policy", `gvfx-variables-${service}`);
+      expect(policy.job_acl).toEqual({ namespace: "gvfx", job_id: APP_SERVICE_JOB[service] });
+      const read = service === "rl-service" ? {} : { "gvfx/market": ["read"] };
+      expect(variables(readPolicy(policy.rules_hcl as string))).toEqual({
+        ...read,
+        [`gvfx/tuning/${service}`]: ["read"],
+      });
+    },
+  );
 
-  test.each(JOB_KEYS)("the templates of %s read only what its policy grants", (key) => {
-    const job = renderJob(JOB_BUILDERS[key](production, pinned));
-    const used = [...JSON.stringify(job).matchAll(/nomadVar \\+"([^"\\]+)\\+"/g)].map(([, path]) => path);
-    const policy = all(resource, "nomad_acl_policy").find(
-      (p) => (p.job_acl as { job_id?: string } | undefined)?.job_id === job.ID,
-    );
-    const granted = policy ? Object.keys(variables(readPolicy(policy.rules_hcl as string))) : [];
-    expect(used.length > 0).toBe(Object.values<string>(APP_SERVICE_JOB).includes(job.ID));
-    expect(granted).toEqual(expect.arrayContaining(used));
-  });
+  test.each(JOB_KEYS)(
+    "the templates of the job %s read only Nomad variables that the job's ACL policy grants",
+    (key) => {
+      const job = renderJob(JOB_BUILDERS[key](production, pinned));
+      const used = [...JSON.stringify(job).matchAll(/nomadVar \\+"([^"\\]+)\\+"/g)].map(([, path]) => path);
+      const policy = all(resource, "nomad_acl_policy").find(
+        (p) => (p.job_acl as { job_id?: string } | undefined)?.job_id === job.ID,
+      );
+      const granted = policy ? Object.keys(variables(readPolicy(policy.rules_hcl as string))) : [];
+      expect(used.length > 0).toBe(Object.values<string>(APP_SERVICE_JOB).includes(job.ID));
+      expect(granted).toEqual(expect.arrayContaining(used));
+    },
+  );
 });
 
-test("no policy reaches outside the namespace, and none but the ledger's uses a wildcard", () => {
+test("no Nomad policy grants access outside the environment's namespace, and only the cutover variable paths use a wildcard", () => {
   expect(
     reaches(
       all(resource, "nomad_acl_policy").map((p) => p.rules_hcl as string),
@@ -273,7 +282,7 @@ test("no policy reaches outside the namespace, and none but the ledger's uses a 
   ).toEqual(['host_volume "*"']);
 });
 
-test("another environment on the same tailnet shares no name", () => {
+test("production and staging share no Nomad namespace, policy, role or token name", () => {
   const names = (r: typeof resource) =>
     ["nomad_namespace", "nomad_acl_policy", "nomad_acl_role", "nomad_acl_token"].flatMap((type) =>
       all(r, type).map((x) => x.name),

@@ -28,17 +28,17 @@ node {
 `);
 });
 
-test("the order in which rules are written makes no difference", () => {
+test("the rendered ACL policy text is the same whatever the order of the input rules", () => {
   expect(policyText({ path: { b: { x: "1", a: "2" }, a: { x: "1" } } }, LABELLED)).toBe(
     policyText({ path: { a: { x: "1" }, b: { a: "2", x: "1" } } }, LABELLED),
   );
 });
 
-test("omits absent rules", () => {
+test("a rule whose value is undefined is omitted from the rendered ACL policy", () => {
   expect(policyText({ node: undefined, agent: { policy: "read" } }, LABELLED)).toBe('agent {\n  policy = "read"\n}\n');
 });
 
-test("keeps a single-key object nested: in JSON, Nomad would mistake a variable's rules for the namespace's", () => {
+test("variable rules are rendered as nested blocks, so that Nomad does not mistake them for the namespace's own rules", () => {
   const [namespace] = readPolicy(
     policyText(
       { namespace: { gvfx: { variables: { path: { "gvfx/tuning/api": { capabilities: ["read"] } } } } } },
@@ -59,7 +59,7 @@ test("keeps a single-key object nested: in JSON, Nomad would mistake a variable'
   });
 });
 
-test("every tree of rules survives a round trip", () => {
+test("any generated set of ACL rules is unchanged after being rendered as policy text and parsed back", () => {
   const label = fc.stringMatching(/^[a-z][a-z0-9/*-]{0,12}$/);
   const fields = fc.dictionary(
     fc.constantFrom("policy", "capabilities"),

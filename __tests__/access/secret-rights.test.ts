@@ -5,7 +5,7 @@ import { production, synthesize } from "./support/identities";
 
 const env = parseEnvironment("production", colocated);
 
-test("the migration reads the path with the exchange's keys only when it copies a database", () => {
+test("the migration may read the secret with the exchange's API keys only if it is configured to copy a TimescaleDB database", () => {
   expect(migrationSecretVariables(env)).toContain("secrets/app/trading");
   const withoutDatabase = { ...env, dataMove: { ...env.dataMove, timescale: undefined } };
   expect(migrationSecretVariables(withoutDatabase).sort()).toEqual([

@@ -28,7 +28,7 @@ function createApi(folder = join(root, "task/work")) {
   };
 }
 
-test("a previous process's busy marker is removed, and the work report is served without the app", async () => {
+test("on startup the API wrapper deletes a previous process's busy marker file, and serves the lock report without calling the app", async () => {
   writeFileSync(join(root, "busy"), "");
   const { handle, isBusy } = createApi(root);
   const response = await handle(new Request(`http://api${WORK_REPORT_PATH}`), undefined);
@@ -42,7 +42,7 @@ test.each(["GET", "HEAD", "OPTIONS"])("a %s request does not mark the API as bus
   expect(await end(answer)).toBe(answer);
 });
 
-test("the busy marker exists until the last write has ended, even with an error", async () => {
+test("the API's busy marker file exists until the last concurrent write request has ended, even if that request fails", async () => {
   const { begin, isBusy } = createApi();
   const [first, second] = [begin("POST"), begin("PATCH")];
   await first();
@@ -51,7 +51,7 @@ test("the busy marker exists until the last write has ended, even with an error"
   expect([isBusy(), clock.countTimers()]).toEqual([false, 0]);
 });
 
-test("the end of a write succeeds although its marker is already gone", async () => {
+test("a write request still returns 200 if the API's busy marker file was deleted while it ran", async () => {
   const end = createApi(root).begin("POST");
   rmSync(join(root, "busy"));
   expect((await end()).status).toBe(200);
@@ -61,7 +61,7 @@ test.each([
   ["/risk-limits", false],
   [RL_SERVICE_WRITES.find(({ long }) => long)!.path, false],
   ["/agents/a1/training?force=1", true],
-])("a write to %s keeps the API busy beyond the ordinary timeout: %s", (path, isLong) => {
+])("whether a POST to %s keeps the API marked as busy beyond the ordinary request timeout is %s", (path, isLong) => {
   const { begin, isBusy } = createApi();
   begin("POST", path);
   clock.tick(ORDINARY_TIMEOUT.milliseconds - 1);

@@ -25,13 +25,13 @@ describe("the comparison", () => {
     return () => clock.clearInterval(timer);
   }
 
-  test("repairs the rows that legacy shifted, and reports no difference", async () => {
+  test("repairs candles that the legacy app stored with shifted timestamps, and then reports no difference from the exchange", async () => {
     for (const pair of PAIRS) for (const interval of ["1m", "4h"]) await market.storeShifted(pair, interval, 5);
     expect(await finish(create(["1m", "4h"]).run(true))).toEqual({ rows: 4, differing: [] });
   });
 
   test.each([1, 6, 20, 35, 45, 52, 58])(
-    "reports one-minute candles that keep being shifted, when it starts at second %d",
+    "reports one-minute candles that the stream keeps storing with shifted timestamps, when started at second %d of a minute",
     async (second) => {
       clock.setSystemTime(Date.UTC(2027, 0, 31, 12, 10, second));
       await market.storeShifted(PAIRS[0], "1m", 5);
@@ -43,7 +43,7 @@ describe("the comparison", () => {
     },
   );
 
-  test("samples a differing series until it is equal", async () => {
+  test("keeps sampling and reporting a candle series that differs from the exchange, until it matches again", async () => {
     await market.storeShifted(PAIRS[1], "1d", 5);
     await market.storeShifted(PAIRS[0], "1d", 5);
     const stop = keepShifting(PAIRS[0], "1d");
@@ -56,7 +56,7 @@ describe("the comparison", () => {
     expect((await finish(comparison.run(true))).differing).toEqual([]);
   });
 
-  test("reports a funding rate that stays wrong", async () => {
+  test("reports a stored funding rate that still differs from the exchange's after a repair attempt", async () => {
     const time = Date.UTC(2027, 0, 31, 8);
     market.rates.set(time, { pair: PAIRS[0], funding_time: toIso(time), funding_rate: 9 });
     market.app.upsertBingxFundingRates = async () => [];
@@ -81,14 +81,14 @@ describe("the comparison", () => {
     await expect(finish(comparison.run(false))).rejects.toThrow("109415");
   });
 
-  test("writes no row with the repair off, and reports the difference", async () => {
+  test("with repair disabled, reports candles that differ from the exchange's and writes no rows", async () => {
     await market.storeShifted(PAIRS[0], "1d", 5);
     const store = jest.spyOn(market.app, "backfillBingxCandleWindow");
     const comparison = new MarketDataSampleComparer(PAIRS, ["1d"], market.app, market.createClient(), 5_000, false);
     expect([(await finish(comparison.run(false))).differing, store.mock.calls]).toEqual([["BTC-USDT 1d"], []]);
   });
 
-  test("has no result without rows, or during a ban", async () => {
+  test("fails with an error if no closed candle is stored, or while the exchange has banned the client", async () => {
     await expect(finish(create(["1m"]).run(true))).rejects.toThrow("no closed candle");
     for (const pair of PAIRS) await market.storeShifted(pair, "1m", 5);
     market.exchange.configure({ bannedUntil: START + HOUR_MS });
@@ -127,25 +127,31 @@ describe("the periodic market data checks", () => {
     ["five minutes", null, MINUTE_MS, 5],
     ["the feed's interval", { enabled: true, refresh_interval_seconds: 3_600 }, MINUTE_MS, 60],
     ["the poll's interval", null, 30 * MINUTE_MS, 30],
-  ])("repeat at this interval: %s", async (_, config, pollMs, every) => {
-    const { minutes, report, state } = start(config, pollMs);
-    await clock.tickAsync((3 * every - 1) * MINUTE_MS);
-    expect(minutes).toEqual([0, every, 2 * every]);
-    expect(report.comparison!.validUntil).toBeGreaterThan(Date.now());
-    expect(state.problem).toBeUndefined();
-  });
+  ])(
+    "compare stored data with the exchange's once per period, where the period is %s",
+    async (_, config, pollMs, every) => {
+      const { minutes, report, state } = start(config, pollMs);
+      await clock.tickAsync((3 * every - 1) * MINUTE_MS);
+      expect(minutes).toEqual([0, every, 2 * every]);
+      expect(report.comparison!.validUntil).toBeGreaterThan(Date.now());
+      expect(state.problem).toBeUndefined();
+    },
+  );
 
   test.each([
     [{ enabled: false }, []],
     [{ enabled: true, refresh_interval_seconds: 900 }, [0, 15]],
-  ])("include funding according to the funding feed's own settings, %j", async (config, expected) => {
-    const { minutes, repair } = start(config, MINUTE_MS, "funding");
-    await clock.tickAsync(21 * MINUTE_MS);
-    expect(minutes).toHaveLength(5);
-    expect(minutes.filter((_, round) => repair.run.mock.calls[round][1])).toEqual(expected);
-  });
+  ])(
+    "include funding rates only as often as the funding feed's ingestion config %j allows",
+    async (config, expected) => {
+      const { minutes, repair } = start(config, MINUTE_MS, "funding");
+      await clock.tickAsync(21 * MINUTE_MS);
+      expect(minutes).toHaveLength(5);
+      expect(minutes.filter((_, round) => repair.run.mock.calls[round][1])).toEqual(expected);
+    },
+  );
 
-  test("give the repair the rest of the round, or of a minute after a failure, which is logged once", async () => {
+  test("let the repair run until shortly before the next check (one minute after a failed check), and log a repeated failure once", async () => {
     const { state, repair, report } = start(null);
     await clock.tickAsync(MINUTE_MS);
     expect(report.comparison).toMatchObject({ at: START, validUntil: START + 15 * MINUTE_MS });
@@ -156,7 +162,7 @@ describe("the periodic market data checks", () => {
     expect(error.mock.calls).toEqual([["gvfx: the market data check failed: refused"]]);
   });
 
-  test("read the operator's pause every 15 s during a repair", async () => {
+  test("tell a running repair to stop within 15 s after the operator pauses candle ingestion", async () => {
     const { state, repair } = start(null);
     const answers: boolean[] = [];
     repair.run.mockImplementationOnce(async (_, __, mayContinue) => {
@@ -167,7 +173,7 @@ describe("the periodic market data checks", () => {
     expect(answers).toEqual([true, false]);
   });
 
-  test("raise no alert early for an interval beyond the range of a timer", async () => {
+  test("raise no premature overdue alert when the check interval (30 days) exceeds the maximum setTimeout delay", async () => {
     const { state } = start({ enabled: true, refresh_interval_seconds: 30 * 86_400 });
     await clock.tickAsync(MINUTE_MS);
     expect(state.problem).toBeUndefined();
@@ -225,7 +231,7 @@ test("loadAppFunctions names a function that the app lacks", async () => {
   expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow("the app lacks runBingxMarketDataIngest");
 });
 
-describe("a comparison with scripted exchange responses", () => {
+describe("the comparison of stored market data with scripted exchange responses", () => {
   const candle = (time: number): ExchangeCandle => ({ time, open: "1", high: "1", low: "1", close: "1", volume: "1" });
   const [OLDEST, A, B, C] = [60, 3, 2, 1].map((minutes) => START - 20_000 - minutes * MINUTE_MS);
 
@@ -248,18 +254,21 @@ describe("a comparison with scripted exchange responses", () => {
     ["returns twice while candles close", [[A], [A, B], [B, C]], 3, true],
     ["returns twice with a new candle between", [[A], [A], [B], [B]], 4, true],
     ["never affects the same candle", [[A], [B], [C], [A], [A], [A]], 4, false],
-  ])("decides whether to report a difference that %s", async (_, script, attempts, isLasting) => {
-    const { comparison, listClosedCandles } = create(script);
-    const result = await finish(comparison.run(false));
-    expect([result.rows, result.differing, "example" in result]).toEqual([
-      1,
-      isLasting ? ["BTC-USDT 1m"] : [],
-      isLasting,
-    ]);
-    expect([listClosedCandles.mock.calls.length, Date.now() - START]).toEqual([attempts, (attempts - 1) * 10_000]);
-  });
+  ])(
+    "resamples a differing candle and reports it only if the difference persists, given a difference that %s",
+    async (_, script, attempts, isLasting) => {
+      const { comparison, listClosedCandles } = create(script);
+      const result = await finish(comparison.run(false));
+      expect([result.rows, result.differing, "example" in result]).toEqual([
+        1,
+        isLasting ? ["BTC-USDT 1m"] : [],
+        isLasting,
+      ]);
+      expect([listClosedCandles.mock.calls.length, Date.now() - START]).toEqual([attempts, (attempts - 1) * 10_000]);
+    },
+  );
 
-  test("takes each interval from another pair in each round, and requests no candle before the oldest", async () => {
+  test("samples each candle interval from a different pair on each run, and requests nothing older than the oldest stored candle", async () => {
     const { comparison, listClosedCandles } = create([[], [], [], []], ["1m", "1h"]);
     for (let round = 0; round < 2; round++) await expect(finish(comparison.run(false))).rejects.toThrow("no closed");
     const recent = START - 3.5 * MINUTE_MS;
@@ -271,13 +280,13 @@ describe("a comparison with scripted exchange responses", () => {
     ]);
   });
 
-  test("forgets a difference that has ended, with or without funding", async () => {
+  test("stops reporting a candle series once it matches the exchange again, even in a run that skips funding rates", async () => {
     const { comparison } = create([[A], [A], [A], [A], []]);
     expect((await finish(comparison.run(false))).differing).toEqual(["BTC-USDT 1m"]);
     expect((await finish(comparison.run(false))).differing).toEqual([]);
   });
 
-  test("requests no funding without stored rates, and clears funding once it is equal", async () => {
+  test("requests no funding rates if none are stored, and stops reporting a wrong rate once it matches the exchange's", async () => {
     const comparison = new MarketDataSampleComparer([PAIRS[0]], [], market.app, market.createClient(), 5_000);
     await expect(finish(comparison.run(true))).rejects.toThrow("no closed candle");
     expect(market.requests).toEqual([]);
@@ -290,7 +299,7 @@ describe("a comparison with scripted exchange responses", () => {
   });
 });
 
-test("an export is loaded from the app's folder, and is undefined if its module fails", async () => {
+test("createExportLoader loads a named export from a module in the app's folder, and returns undefined if the module is missing", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-app-"));
   try {
     writeFileSync(join(folder, "module.mjs"), "export const answer = 42;");

@@ -16,7 +16,7 @@ beforeEach(() => {
   jest.spyOn(console, "log").mockImplementation(() => undefined);
 });
 
-describe("kline frames", () => {
+describe("the timestamp correction of kline (candle) WebSocket frames", () => {
   type Row = { t?: number; T: number };
   const readAsClose = ({ t, T }: Row) => t ?? T - MINUTE_MS;
 
@@ -50,7 +50,7 @@ describe("kline frames", () => {
     ["exported", readAsClose],
     ["renamed", undefined],
   ])(
-    "get an open and a close time if the app's faulty parser is %s; a monthly candle closes at the month's end",
+    "adds open and close times if the app's faulty parser function is %s; a monthly candle closes at the month's end",
     async (_, parse) => {
       expect(await stream(parse, readAsClose, { T: MONTH })).toEqual({
         monthly: [{ t: MONTH, T: Date.UTC(2027, 1) }],
@@ -62,21 +62,21 @@ describe("kline frames", () => {
   test.each([
     ["always reads T", ({ T }: Row) => T],
     ["prefers t", ({ t, T }: Row) => t ?? T],
-  ])("are unchanged for a fixed parser that %s", async (_, parse) => {
+  ])("leaves frames unchanged if the app's parser is already fixed and %s", async (_, parse) => {
     expect(await stream(parse, parse, { T: MONTH })).toEqual({ monthly: [{ T: MONTH }], minutes: [0] });
   });
 
-  test("are unchanged, after a trial in the shortest interval, for an app that is fixed elsewhere", async () => {
+  test("turns itself off after a trial on the shortest interval if the app stores correct times despite its faulty parser", async () => {
     expect(await stream(readAsClose, ({ T }) => T, { T: MONTH })).toEqual({ monthly: [{ T: MONTH }], minutes: [1, 0] });
   });
 
-  test("are unchanged if the exchange sends close times", async () => {
+  test("leaves frames unchanged if the exchange already sends close times", async () => {
     const monthly = { T: Date.UTC(2027, 1) };
     expect(await stream(readAsClose, readAsClose, monthly)).toEqual({ monthly: [monthly], minutes: [0] });
   });
 });
 
-describe("a single WebSocket message", () => {
+describe("the kline (candle) timestamp correction, given a single WebSocket message", () => {
   const zip = (data: unknown, interval = "1m") =>
     gzipSync(JSON.stringify({ dataType: `${BTC}@kline_${interval}`, data }));
 
@@ -108,11 +108,14 @@ describe("a single WebSocket message", () => {
     ["no candles", zip(null)],
     ["a candle with both times", zip([{ T: MINUTE }, { t: MINUTE, T: MINUTE }])],
     ["a candle without a time", zip([{ T: MINUTE }, {}])],
-  ])("with %s passes unchanged, even before the correction is turned on or off", (_, data) => {
-    expect(connect().deliver(data)[0]).toBe(data);
-  });
+  ])(
+    "passes a message with %s to the app unchanged, even before it has decided whether to correct timestamps",
+    (_, data) => {
+      expect(connect().deliver(data)[0]).toBe(data);
+    },
+  );
 
-  test("keeps its binary type, and may hold its candle outside a list", async () => {
+  test("keeps a corrected message's type (Buffer or ArrayBuffer), and also corrects a candle that is not in an array", async () => {
     const { decide, deliver } = connect();
     decide();
     await clock.tickAsync(0);
@@ -122,7 +125,7 @@ describe("a single WebSocket message", () => {
     expect(JSON.parse(String(gunzipSync(bytes as Buffer))).data).toEqual({ t: MINUTE, T: MINUTE + MINUTE_MS });
   });
 
-  test("is unzipped once, and not at all if it is text or the correction is off", async () => {
+  test("decompresses a message once, and not at all if the message is text or the correction is off", async () => {
     const { decide, deliver } = connect();
     decide();
     await clock.tickAsync(0);
@@ -134,7 +137,7 @@ describe("a single WebSocket message", () => {
     expect(counts).toEqual([0, 1, 2, 2]);
   });
 
-  test("that is more than two minutes ahead turns the correction off for good", async () => {
+  test("turns itself off permanently if a candle's time is over two minutes in the future, which means that it is a close time", async () => {
     const { decide, deliver } = connect();
     const ahead = (ms: number) => zip([{ T: MINUTE }, { T: Date.now() + 2 * MINUTE_MS + ms }]);
     expect(deliver(ahead(0))).toEqual([]);
@@ -147,7 +150,7 @@ describe("a single WebSocket message", () => {
     expect([listDecisions(), clock.countTimers()]).toEqual([["off: the exchange sends close times"], 0]);
   });
 
-  test("turns the correction on once its streamed row has been read twice", async () => {
+  test("ends its trial and turns on once two database reads show that the app stored the corrected candle at the right open time", async () => {
     const { decide, deliver } = connect();
     const store = (time: number, source: string) =>
       market

@@ -29,15 +29,15 @@ async function simulate(seconds: number, intervalS: number, paused: readonly str
   return polls;
 }
 
-test("each poll starts as soon as all of its feeds are due", async () => {
+test("each market data poll starts as soon as all of its feeds are due", async () => {
   expect(await simulate(200, 60)).toEqual([20, 87, 154].map((second) => [second, 7]));
 });
 
-test("hourly feeds get one attempt an hour", async () => {
+test("feeds with a one-hour refresh interval are polled exactly once an hour", async () => {
   expect(await simulate(7_300, 3_600)).toEqual([20, 3_627, 7_234].map((second) => [second, 7]));
 });
 
-test("a paused feed does not delay the others, and no attempt is made if all are paused", async () => {
+test("a paused feed does not delay the polls of the other feeds, and no poll starts if all feeds are paused", async () => {
   expect(await simulate(100, 60, ["candles"])).toEqual([20, 86].map((second) => [second, 6]));
   expect(await simulate(7_200, 60, FEED_NAMES)).toEqual([]);
 });

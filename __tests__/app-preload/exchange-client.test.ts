@@ -20,17 +20,20 @@ const minute = (offset: number): number => NOW - 5_000 + offset * MINUTE_MS;
 test.each([
   [-3, -1, [-3, -2], minute(-1)],
   [-2, 9, [-2, -1], NOW],
-])("the closed candles from minute %d to %d are %j, sorted and unique", async (from, to, expected, endTime) => {
-  const data = [0, -1, -2, -2, -3, -4].map((at) => ({ time: minute(at), close: "1" }));
-  const { client, requests } = createClient({ code: 0, data });
-  const candles = await finish(client.listClosedCandles("BTC-USDT", "1m", minute(from), minute(to)));
-  expect(candles.map(({ time }) => time)).toEqual(expected.map(minute));
-  expect(requests[0].url.search).toBe(
-    `?symbol=BTC-USDT&interval=1m&startTime=${minute(from - 1)}&endTime=${endTime}&limit=500`,
-  );
-});
+])(
+  "listClosedCandles from minute %d to minute %d returns the candles of the minutes %j, sorted and without duplicates",
+  async (from, to, expected, endTime) => {
+    const data = [0, -1, -2, -2, -3, -4].map((at) => ({ time: minute(at), close: "1" }));
+    const { client, requests } = createClient({ code: 0, data });
+    const candles = await finish(client.listClosedCandles("BTC-USDT", "1m", minute(from), minute(to)));
+    expect(candles.map(({ time }) => time)).toEqual(expected.map(minute));
+    expect(requests[0].url.search).toBe(
+      `?symbol=BTC-USDT&interval=1m&startTime=${minute(from - 1)}&endTime=${endTime}&limit=500`,
+    );
+  },
+);
 
-test("a candle is not closed until the exchange has had five seconds to settle it", async () => {
+test("listClosedCandles omits a candle until five seconds after its close time", async () => {
   clock.setSystemTime(NOW - 1);
   const { client } = createClient({ code: 0, data: [{ time: minute(-1), close: "1" }] });
   expect(await finish(client.listClosedCandles("BTC-USDT", "1m", 0, NOW))).toEqual([]);
@@ -46,12 +49,12 @@ test.each([
   ],
   [[{ time: 1 }], "unknown format"],
   [{}, "without a list"],
-])("the candles %j are refused", async (data, message) => {
+])("listClosedCandles throws if the exchange responds with the malformed candle data %j", async (data, message) => {
   const { client } = createClient({ code: 0, data });
   await expect(finish(client.listClosedCandles("BTC-USDT", "1m", 0, NOW))).rejects.toThrow(message);
 });
 
-test("requests are 1.1 s apart, and no more if the clock is set back", async () => {
+test("requests to the exchange are throttled to one per 1.1 s, and the wait does not grow if the system clock is set back", async () => {
   const { get, requests } = createClient({ code: 0 });
   for (const passed of [0, 100, 5_000, -60_000]) {
     clock.setSystemTime(Date.now() + passed);
@@ -60,7 +63,7 @@ test("requests are 1.1 s apart, and no more if the clock is set back", async () 
   expect(requests.map(({ at }) => at)).toEqual([0, 1_100, 6_100, -52_800]);
 });
 
-test("only a request with a key is signed, over its sorted query, and follows no redirect", async () => {
+test("a request with an API key is signed over its sorted query and follows no redirect; one without a key is unsigned", async () => {
   const { client, requests, get } = createClient({ code: 0 });
   await finish(client.get("/path", { z: 1, a: 2 }, { apiKey: "key", secretKey: "secret" }));
   await get();
@@ -82,12 +85,15 @@ test.each([
   [{ code: 109429, msg: `within 900000 ms, can retry after time: ${NOW + 9 * HOUR_MS}` }, 200, 9 * HOUR_MS + 1_000],
   [{ msg: `until ${NOW}` }, 429, MINUTE_MS],
   [{ msg: `until ${NOW + 99 * HOUR_MS}` }, 429, 24 * HOUR_MS],
-])("after %j with status %d, nothing is sent for %d ms", async (body, status, ms) => {
-  const { get, requests } = createClient(body, status);
-  await expect(get()).rejects.toThrow(`until ${toIso(NOW + ms)}`);
-  for (const passed of [ms - 1, 1]) {
-    clock.tick(passed);
-    await expect(get()).rejects.toThrow("banned");
-  }
-  expect(requests.map(({ at }) => at)).toEqual([0, ms]);
-});
+])(
+  "after the rate-limit response %j with HTTP status %d, the client sends no request for %d ms",
+  async (body, status, ms) => {
+    const { get, requests } = createClient(body, status);
+    await expect(get()).rejects.toThrow(`until ${toIso(NOW + ms)}`);
+    for (const passed of [ms - 1, 1]) {
+      clock.tick(passed);
+      await expect(get()).rejects.toThrow("banned");
+    }
+    expect(requests.map(({ at }) => at)).toEqual([0, ms]);
+  },
+);

@@ -27,11 +27,14 @@ test.each<[number, unknown, string | undefined]>([
   [404, "", "request"],
   [403, "<html>", "unknown"],
   [200, { code: 777 }, "unknown"],
-])("status %d with the body %j is classified as %s", (status, body, kind) => {
-  expect(classifyExchangeResponse(status, typeof body === "string" ? body : JSON.stringify(body), NOW)?.kind).toBe(
-    kind,
-  );
-});
+])(
+  "an exchange response with HTTP status %d and the body %j is classified as the fault kind %s",
+  (status, body, kind) => {
+    expect(classifyExchangeResponse(status, typeof body === "string" ? body : JSON.stringify(body), NOW)?.kind).toBe(
+      kind,
+    );
+  },
+);
 
 function createApp({ isCorrecting = true } = {}) {
   const [market, gate] = [createMarket(), new ExchangeCircuitBreaker()];
@@ -55,7 +58,7 @@ function createApp({ isCorrecting = true } = {}) {
   return { ...market, gate, get, poll, listSent };
 }
 
-test("a paused symbol keeps getting the exchange's error, is retried rarely, and recovers", async () => {
+test("requests for a symbol that the exchange has paused get its cached error, are retried with backoff, and succeed once it resumes", async () => {
   const { exchange, gate, poll, get, listSent } = createApp();
   exchange.configure({ refusedSymbols: { [SOL]: 109415 } });
   expect(await poll([SOL, BTC], 170)).toEqual({ [SOL]: [109415], [BTC]: [0] });
@@ -67,20 +70,23 @@ test("a paused symbol keeps getting the exchange's error, is retried rarely, and
   expect([(await get(SOL)).code, gate.listFaults()]).toEqual([0, []]);
 });
 
-test.each([109415, 109400, 777])("six symbols that are refused with %d cause no ban, and all recover", async (code) => {
-  const { exchange, poll } = createApp();
-  const refused = [SOL, ...OTHERS];
-  exchange.configure({ refusedSymbols: Object.fromEntries(refused.map((symbol) => [symbol, code])) });
-  // The endpoint is withheld twice, until each symbol has failed once.
-  await poll([...refused, BTC], 35);
-  expect((await poll([...refused, BTC], 240))[BTC]).toEqual([0]);
-  expect(exchange.errorBans.started).toBe(0);
-  exchange.configure({ refusedSymbols: {} });
-  await poll(refused, 61);
-  expect(Object.values(await poll(refused, 1)).flat()).toEqual(refused.map(() => 0));
-});
+test.each([109415, 109400, 777])(
+  "polling six symbols that the exchange rejects with code %d triggers no ban, and all succeed once it accepts them again",
+  async (code) => {
+    const { exchange, poll } = createApp();
+    const refused = [SOL, ...OTHERS];
+    exchange.configure({ refusedSymbols: Object.fromEntries(refused.map((symbol) => [symbol, code])) });
+    // The endpoint is withheld twice, until each symbol has failed once.
+    await poll([...refused, BTC], 35);
+    expect((await poll([...refused, BTC], 240))[BTC]).toEqual([0]);
+    expect(exchange.errorBans.started).toBe(0);
+    exchange.configure({ refusedSymbols: {} });
+    await poll(refused, 61);
+    expect(Object.values(await poll(refused, 1)).flat()).toEqual(refused.map(() => 0));
+  },
+);
 
-test("an invalid request does not hold back the symbol's valid ones", async () => {
+test("repeated invalid requests for a symbol do not make the circuit breaker block valid requests for that symbol", async () => {
   const { poll, get, gate } = createApp();
   expect(await poll([BTC], 3, "interval=7m")).toEqual({ [BTC]: [109400] });
   expect([(await get(BTC)).code, gate.listFaults()]).toMatchObject([0, [{ kind: "request", symbol: BTC }]]);
@@ -99,7 +105,7 @@ test("after the exchange bans the app, neither the app nor the preload sends to 
   expect(gate.listFaults()).toEqual([]);
 });
 
-test("an outage is listed from an endpoint's second failure in a row, until three minutes after its last", async () => {
+test("the circuit breaker reports an outage from an endpoint's second consecutive failure until three minutes after its last", async () => {
   const { exchange, gate, get } = createApp();
   const counts: number[] = [];
   for (const outage of [100500, null, 100500, 100500, null]) {
@@ -111,7 +117,7 @@ test("an outage is listed from an endpoint's second failure in a row, until thre
   expect([counts, gate.listFaults()]).toEqual([[0, 0, 0, 1, 1], []]);
 });
 
-test("the fifth identical failure in a row is an error that ends the app's loop, unless the app has paused", async () => {
+test("the fifth identical failure in rapid succession is rewritten to an error that ends the app's retry loop; spaced retries are not", async () => {
   const { exchange, get } = createApp();
   exchange.configure({ outage: 100500 });
   for (const [gapMs, expected] of [
@@ -126,20 +132,23 @@ test("the fifth identical failure in a row is an error that ends the app's loop,
   }
 });
 
-test("a network error reaches the app as it is", async () => {
+test("the circuit breaker passes a network error to the app unchanged", async () => {
   const error = new Error("refused");
   const send = wrapFetchWithCircuitBreaker(() => Promise.reject(error), new ExchangeCircuitBreaker(), true);
   await expect(send(`${EXCHANGE_URL}/openApi/swap/v2/quote/ticker?symbol=${BTC}`)).rejects.toBe(error);
 });
 
-test.each(["v2/trade/order", "v2/quote/contracts"])("%s is sent even for a paused symbol", async (endpoint) => {
-  const { exchange, get, requests } = createApp();
-  exchange.configure({ refusedSymbols: { [SOL]: 109415 } });
-  for (const path of [undefined, endpoint]) await get(SOL, path);
-  expect(requests).toHaveLength(2);
-});
+test.each(["v2/trade/order", "v2/quote/contracts"])(
+  "the circuit breaker lets a request to %s through even for a symbol that the exchange has paused",
+  async (endpoint) => {
+    const { exchange, get, requests } = createApp();
+    exchange.configure({ refusedSymbols: { [SOL]: 109415 } });
+    for (const path of [undefined, endpoint]) await get(SOL, path);
+    expect(requests).toHaveLength(2);
+  },
+);
 
-test("without the corrections every request of the app is sent, and the gate still learns from it", async () => {
+test("with the preload's corrections disabled, the circuit breaker blocks no request but still records the exchange's ban", async () => {
   const { exchange, gate, get, requests } = createApp({ isCorrecting: false });
   exchange.configure({ bannedUntil: NOW + HOUR_MS });
   for (let attempt = 0; attempt < 6; attempt++) expect((await get(BTC)).code).toBe(100410);

@@ -14,16 +14,19 @@ test.each<[string, { missing?: number; interval?: string | null; isRepairing?: b
   ["that is filled is only reported with the repair off", { isRepairing: false }, false, 1],
   ["about a stale feed is left to the app", { interval: null }, false, 0],
   ["in an interval that is no longer ingested is ignored", { interval: "5m" }, false, 0],
-])("a gap event %s", async (_, { missing, interval = "1m", isRepairing = true }, isResolved, reported) => {
-  const { app, storeShifted, candles } = createMarket();
-  const served = await storeShifted(BTC, "1m", 990);
-  if (missing) candles(BTC, "1m").delete(served[missing].time);
-  const [from, last] = [served[10].time, served[10].time + 890 * MINUTE_MS];
-  app.listOpenDataGapEvents = async () => [
-    { id: "a", pair: BTC, interval, gap_start: new Date(from), gap_end: new Date(last).toJSON() },
-  ];
-  const resolve = jest.spyOn(app, "resolveDataGapEvent");
-  const open = await resolveFilledGapEvents(app, [BTC], ["1m"], isRepairing);
-  expect(resolve.mock.calls).toEqual(isResolved ? [["a"]] : []);
-  expect(open).toEqual(Array(reported).fill({ pair: BTC, interval, from, to: last + 1 }));
-});
+])(
+  "when the worker reviews the app's open candle gap events, a gap %s",
+  async (_, { missing, interval = "1m", isRepairing = true }, isResolved, reported) => {
+    const { app, storeShifted, candles } = createMarket();
+    const served = await storeShifted(BTC, "1m", 990);
+    if (missing) candles(BTC, "1m").delete(served[missing].time);
+    const [from, last] = [served[10].time, served[10].time + 890 * MINUTE_MS];
+    app.listOpenDataGapEvents = async () => [
+      { id: "a", pair: BTC, interval, gap_start: new Date(from), gap_end: new Date(last).toJSON() },
+    ];
+    const resolve = jest.spyOn(app, "resolveDataGapEvent");
+    const open = await resolveFilledGapEvents(app, [BTC], ["1m"], isRepairing);
+    expect(resolve.mock.calls).toEqual(isResolved ? [["a"]] : []);
+    expect(open).toEqual(Array(reported).fill({ pair: BTC, interval, from, to: last + 1 }));
+  },
+);

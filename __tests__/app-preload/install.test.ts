@@ -85,26 +85,29 @@ test.each([
   [API, { serve: true, trigger: "manual", problems: ["NEWS_FEED_PATH"], upkeep: false }],
   [WORKER, { serve: false, trigger: "schedule", problems: ["NEWS_FEED_PATH"], upkeep: true }],
   [SCRIPT, { serve: false, trigger: "manual", problems: [], upkeep: false }],
-])("the preload installs for the entry point %s: %j", async (main, expected) => {
-  const { isWrapped, sent, bun } = preload(main, { NEWS_FEED_PATH: join(folder, "missing") });
-  await fetch("http://convex.invalid", { body: '{"path":"ingestion_runs:create","args":{"trigger":"schedule"}}' });
-  const { problems, marketData } = readWorkReport(folder);
-  expect({
-    serve: isWrapped.serve,
-    trigger: JSON.parse(sent[0]).args.trigger,
-    problems: Object.keys(problems),
-    upkeep: marketData !== undefined,
-  }).toEqual(expected);
-  expect(bun.plugin).not.toHaveBeenCalled();
-});
+])(
+  "for the entry point %s, the preload enables only the features that this kind of process needs: %j",
+  async (main, expected) => {
+    const { isWrapped, sent, bun } = preload(main, { NEWS_FEED_PATH: join(folder, "missing") });
+    await fetch("http://convex.invalid", { body: '{"path":"ingestion_runs:create","args":{"trigger":"schedule"}}' });
+    const { problems, marketData } = readWorkReport(folder);
+    expect({
+      serve: isWrapped.serve,
+      trigger: JSON.parse(sent[0]).args.trigger,
+      problems: Object.keys(problems),
+      upkeep: marketData !== undefined,
+    }).toEqual(expected);
+    expect(bun.plugin).not.toHaveBeenCalled();
+  },
+);
 
-test("nothing is installed without a folder, or in a thread", () => {
+test("the preload wraps neither fetch nor Bun.serve if its work folder variable is empty, or outside the main thread", () => {
   expect(preload(API, { [WORK_FOLDER_VARIABLE]: "" }).isWrapped).toEqual({ fetch: false, serve: false });
   replace(threads, "isMainThread", false);
   expect(preload(API).isWrapped).toEqual({ fetch: false, serve: false });
 });
 
-test("a declared job cannot load the worker's entry point", () => {
+test("in a process with GVFX_JOB set, the preload makes loading the worker's entry point throw", () => {
   const onLoad = jest.fn();
   preload(SCRIPT, { GVFX_JOB: "report" }).bun.plugin.mock.calls[0][0].setup({ onLoad });
   const [{ filter }, load] = onLoad.mock.calls[0];
@@ -112,7 +115,7 @@ test("a declared job cannot load the worker's entry point", () => {
   expect(load).toThrow("a job may not start the worker");
 });
 
-test("the API serves the positions behind its token, and a server without a handler is left alone", async () => {
+test("the preload adds a positions route that requires the API token, and leaves a Bun.serve call without a fetch handler unchanged", async () => {
   const { bun } = preload(API, { API_TOKEN: "token" });
   const handle = bun.serve({ fetch: () => new Response("", { status: 418 }) }).fetch!;
   const statusOf = async (path: string) => (await handle(new Request(`http://api${path}`), undefined)).status;
@@ -128,12 +131,15 @@ test.each([
   [API, "on", 1],
   [WORKER, "off", 2],
   [SCRIPT, "on", 2],
-])("%s with the corrections %s sends %d of two requests for a paused pair", async (main, value, count) => {
-  const { sent, market } = preload(main, { [CORRECTIONS_VARIABLE]: value });
-  market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
-  for (const path of [FUNDING_PATH, KLINES_PATH]) await fetch(`${EXCHANGE_URL}${path}?symbol=BTC-USDT`);
-  expect(sent).toHaveLength(count);
-});
+])(
+  "the process %s, with the preload's corrections %s, sends %d of two requests for a pair that the exchange has paused",
+  async (main, value, count) => {
+    const { sent, market } = preload(main, { [CORRECTIONS_VARIABLE]: value });
+    market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
+    for (const path of [FUNDING_PATH, KLINES_PATH]) await fetch(`${EXCHANGE_URL}${path}?symbol=BTC-USDT`);
+    expect(sent).toHaveLength(count);
+  },
+);
 
 describe("the worker's market data maintenance", () => {
   const PAIRS = { BINGX_MARKET_DATA_PAIRS: " BTC-USDT,,BTC-USDT" };
@@ -151,12 +157,15 @@ describe("the worker's market data maintenance", () => {
   test.each([
     [{}, 10_000],
     [{ [FLUSH_VARIABLE]: "4000" }, 16_000],
-  ])("with %j, a difference in a default interval is read again after %d ms", async (env, ms) => {
-    const { market } = preload(WORKER, { ...PAIRS, ...env });
-    await market.storeShifted("BTC-USDT", "1d", 3);
-    await advance(35);
-    expect(Math.round((market.requests[1].at - market.requests[0].at) / 1_000) * 1_000).toBe(ms);
-  });
+  ])(
+    "with the environment variables %j, a candle that differs from the exchange's is requested again after %d ms",
+    async (env, ms) => {
+      const { market } = preload(WORKER, { ...PAIRS, ...env });
+      await market.storeShifted("BTC-USDT", "1d", 3);
+      await advance(35);
+      expect(Math.round((market.requests[1].at - market.requests[0].at) / 1_000) * 1_000).toBe(ms);
+    },
+  );
 
   test("reports a pair that the exchange refuses, and no repair progress while the repair is off", async () => {
     const { market } = preload(WORKER, { ...PAIRS, [MARKET_REPAIR_ENV_VARIABLE]: "off" });
@@ -172,7 +181,7 @@ describe("the worker's market data maintenance", () => {
   });
 
   test.each(["on", "off"])(
-    "the app's kline parser is examined only if the corrections are on (corrections %s)",
+    "checks whether the app's kline (candle) parser is faulty only if the preload's corrections are on (here: %s)",
     async (value) => {
       const { app } = preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: value });
       app.parseBingxWsMessage = () => [{ open_time: "2026-01-01T00:00:00.000Z" }];
@@ -184,12 +193,15 @@ describe("the worker's market data maintenance", () => {
   test.each([
     [undefined, [], ["candles"]],
     ["listBingxCandles", [expect.stringContaining("listBingxCandles in")], []],
-  ])("a failing comparison is a problem, unless the app lacks a function (%s)", async (lacks, missing, problems) => {
-    preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: "off", BINGX_MARKET_DATA_INTERVALS: "1m" }, lacks);
-    await clock.tickAsync(16 * MINUTE_MS);
-    const report = readWorkReport(folder);
-    expect([report.marketData?.missing, Object.keys(report.problems)]).toEqual([missing, problems]);
-  });
+  ])(
+    "reports a failing comparison with the exchange as a problem, unless the app lacks a required function (missing: %s)",
+    async (lacks, missing, problems) => {
+      preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: "off", BINGX_MARKET_DATA_INTERVALS: "1m" }, lacks);
+      await clock.tickAsync(16 * MINUTE_MS);
+      const report = readWorkReport(folder);
+      expect([report.marketData?.missing, Object.keys(report.problems)]).toEqual([missing, problems]);
+    },
+  );
 });
 
 test.each<[Record<string, string>, string[], string[]]>([
@@ -199,11 +211,14 @@ test.each<[Record<string, string>, string[], string[]]>([
   [{ TRADINGVIEW_USE_BROWSER: "true" }, [], ["TRADINGVIEW_USE_BROWSER"]],
   [{ TRADINGVIEW_USE_BROWSER: "true" }, ["/usr/bin/google-chrome"], []],
   [{ TRADINGVIEW_USE_BROWSER: "true", TRADINGVIEW_PLAYWRIGHT_EXECUTABLE_PATH: "/own" }, ["/own"], []],
-])("the settings %j with the files %j have the problems %j", (env, files, problems) => {
-  expect(Object.keys(findSettingsWithMissingFiles(env, (path) => files.includes(path)))).toEqual(problems);
-});
+])(
+  "given the app settings %j and the existing files %j, the settings reported as needing a missing file are %j",
+  (env, files, problems) => {
+    expect(Object.keys(findSettingsWithMissingFiles(env, (path) => files.includes(path)))).toEqual(problems);
+  },
+);
 
-describe("the keepalive sweep", () => {
+describe("the periodic scan that sets TCP keepalive options on the app's sockets", () => {
   test("sets each option once on connected sockets, except those to the exchange", () => {
     const ports: Record<number, number> = { 5: 5432, 6: 443 };
     const options = new Map<string, number>();
@@ -228,7 +243,7 @@ describe("the keepalive sweep", () => {
     ]);
   });
 
-  test("warns once and ends without libc", () => {
+  test("logs one warning and stops if libc cannot be loaded", () => {
     startKeepaliveSweep();
     clock.tick(10_000);
     expect([logged, clock.countTimers()]).toEqual([[expect.stringContaining("without libc")], 0]);

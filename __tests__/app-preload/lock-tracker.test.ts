@@ -26,7 +26,7 @@ function createTracker(isWorker = true) {
 }
 
 test.each([undefined, {}, { body: Buffer.from("bytes") }, { body: '{"path":"ingestion_runs:list"}' }])(
-  "the request %j passes unrecorded",
+  "a fetch with the options %j is not an ingestion lock request, so it is forwarded and no lock is recorded",
   async (init) => {
     const { send, sent, saved } = createTracker();
     await send("http://convex.invalid", init);
@@ -57,13 +57,16 @@ test.each([
 test.each([
   [true, "schedule"],
   [false, "manual"],
-])("a scheduled run keeps its trigger only in the worker (worker: %s, trigger sent: %s)", async (isWorker, trigger) => {
-  const { mutate, sent } = createTracker(isWorker);
-  await mutate("create", [{ trigger: "schedule" }], undefined);
-  expect(JSON.parse(String(sent[0])).args).toEqual([{ trigger }]);
-});
+])(
+  "only the worker's ingestion runs keep the trigger schedule; others are sent as manual (is worker: %s, trigger sent: %s)",
+  async (isWorker, trigger) => {
+    const { mutate, sent } = createTracker(isWorker);
+    await mutate("create", [{ trigger: "schedule" }], undefined);
+    expect(JSON.parse(String(sent[0])).args).toEqual([{ trigger }]);
+  },
+);
 
-test("no lock is requested if it cannot be recorded", async () => {
+test("an ingestion lock request is not sent to Convex if saving the local record of it fails", async () => {
   const send = jest.fn();
   const tracked = new IngestLockTracker(true, () => {
     throw new Error("disk full");
@@ -73,7 +76,7 @@ test("no lock is requested if it cannot be recorded", async () => {
   expect(send).not.toHaveBeenCalled();
 });
 
-test("an ingest is held until its last lock is released, and another process's lock changes nothing", async () => {
+test("an ingestion is recorded as held until its last feed lock is released; releasing another process's lock changes nothing", async () => {
   const { acquire, mutate, saved } = createTracker();
   for (const lock of [run("1", "candles"), run("2", "trades")]) await acquire(lock);
   saved.length = 0;
@@ -82,7 +85,7 @@ test("an ingest is held until its last lock is released, and another process's l
 });
 
 test.each([undefined, new Error("unreachable")])(
-  "a failed lock release (%s) marks only its own ingest as dropped",
+  "a lock release that fails with %s marks that lock's ingestion as dropped, and other ingestions stay held",
   async (value) => {
     const { acquire, mutate, saved } = createTracker();
     for (const lock of [run("1", "candles"), run("2", "trades"), run("3", "funding", "T2")]) await acquire(lock);
@@ -93,7 +96,7 @@ test.each([undefined, new Error("unreachable")])(
   },
 );
 
-test("a late answer to a release does not forget the feed's next lock", async () => {
+test("a late response to a lock release does not remove the record of a newer lock on the same feed", async () => {
   const answers: ((value: object) => void)[] = [];
   let locks: object | undefined;
   const send = new IngestLockTracker(true, (saved) => (locks = saved)).wrap(

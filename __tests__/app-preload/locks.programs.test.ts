@@ -117,7 +117,7 @@ describeUnless(missing, "ingest locks", () => {
     rmSync(folder, { recursive: true });
   });
 
-  test("a drain waits for work whose caller has gone", async () => {
+  test("on SIGTERM, the API finishes a running ingestion before it exits, even if the HTTP client has disconnected", async () => {
     const caller = new AbortController();
     await backfill(caller.signal);
     caller.abort();
@@ -129,7 +129,7 @@ describeUnless(missing, "ingest locks", () => {
     expect(statuses()).toEqual(["succeeded", "succeeded"]);
   });
 
-  test("a live holder keeps its locks through a handover, on a node that Nomad has lost, and while it hangs", async () => {
+  test("the guardian does not release the locks of a live API process, even if Nomad reports its node as lost or the process hangs", async () => {
     state = { legacy: false, allocation: "lost" };
     await backfill();
     expect(store.rows("ingestion_runs").map(({ trigger }) => trigger)).toEqual(["manual", "manual"]);
@@ -139,7 +139,7 @@ describeUnless(missing, "ingest locks", () => {
     expect(await reap()).toBe("running");
   });
 
-  test("a restarted API reports its predecessor's locks, and does not wait for that work", async () => {
+  test("after the API is killed and restarted, the old process's locks are released, and shutdown does not wait for its ingestion", async () => {
     await backfill();
     await kill(api.pid, api.task);
     await startApi();
@@ -148,7 +148,7 @@ describeUnless(missing, "ingest locks", () => {
     expect(await once(api.task, "exit")).toEqual([143, null]);
   });
 
-  test("the locks of a lost node are released", async () => {
+  test("the guardian releases the locks of a dead API process whose allocation Nomad reports as lost", async () => {
     await backfill();
     expect(await reap()).toBe("running");
     await kill(api.pid, api.task);
@@ -156,7 +156,7 @@ describeUnless(missing, "ingest locks", () => {
     expect(await reap()).toBe("abandoned");
   });
 
-  test("a script in the task holds its locks until it dies", async () => {
+  test("the guardian releases the locks of a script that runs in the API's task only after the script has died", async () => {
     state.legacy = false;
     const script = start("bun", "run", "script.ts");
     await until(() => statuses().length === 2, "both locks");
@@ -165,7 +165,7 @@ describeUnless(missing, "ingest locks", () => {
     expect(await reap()).toBe("abandoned");
   });
 
-  test("locks that a live process could not release in an outage are released", async () => {
+  test("the guardian releases locks that a live API process failed to release while Convex was down", async () => {
     const { response } = await backfill();
     state.convexDown = true;
     writeFileSync(join(folder, "finish"), "");
@@ -175,7 +175,7 @@ describeUnless(missing, "ingest locks", () => {
   });
 
   test.each(["manual", "retry", "schedule"])(
-    "a %s lock that nobody reports is released unless legacy may hold it",
+    "a lock with the trigger %s that no process reports as held is released, unless the legacy deployment may hold it",
     async (trigger) => {
       await store.call("ingestion_runs:startIfIdle", { source_type: "news", trigger });
       expect(await reap()).toBe("running");
@@ -184,7 +184,7 @@ describeUnless(missing, "ingest locks", () => {
     },
   );
 
-  test("the backoff is cleared for a run that the app's lock script failed, but not for a real failure", async () => {
+  test("a run that the app's lock cleanup script marked as failed is changed to abandoned, and a real failure stays failed", async () => {
     for (const error_summary of [FIX_LOCKS_ERROR_SUMMARY, "write failed"])
       await store.call("ingestion_runs:create", {
         source_type: "bingx",

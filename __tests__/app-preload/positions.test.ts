@@ -20,7 +20,7 @@ function setUp(answer: (url: URL) => Response | object, app = books()) {
   return { requests, read, readExchange: async () => ((await read()) as { exchange: object }).exchange };
 }
 
-test("without a key, nothing is read", async () => {
+test("with an empty exchange secret key, the positions reader queries neither the exchange nor the database", async () => {
   const fail = () => Promise.reject(new Error("called"));
   expect(await createPositionsReader({ BINGX_API_KEY: "k", BINGX_SECRET_KEY: "" }, fail, fail)()).toEqual({
     hasKey: false,
@@ -72,14 +72,14 @@ test("an error that quotes the request contains neither the key nor the signatur
     expect(text).not.toContain(secret);
 });
 
-test("concurrent callers share a request, and a ban stops further ones", async () => {
+test("concurrent position reads share one request to the exchange, and no more are sent after the exchange bans the client", async () => {
   const { requests, read, readExchange } = setUp(() => ({ code: 100410 }));
   await Promise.all([read(), read(), read()]);
   expect(await readExchange()).toEqual({ error: expect.stringContaining("banned") });
   expect(requests).toHaveLength(1);
 });
 
-test("the route needs the API's token, and leaves the app's routes alone", async () => {
+test("the positions route requires the API token, and other routes still reach the app's handler", async () => {
   const handle = servePositions(
     () => new Response("app"),
     async () => ({ hasKey: false }),
@@ -92,18 +92,21 @@ test("the route needs the API's token, and leaves the app's routes alone", async
   expect(await get("/trades", "")).toBe("app");
 });
 
-test("without an API key, a secret alone reads nothing", async () => {
+test("with a secret key but no API key, the positions reader queries neither the exchange nor the database", async () => {
   const fail = () => Promise.reject(new Error("called"));
   expect(await createPositionsReader({ BINGX_SECRET_KEY: "s" }, fail, fail)()).toEqual({ hasKey: false });
 });
 
-test.each([[null], [{ positionSide: "LONG", positionAmt: "1" }]])("the position %j is an error", async (row) => {
-  expect(await setUp(() => ({ code: 0, data: [row] })).readExchange()).toEqual({
-    error: "the exchange's positions have an unknown format",
-  });
-});
+test.each([[null], [{ positionSide: "LONG", positionAmt: "1" }]])(
+  "the malformed position %j in the exchange's response is reported as an unknown-format error",
+  async (row) => {
+    expect(await setUp(() => ({ code: 0, data: [row] })).readExchange()).toEqual({
+      error: "the exchange's positions have an unknown format",
+    });
+  },
+);
 
-test("a response without a list and an unreachable exchange are reported as errors, not as rejections", async () => {
+test("a response without a positions list and an unreachable exchange are reported as plain errors, not as rejected credentials", async () => {
   expect(await setUp(() => ({ code: 0 })).readExchange()).toEqual({ error: expect.stringContaining("without a list") });
   const { readExchange } = setUp(() => {
     throw new Error("no timestamp");
@@ -111,7 +114,7 @@ test("a response without a list and an unreachable exchange are reported as erro
   expect(await readExchange()).toEqual({ error: "the exchange is unreachable: no timestamp" });
 });
 
-describe("on a fake clock", () => {
+describe("the positions reader, on a fake clock", () => {
   useFakeClock(1_000_000);
 
   test.each([
@@ -136,20 +139,23 @@ describe("on a fake clock", () => {
     ],
     [[failure, second], { error: failure.message }],
     [[first, failure], { error: failure.message }],
-  ])("the app's positions are read before and after the exchange's: %j", async (answers, app) => {
-    const left = [...answers];
-    const read = createPositionsReader(
-      { ...ENV, BINGX_RECV_WINDOW: "900" },
-      async (url) => Response.json({ code: 0, data: String(url).includes("recvWindow=900&") && [] }),
-      async () => (left[0] instanceof Error ? Promise.reject(left.shift()) : (left.shift() as typeof first)),
-    );
-    expect(await finish(read())).toEqual({
-      hasKey: true,
-      at: 1_000_000,
-      app,
-      exchange: { positions: [], isOneWay: false },
-    });
-  });
+  ])(
+    "reads the app's positions before and after the exchange's, and reports an error if either read fails: %j",
+    async (answers, app) => {
+      const left = [...answers];
+      const read = createPositionsReader(
+        { ...ENV, BINGX_RECV_WINDOW: "900" },
+        async (url) => Response.json({ code: 0, data: String(url).includes("recvWindow=900&") && [] }),
+        async () => (left[0] instanceof Error ? Promise.reject(left.shift()) : (left.shift() as typeof first)),
+      );
+      expect(await finish(read())).toEqual({
+        hasKey: true,
+        at: 1_000_000,
+        app,
+        exchange: { positions: [], isOneWay: false },
+      });
+    },
+  );
 });
 
 test("without a configured token the positions route is open, serves only GET, and extends Bun's idle timeout", async () => {

@@ -36,7 +36,7 @@ test.each([
   ["1w", 20, {}],
   ["1M", 20, {}],
 ] as const)(
-  "shifted %s candles are replaced with the exchange's (%d candles, exchange options %j)",
+  "%s candles stored with shifted timestamps are replaced with the exchange's (%d candles, exchange options %j)",
   async (interval, count, behavior) => {
     const served = await market.storeShifted(BTC, interval, count);
     market.exchange.configure({ ...behavior, rateLimit: "1-per-second-per-endpoint" });
@@ -47,7 +47,7 @@ test.each([
   },
 );
 
-test("a new worker resumes an interrupted repair, and requests no repaired page but the newest", async () => {
+test("a restarted worker resumes an interrupted candle repair, and after a finished repair requests only the newest candles", async () => {
   const served = await market.storeShifted(BTC, "1h", 990);
   const first = create("1h");
   await run(first, 50);
@@ -73,7 +73,7 @@ test("rows that the exchange no longer serves are kept and reported", async () =
   });
 });
 
-test("a single missing candle is filled within the hour, and only the exchange's own hole is reported", async () => {
+test("a deleted candle is refilled within an hour, and only the gap that is also in the exchange's data is reported", async () => {
   const served = await market.storeShifted(BTC, "5m", 990);
   const hole = { from: served[100].time, to: served[700].time };
   market.exchange.configure({ holes: [hole], exclusiveEndTime: true });
@@ -87,7 +87,7 @@ test("a single missing candle is filled within the hour, and only the exchange's
   expect(repair.describeProgress()!.holes).toEqual([{ pair: BTC, interval: "5m", ...hole }]);
 });
 
-test("older pages are read once an hour", async () => {
+test("the repair rereads old stored candles only once an hour, even if it runs every five minutes", async () => {
   const [oldest] = await market.storeShifted(BTC, "1h", 600);
   const repair = create("1h");
   await run(repair);
@@ -99,7 +99,7 @@ test("older pages are read once an hour", async () => {
   expect(list.mock.calls.filter(([{ start }]) => start === toIso(oldest.time))).toHaveLength(3);
 });
 
-test("the gaps of a later backfill are filled in the next run", async () => {
+test("gaps among older candles that a backfill adds after a repair run are filled by the next repair run", async () => {
   const served = await market.serve(BTC, "1h", 990);
   const store = (it: ExchangeCandle) => market.candles(BTC, "1h").set(it.time, toRow(it, "bingx_rest"));
   served.slice(-10).forEach(store);
@@ -110,7 +110,7 @@ test("the gaps of a later backfill are filled in the next run", async () => {
   expect(listWrong("1h", served.slice(0, -1))).toEqual([]);
 });
 
-test("a candle that was stored while it formed is fetched once it has closed, and not before", async () => {
+test("a candle that was stored while still open is fetched again from the exchange once it has closed, and not before", async () => {
   const [forming] = await market.serve(BTC, "1M", 1);
   market.candles(BTC, "1M").set(forming.time, toRow(forming, "bingx_rest"));
   const repair = create("1M");
@@ -131,7 +131,7 @@ test("a candle that a late write overwrites is repaired again", async () => {
   expect(listWrong("1m", served)).toEqual([]);
 });
 
-test("a ban gets one request, and nothing is skipped because of it", async () => {
+test("during a ban the repair sends the exchange only one request, and afterwards fetches all the candles that it missed", async () => {
   await market.storeShifted(BTC, "1m", 10);
   await market.storeShifted("ETH-USDT", "1m", 10);
   const repair = create("1m", [BTC, "ETH-USDT"]);
@@ -165,32 +165,35 @@ test.each([
   },
 );
 
-describe("an old polled candle", () => {
+describe("an old candle that was stored by REST polling and may be incomplete", () => {
   test.each([
     ["1h", "before its close", -MINUTE_MS],
     ["1h", "just after its close, from an earlier reply", 2_000],
     ["1h", "by a write that hung for minutes", 29 * MINUTE_MS],
     ["1M", "on the 31st day of its month", -HOUR_MS],
-  ])("of %s that was written %s is repaired, and not requested again", async (interval, _, offsetMs) => {
-    const served = (await market.serve(BTC, interval, interval === "1M" ? 13 : 990)).slice(0, -1);
-    for (const it of served) market.candles(BTC, interval).set(it.time, toRow(it, "bingx_rest"));
-    const [equal, truncated] = served;
-    for (const it of [equal, { ...truncated, volume: "1" }])
-      market
-        .candles(BTC, interval)
-        .set(it.time, toRow(it, "bingx_rest", candleCloseTime(it.time, interval) + offsetMs));
-    const repair = create(interval);
-    await run(repair);
-    expect([listWrong(interval, served), repair.describeProgress()]).toMatchObject([
-      [],
-      { percent: 100, repairedRows: 1 },
-    ]);
-    market.requests.length = 0;
-    await run(create(interval));
-    expect(market.requests.filter(({ url }) => Number(url.searchParams.get("endTime")) < START - DAY_MS)).toEqual([]);
-  });
+  ])(
+    "is repaired once and not requested again, if its interval is %s and it was written %s",
+    async (interval, _, offsetMs) => {
+      const served = (await market.serve(BTC, interval, interval === "1M" ? 13 : 990)).slice(0, -1);
+      for (const it of served) market.candles(BTC, interval).set(it.time, toRow(it, "bingx_rest"));
+      const [equal, truncated] = served;
+      for (const it of [equal, { ...truncated, volume: "1" }])
+        market
+          .candles(BTC, interval)
+          .set(it.time, toRow(it, "bingx_rest", candleCloseTime(it.time, interval) + offsetMs));
+      const repair = create(interval);
+      await run(repair);
+      expect([listWrong(interval, served), repair.describeProgress()]).toMatchObject([
+        [],
+        { percent: 100, repairedRows: 1 },
+      ]);
+      market.requests.length = 0;
+      await run(create(interval));
+      expect(market.requests.filter(({ url }) => Number(url.searchParams.get("endTime")) < START - DAY_MS)).toEqual([]);
+    },
+  );
 
-  test("is checked if Postgres has no time of writing for it, and reported if the exchange no longer serves it", async () => {
+  test("is checked against the exchange if its updated_at time is unknown, and reported if the exchange no longer serves it", async () => {
     const served = await market.serve(BTC, "1h", 990);
     for (const it of served)
       market.candles(BTC, "1h").set(it.time, { ...toRow(it, "bingx_rest"), updated_at: undefined });
@@ -226,7 +229,7 @@ describe("the funding refresh", () => {
   test.each([
     ["for a pair without rates", [], null],
     ["while the feed is paused", [-48], { enabled: false }],
-  ])("requests nothing %s", async (_, hours, config) => {
+  ])("requests no funding rates from the exchange %s", async (_, hours, config) => {
     market.app.getIngestionConfig = async () => config;
     start(hours);
     await advance(90);
@@ -234,7 +237,7 @@ describe("the funding refresh", () => {
   });
 });
 
-test("an app that does not store the candles fails the repair", async () => {
+test("the repair fails with an error if the app's backfill function does not store the fetched candles", async () => {
   await market.storeShifted(BTC, "1m", 10);
   market.app.backfillBingxCandleWindow = async () => 0;
   await expect(run(create("1m"))).rejects.toThrow("the app did not store");
@@ -256,7 +259,7 @@ test.each([
   ["2027-01-01T00:00Z", 31],
   ["2028-02-01T00:00Z", 29],
   ["2027-02-28T16:00Z", 31],
-])("the month that opens at %s has %d days", (open, days) => {
+])("candleCloseTime closes the monthly candle that opens at %s after %d days", (open, days) => {
   expect(candleCloseTime(Date.parse(open), "1M")).toBe(Date.parse(open) + days * DAY_MS);
 });
 
@@ -283,7 +286,7 @@ describe("a repair run", () => {
     expect([...new Set(requests)]).toEqual(["1m recent", "5m recent", "funding", "5m old", "1m old"]);
   });
 
-  test("skips old candles once its deadline has passed, and requests nothing while it is told not to continue", async () => {
+  test("skips old candles once its deadline has passed, and requests nothing while its continue callback returns false", async () => {
     await market.storeShifted(BTC, "5m", 600);
     const { repair, requests } = createRecording(["5m"]);
     await finish(repair.run(Infinity, true, async () => false));
@@ -292,7 +295,7 @@ describe("a repair run", () => {
     expect(requests).toEqual(["5m recent", "funding"]);
   });
 
-  test("requests funding once an hour, and only if the round includes funding", async () => {
+  test("requests funding rates at most once an hour, and only if the caller asks for funding to be repaired", async () => {
     const { repair, requests } = createRecording(["1m"]);
     const counts: number[] = [];
     for (const [ms, withFunding] of [
@@ -309,7 +312,7 @@ describe("a repair run", () => {
   });
 });
 
-test("holes are listed newest first, and separate ones are not joined", async () => {
+test("gaps in the exchange's own candle data are reported newest first, and separate gaps are not merged", async () => {
   const served = await market.storeShifted(BTC, "5m", 990);
   const holes = [900, 20, 10].map((at) => ({ from: served[at].time, to: served[at + 2].time }));
   market.exchange.configure({ holes });
@@ -332,19 +335,22 @@ test.each<[number[], number[][]]>([
     ],
   ],
   [[0, 960], [[0, 960]]],
-])("between the funding rates at the hours %j, the spans %j are requested", async (hours, spans) => {
-  const times = hours.map((hour) => hour * HOUR_MS);
-  for (const time of times) market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });
-  // Serves a rate at both ends of the span, and just before it.
-  const listFundingRates = jest.fn(async (_: string, from: number, to: number) =>
-    [from, from + 1, to].map((fundingTime) => ({ fundingTime, fundingRate: "1" })),
-  );
-  const upsert = jest.spyOn(market.app, "upsertBingxFundingRates");
-  const added = await fillFundingGaps(market.app, { listFundingRates } as never, BTC);
-  expect(listFundingRates.mock.calls).toEqual(spans.map(([from, to]) => [BTC, from * HOUR_MS - 1, to * HOUR_MS]));
-  const rate = { pair: BTC, funding_rate: 1, funding_time: toIso(40 * HOUR_MS), source: "bingx_rest" };
-  expect([added, upsert.mock.calls]).toEqual(spans.length > 1 ? [1, [[[rate]]]] : [0, []]);
-});
+])(
+  "given stored funding rates at the hours %j, fillFundingGaps requests the hour ranges %j from the exchange",
+  async (hours, spans) => {
+    const times = hours.map((hour) => hour * HOUR_MS);
+    for (const time of times) market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });
+    // Serves a rate at both ends of the span, and just before it.
+    const listFundingRates = jest.fn(async (_: string, from: number, to: number) =>
+      [from, from + 1, to].map((fundingTime) => ({ fundingTime, fundingRate: "1" })),
+    );
+    const upsert = jest.spyOn(market.app, "upsertBingxFundingRates");
+    const added = await fillFundingGaps(market.app, { listFundingRates } as never, BTC);
+    expect(listFundingRates.mock.calls).toEqual(spans.map(([from, to]) => [BTC, from * HOUR_MS - 1, to * HOUR_MS]));
+    const rate = { pair: BTC, funding_rate: 1, funding_time: toIso(40 * HOUR_MS), source: "bingx_rest" };
+    expect([added, upsert.mock.calls]).toEqual(spans.length > 1 ? [1, [[[rate]]]] : [0, []]);
+  },
+);
 
 test.each<[number[], number[][]]>([
   [[], [[0, 5]]],
@@ -358,14 +364,14 @@ test.each<[number[], number[][]]>([
   ],
   [[0.5, 2, 3, 4], []],
   [[0, 1, 3, 4], [[2, 3]]],
-])("in five minutes, candles at the minutes %j leave the gaps %j", (minutes, gaps) => {
+])("in a five-minute window with candles at the minutes %j, findCandleGaps returns the gaps %j", (minutes, gaps) => {
   const toMs = (minute: number) => minute * MINUTE_MS + START;
   expect(findCandleGaps(minutes.map(toMs), "1m", { from: toMs(0), to: toMs(5) })).toEqual(
     gaps.map(([from, to]) => ({ from: toMs(from), to: toMs(to) })),
   );
 });
 
-test("a span's end is excluded when candles are read, and the last candle is included when they are stored", async () => {
+test("readCandles excludes the candle at the end of its time range, and storeCandles includes the last candle that it is given", async () => {
   const [series, served] = [{ pair: BTC, interval: "1m" }, await market.storeShifted(BTC, "1m", 3)];
   const stored = await readCandles(market.app, series, { from: served[0].time, to: served[2].time });
   expect([...stored.keys()]).toEqual([served[0].time, served[1].time]);

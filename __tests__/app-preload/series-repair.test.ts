@@ -55,12 +55,12 @@ function createSeries(now: number, interval = "1m") {
   };
 }
 
-test("a series without rows has no pages, and requests nothing", async () => {
+test("for a series with no stored candles, the repair has nothing to check and sends no request to the exchange", async () => {
   const { repair, recent, search } = createSeries(100);
   expect([await recent(), await search("history"), repair.countPages()]).toEqual([[], [], { total: 0, left: 0 }]);
 });
 
-test("a new worker fetches the whole newest page, and later the candles that closed in the overlap", async () => {
+test("the first repair of recent candles requests the whole newest 480-candle page; later ones go back only about 30 minutes", async () => {
   const { store, recent, setNow, repair } = createSeries(100);
   store(range(-10, 100));
   expect(await recent()).toEqual([[0, 480]]);
@@ -80,14 +80,17 @@ test.each([
     ],
   ],
   [32, [[0, 480]]],
-])("%d minutes into a page, the repair of recent candles requests the spans %j", async (now, spans) => {
-  const { store, recent, setNow } = createSeries(now);
-  setNow(now, 0);
-  store(range(-10, now));
-  expect(await recent()).toEqual(spans);
-});
+])(
+  "%d minutes into a 480-candle page, the repair of recent candles requests the minute ranges %j",
+  async (now, spans) => {
+    const { store, recent, setNow } = createSeries(now);
+    setNow(now, 0);
+    store(range(-10, now));
+    expect(await recent()).toEqual(spans);
+  },
+);
 
-test("an hourly series is not read from the end of the overlap until its next candle closes", async () => {
+test("the repair stops reading an hourly series 30 minutes after a candle closes, and reads it again when the next one closes", async () => {
   const { store, recent, setNow, app } = createSeries(100, "1h");
   store(range(90, 101));
   await recent();
@@ -102,7 +105,7 @@ test("an hourly series is not read from the end of the overlap until its next ca
   expect(isRead).toEqual([true, true, false, true]);
 });
 
-test("the search for gaps starts a candle before a gap, and leaves streamed rows to the search of the history", async () => {
+test("the gap scan requests from one candle before a gap, and only the full history scan refetches candles stored by the WebSocket", async () => {
   const { store, recent, search, rows, toMs, repair } = createSeries(100);
   store(range(-960, 100).filter((at) => at !== -20));
   store([-900], "bingx_ws");
@@ -114,7 +117,7 @@ test("the search for gaps starts a candle before a gap, and leaves streamed rows
   expect(repair.countPages()).toEqual({ total: 3, left: 0 });
 });
 
-test("the search for gaps ends after 35 days, and restarts an hour after it was last seen running", async () => {
+test("the scan for missing candles looks back only 35 days, and is repeated an hour after it last ran", async () => {
   const { store, recent, search, rows, toMs } = createSeries(100, "1h");
   store(range(-1_440, 102).filter((at) => at !== -1_000 && at !== -700));
   await recent();
@@ -129,7 +132,7 @@ test("the search for gaps ends after 35 days, and restarts an hour after it was 
   expect(await search("gaps")).toEqual([[-701, -480]]);
 });
 
-test("a search for gaps that is under way is not restarted", async () => {
+test("a scan for missing candles that is still in progress continues where it was, even after an hour has passed", async () => {
   const { store, recent, repair, setNow } = createSeries(100);
   store(range(-480, 200));
   await recent();
@@ -142,7 +145,7 @@ test("a search for gaps that is under way is not restarted", async () => {
   ]);
 });
 
-test("after a backfill, the finished history search resumes at the previously oldest page", async () => {
+test("when a backfill adds older candles, a finished history scan resumes from the page of candles that used to be the oldest", async () => {
   const { store, recent, search, repair } = createSeries(100);
   store(range(-10, 100));
   await recent();
@@ -157,7 +160,7 @@ test("after a backfill, the finished history search resumes at the previously ol
   ]);
 });
 
-test("a candle is reported as missing or unserved only once it has settled, and no longer once the exchange serves it", async () => {
+test("a candle that the exchange does not return is reported only from 5 s after its close, and no longer once it is returned", async () => {
   const { store, recent, repair, exchange, setNow, toMs } = createSeries(100);
   store(range(90, 97));
   store([98, 99, 100], "bingx_ws");
@@ -172,7 +175,7 @@ test("a candle is reported as missing or unserved only once it has settled, and 
   expect(repair.findings.size).toBe(0);
 });
 
-test("the newest missing candle is not reported as a hole until a later one could have closed", async () => {
+test("the newest missing candle is not reported as a gap in the exchange's data until the next candle could have closed", async () => {
   const { store, recent, repair, exchange, toMs } = createSeries(100);
   store(range(90, 97));
   exchange.serves = () => false;
@@ -180,7 +183,7 @@ test("the newest missing candle is not reported as a hole until a later one coul
   expect([...repair.findings.values()]).toEqual([{ holes: [{ from: toMs(97), to: toMs(99) }] }]);
 });
 
-test("the candle of a 31-day month is not reported as a hole before it has closed", async () => {
+test("the monthly candle of a 31-day month is not reported as a gap in the exchange's data before it has closed", async () => {
   const { app, candles } = createMarket();
   const december = Date.UTC(2026, 11);
   candles(BTC, "1M").set(december, toRow(candle(december), "bingx_rest"));
@@ -195,12 +198,15 @@ test("the candle of a 31-day month is not reported as a hole before it has close
 test.each([
   [6_000, undefined],
   [6_001, expect.stringContaining("the app did not store")],
-])("a wrong row that stays wrong is an error only if the stream can no longer write it: %d ms", async (ms, error) => {
-  const { store, recent, repair, app, setNow, rows, toMs } = createSeries(100);
-  store(range(90, 97));
-  store([97, 98, 99], "bingx_ws", "2");
-  setNow(100, ms);
-  app.backfillBingxCandleWindow = async () => rows.set(toMs(99), toRow(candle(toMs(99)), "bingx_rest"));
-  const failure = await recent().then(() => undefined, String);
-  expect([failure, repair.repairedRows]).toEqual([error, 1]);
-});
+])(
+  "a candle that is still wrong after repair is an error only once the stream can no longer overwrite it (%d ms into a minute)",
+  async (ms, error) => {
+    const { store, recent, repair, app, setNow, rows, toMs } = createSeries(100);
+    store(range(90, 97));
+    store([97, 98, 99], "bingx_ws", "2");
+    setNow(100, ms);
+    app.backfillBingxCandleWindow = async () => rows.set(toMs(99), toRow(candle(toMs(99)), "bingx_rest"));
+    const failure = await recent().then(() => undefined, String);
+    expect([failure, repair.repairedRows]).toEqual([error, 1]);
+  },
+);

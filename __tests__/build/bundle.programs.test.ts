@@ -60,7 +60,7 @@ const record = join(copy, "dist", "bundle", "main.json");
 const withCpu = (source: string, mhz: number): string =>
   source.replace("metrics: {},", `metrics: {}, resources: { api: { cpuMhz: ${mhz} } },`);
 
-test("editing a source changes the next output, and reverting the edit restores it", () => {
+test("editing an environment file changes the next synth output, and reverting the edit restores it", () => {
   expect(synth()).toMatchObject({ status: 0, stderr: "" });
   const before = app();
   const file = join(copy, "environments", "production.ts");
@@ -73,7 +73,7 @@ test("editing a source changes the next output, and reverting the edit restores 
   expect(app()).toBe(before);
 });
 
-test("comments, new files and moved ones leave the output alone", () => {
+test("adding a comment or an unused source file does not change the synth output", () => {
   const before = app();
   appendFileSync(join(copy, "constructs", "jobs", "worker.ts"), "\n// A comment.\n");
   writeFileSync(join(copy, "constructs", "unused.ts"), "export const unused = 1;\n");
@@ -90,7 +90,7 @@ test("a manually changed bundle is rebuilt", () => {
   expect(app()).toBe(before);
 });
 
-test("an unchanged tree is not bundled again, and one code cache is kept", () => {
+test("synth does not rebuild its bundle if no source has changed, and keeps exactly one V8 code cache file", () => {
   const inode = () => readdirSync(join(copy, "dist", "bundle")).sort();
   synth();
   const files = inode();
@@ -116,7 +116,7 @@ test("a file rewritten with the same content is read once, and causes no rebuild
   expect(readFileSync(record, "utf8")).toBe(after);
 });
 
-test("detects an edit that keeps the size and the modification time", () => {
+test("synth picks up a source edit that keeps the file's size and modification time", () => {
   const file = join(copy, "environments", "production.ts");
   const source = readFileSync(file, "utf8");
   writeFileSync(file, withCpu(source, 1234));
@@ -174,13 +174,16 @@ test("comments and formatting in runtime/ change no stack, and an edit of its co
   cpSync(join(root, "runtime"), runtime, { recursive: true });
 });
 
-test.each(["stacks/platform.ts", "scripts/build/lazy-archiver.cjs"])("an edit of %s reaches synth", (path) => {
-  const source = readFileSync(join(copy, path), "utf8");
-  appendFileSync(join(copy, path), 'console.log("edited");');
-  expect(synth().stdout).toBe("edited\n");
-  writeFileSync(join(copy, path), source);
-  expect(synth().stdout).toBe("");
-});
+test.each(["stacks/platform.ts", "scripts/build/lazy-archiver.cjs"])(
+  "an edit of %s takes effect in the next synth run, despite the cached bundle",
+  (path) => {
+    const source = readFileSync(join(copy, path), "utf8");
+    appendFileSync(join(copy, path), 'console.log("edited");');
+    expect(synth().stdout).toBe("edited\n");
+    writeFileSync(join(copy, path), source);
+    expect(synth().stdout).toBe("");
+  },
+);
 
 test("an invalid environment prints its errors, exits 1 and synthesizes nothing", () => {
   rmSync(join(copy, "cdktf.out"), { recursive: true });

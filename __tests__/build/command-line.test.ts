@@ -6,24 +6,27 @@ import { runProcedure } from "../../scripts/procedure/runner";
 
 const listeners = () => process.listenerCount("SIGINT") + process.listenerCount("SIGTERM");
 
-test.each(["SIGINT", "SIGTERM"] as const)("%s aborts the work once, and the process keeps running", async (signal) => {
-  const before = listeners();
-  const listener = jest.fn();
-  const seen = await withInterruptSignal(async (requested) => {
-    process.emit(signal);
-    process.emit("SIGINT");
-    return requested.aborted;
-  }, listener);
-  expect([seen, listener.mock.calls.length, listeners()]).toEqual([true, 1, before]);
-});
+test.each(["SIGINT", "SIGTERM"] as const)(
+  "inside withInterruptSignal, %s triggers the abort signal once and does not terminate the process",
+  async (signal) => {
+    const before = listeners();
+    const listener = jest.fn();
+    const seen = await withInterruptSignal(async (requested) => {
+      process.emit(signal);
+      process.emit("SIGINT");
+      return requested.aborted;
+    }, listener);
+    expect([seen, listener.mock.calls.length, listeners()]).toEqual([true, 1, before]);
+  },
+);
 
-test("failed work leaves no listener either", async () => {
+test("withInterruptSignal removes its SIGINT and SIGTERM listeners when the wrapped function throws", async () => {
   const before = listeners();
   await expect(withInterruptSignal(() => Promise.reject(new Error("by itself")))).rejects.toThrow("by itself");
   expect(listeners()).toBe(before);
 });
 
-test("with steps, the current one finishes, no other starts, and the message says how to resume", async () => {
+test("on SIGTERM, a multi-step procedure finishes its current step, starts no other, and fails with a message on how to resume", async () => {
   const said: string[] = [];
   const done: number[] = [];
   const steps = [1, 2, 3].map((step) => ({
@@ -48,7 +51,7 @@ test.each<[string, Error, number]>([
   ["an interrupt", new CommandInterrupted("interrupted"), 130],
   ["what a command could not do", new ExitError("not done", 2, undefined), 2],
   ["a failure", new Error("failed"), 1],
-])("%s prints its message and sets its exit status", (_what, error, status) => {
+])("exitWithError prints the message and sets the matching exit code for %s", (_what, error, status) => {
   const print = jest.spyOn(process.stderr, "write").mockReturnValue(true);
   try {
     exitWithError(error);

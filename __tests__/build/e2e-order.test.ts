@@ -8,7 +8,7 @@ const FOLDER = join(__dirname, "..", "e2e");
 /** The first destroys the lab; the second creates its own machines. */
 const LAST = ["teardown.e2e.test.ts", "first-deploy.e2e.test.ts"];
 
-test("sorts by name, and runs the tests that cannot share the lab last", () => {
+test("end-to-end test files run in name order, except that teardown and first-deploy, which cannot share the lab, run last", () => {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith(".e2e.test.ts"));
   const order = new TestSequencer({ contextConfigs: [], globalConfig: {} })
     .sort(files.map((name) => ({ path: join(FOLDER, name) })).reverse())

@@ -15,7 +15,7 @@ test("main.ts loads the stacks, and nothing of the CLI", () => {
   expect(files.filter((file) => file.startsWith("scripts/"))).toEqual([]);
 });
 
-test("a daily command loads no drill, generator or lab command, and of the migration only its hooks", () => {
+test("the gvfx entry point statically imports no drill, build or lab code, and from scripts/migration only hooks.ts", () => {
   const options = { bundle: true, metafile: true, write: false, platform: "node", packages: "external" } as const;
   const { inputs } = buildSync({ entryPoints: ["scripts/gvfx.ts"], ...options }).metafile;
   const loaded = new Set(["scripts/gvfx.ts"]);
@@ -26,7 +26,7 @@ test("a daily command loads no drill, generator or lab command, and of the migra
   expect(optional).toEqual(["scripts/migration/hooks.ts"]);
 });
 
-test("images/ loads only its own files", () => {
+test("the scripts in images/ import no project file from outside that folder", () => {
   const programs = readdirSync("images").flatMap((name) => (/\.[cm]?[jt]s$/.test(name) ? `images/${name}` : []));
   expect(programs).toContain("images/build.mjs");
   expect(listLoadedFiles(programs).sort()).toEqual(programs.sort());
@@ -40,6 +40,6 @@ test("the foundation stack does not mention the lab", () => {
   expect(readFileSync("stacks/foundation.ts", "utf8")).not.toMatch(/\blab(\b|[A-Z])|Lab(\b|[A-Z])/);
 });
 
-test("no stack takes its jobs from the catalog", () => {
+test("no stack imports the job catalog, constructs/jobs/catalog.ts, directly or indirectly", () => {
   expect(listLoadedFiles(["stacks/platform.ts"])).not.toContain("constructs/jobs/catalog.ts");
 });

@@ -36,7 +36,7 @@ const isExample = () =>
   isUneditedExample() &&
   Object.values(imageLock(loadEnvironment())).every(({ digest }) => digest === null);
 
-test("the example's deploy/nomad holds exactly what --hcl adds, and standard output lists the JSON files either way", async () => {
+test("the committed files in deploy/nomad match the output of gvfx render --hcl, which prints the same list as without --hcl", async () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));
   const render = async (...flags: string[]) => {
     const written: string[] = [];
@@ -62,7 +62,7 @@ test("the example's deploy/nomad holds exactly what --hcl adds, and standard out
   }
 });
 
-test("another environment's HCL does not replace production's", () => {
+test("rendering HCL job files for staging writes to deploy/nomad.staging, and leaves production's files unchanged", () => {
   const read = (folder: string) => jobFiles(folder).map((file) => readFileSync(join(folder, file), "utf8"));
   const project = mkdtempSync(join(tmpdir(), "gvfx-render-"));
   try {
@@ -84,7 +84,7 @@ test("another environment's HCL does not replace production's", () => {
   }
 });
 
-test("a reader that closes the pipe early, as head does, does not abort the command", () => {
+test("gvfx render writes all job files even if its standard output pipe is closed early, as by head", () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));
   try {
     const render = `node scripts/gvfx.mjs render --out ${out} | true`;
@@ -108,7 +108,7 @@ describe("bindings", () => {
   afterAll(() => rmSync(copy, { recursive: true }));
   const check = () => spawnSync("node", ["scripts/build/bindings.mjs", "--check"], { cwd: copy, encoding: "utf8" });
 
-  test("match the committed schemas", () => {
+  test("the generated Terraform provider bindings match the committed provider schemas", () => {
     expect(check().status).toBe(0);
   });
 
@@ -120,7 +120,7 @@ describe("bindings", () => {
     ],
     ["a file too many", (folder) => writeFileSync(join(folder, "tailscale", "stale.ts"), ""), "tailscale/stale.ts"],
     ["a file too few", (folder) => unlinkSync(join(folder, "tailscale", "acl", "index.ts")), "tailscale/acl/index.ts"],
-  ])("%s is detected", (_name, plant, file) => {
+  ])("the check of the generated provider bindings exits 1 and names the file, given %s", (_name, plant, file) => {
     rmSync(join(copy, "bindings"), { recursive: true });
     cpSync(join(root, "bindings"), join(copy, "bindings"), { recursive: true });
     plant(join(copy, "bindings"));

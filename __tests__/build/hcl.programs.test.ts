@@ -93,7 +93,7 @@ const HOSTILE = [
 
 describeUnless(
   spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad is not on PATH",
-  "Nomad parses",
+  "the nomad binary parses the rendered HCL and the submitted JSON to the same job",
   () => {
     test.each(submitted)("$name", ({ job }) => expectSameJob(job));
 
@@ -101,7 +101,7 @@ describeUnless(
       ["pins every image", pinned],
       ["pins no image", UNPINNED_IMAGES],
       ["is missing", undefined],
-    ])("the same job when the app's digests come from a lock file that %s", (name, content) => {
+    ])("when the app's image digests come from a lock file that %s", (name, content) => {
       const lockFile = join(folder, `${name}.json`);
       if (content) writeFileSync(lockFile, JSON.stringify(content));
       const lock = readImageLock(lockFile);
@@ -109,11 +109,11 @@ describeUnless(
       expectSameJob(renderJob(imagesJob(environment, lock)), insertLockFileDigestLookups(hcl, lockFile));
     });
 
-    test("hostile strings, alone and in pairs", () => {
+    test("when the job contains strings that need escaping in HCL, alone and in pairs", () => {
       for (const first of HOSTILE) expectSameJob(withTexts(HOSTILE.map((second) => first + second)));
     });
 
-    test("random sequences of hostile strings", () => {
+    test("when the job contains random sequences of strings that need escaping in HCL", () => {
       const text = fc.string({ unit: fc.constantFrom(...HOSTILE) });
       fc.assert(
         fc.property(fc.array(text, { minLength: 100 }), (texts) => expectSameJob(withTexts(texts))),
@@ -127,13 +127,13 @@ describeUnless(
       ["a program", "runtime/worker-lease.mjs", "runtime/backup.mjs"],
       ["a heredoc", "<<-EOT\n", "<<-EOT\n\n"],
       ["a default", "template {", 'template {\nsplay = "1s"'],
-    ])("a difference in %s fails", (_name, from, to) => {
+    ])("negative control: the comparison fails if %s is altered in the HCL", (_name, from, to) => {
       expect(() => expectSameJob(worker, renderJobHcl(worker, files).replace(from, to))).toThrow(/toEqual/);
     });
   },
 );
 
-test("no program or asset is inlined, except the health check that the Binance construct generates", () => {
+test("HCL job files reference scripts and assets as files instead of inlining them, except the generated Binance health check", () => {
   const programs = submitted
     .flatMap(({ job }) => job.TaskGroups.flatMap(({ Tasks }) => Tasks).flatMap(({ Templates }) => Templates ?? []))
     .filter(({ DestPath }) => /\.(m?js|css|html)$|LICENSE/.test(DestPath));
@@ -148,6 +148,9 @@ test.each([
   [{ Consul: { Cluster: "a" } }, "Consul.Cluster has no HCL form"],
   [{ Config: { logging: { type: "a" } } }, "has no HCL form"],
   [{ User: "e\u0301" }, "NFC"],
-])("%j is an error, not dropped or changed", (fields, message) => {
-  expect(() => renderJobHcl(withTask(fields))).toThrow(message);
-});
+])(
+  "rendering HCL throws for the task fields %j, which it cannot represent, instead of dropping or changing them",
+  (fields, message) => {
+    expect(() => renderJobHcl(withTask(fields))).toThrow(message);
+  },
+);

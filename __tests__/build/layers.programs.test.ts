@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(copy, { recursive: true }));
 
-test("the linter rejects each planted violation, and nothing else", () => {
+test("the linter reports each deliberately added import across layers and each misplaced API path in scripts/, and nothing else", () => {
   const planted = [
     ["command/a.ts", 'import "../systems/http";', "layers"],
     ["systems/nomad/a.ts", 'export * from "../../lab/up";', "layers"],
@@ -52,7 +52,7 @@ test("the linter rejects each planted violation, and nothing else", () => {
   );
 }, 120_000);
 
-test("without migration/ and its lines in the registry and the entry point, the source type-checks", () => {
+test("the source still type-checks after scripts/migration/ and its references in registry.ts and gvfx.ts are deleted", () => {
   rmSync(join(copy, "scripts/migration"), { recursive: true });
   for (const file of ["registry.ts", "gvfx.ts"].map((name) => join(copy, "scripts", name)))
     writeFileSync(file, readFileSync(file, "utf8").replace(/^(?!\/\*).*migration.*\n/gim, ""));

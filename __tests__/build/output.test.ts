@@ -24,28 +24,34 @@ test.each([
   ["Run gvfx doctor again: it is quick", "Run gvfx doctor again: it is quick"],
   ["Fix: npm run gvfx -- diff", "Fix: npm run gvfx -- diff"],
   ["[   2 s] stopped; go on: gvfx rotate gossip", "[   2 s] stopped; go on: npm run gvfx -- rotate gossip"],
-])("a command is printed as it must be typed here: %s", (text, typed) => {
-  delete process.env.GVFX_ENV;
-  for (const by of [writeStdout, writeStderr]) expect(said(by, text)).toBe(`${typed}\n`);
-});
+])(
+  "a gvfx command suggested in a message is printed as npm run gvfx -- COMMAND, and prose is unchanged: %s",
+  (text, typed) => {
+    delete process.env.GVFX_ENV;
+    for (const by of [writeStdout, writeStderr]) expect(said(by, text)).toBe(`${typed}\n`);
+  },
+);
 
 // A lab under another name has its own machines: its commands need the name too.
-test.each(["staging", "lab-legacy-on-server-1"])("includes the selected environment: %s", (name) => {
-  process.env.GVFX_ENV = name;
-  expect(said(writeStderr, "see: gvfx doctor (gvfx lab status)")).toBe(
-    `see: GVFX_ENV=${name} npm run gvfx -- doctor (GVFX_ENV=${name} npm run gvfx -- lab status)\n`,
-  );
-});
+test.each(["staging", "lab-legacy-on-server-1"])(
+  "a gvfx command suggested in a message is prefixed with the selected environment, GVFX_ENV=%s",
+  (name) => {
+    process.env.GVFX_ENV = name;
+    expect(said(writeStderr, "see: gvfx doctor (gvfx lab status)")).toBe(
+      `see: GVFX_ENV=${name} npm run gvfx -- doctor (GVFX_ENV=${name} npm run gvfx -- lab status)\n`,
+    );
+  },
+);
 
 test.each([{ fix: "see: gvfx doctor" }, [{ fix: "(gvfx why)" }], ["see: gvfx doctor"], {}, []])(
-  "leaves JSON unchanged: %j",
+  "gvfx commands inside JSON output are not rewritten to npm run gvfx: %j",
   (value) => {
     for (const indent of [0, 2])
       expect(said(writeStdout, JSON.stringify(value, null, indent))).toBe(`${JSON.stringify(value, null, indent)}\n`);
   },
 );
 
-describe("a reason is printed one sentence per line", () => {
+describe("splitLongLinesBySentence prints a long message one sentence per line", () => {
   const why = "Stopped: the legacy host does not reach http://100.64.0.11:3210, which is to be its CONVEX_URL.";
   test.each([
     ["a long one", `${why} See on that host: curl it`, `${why}\n  See on that host: curl it`],

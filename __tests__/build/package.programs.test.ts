@@ -67,19 +67,22 @@ test("gvfx runs and prints its version", () => {
 test.each([
   ["the example's values", undefined, "production"],
   ["an environment file of that folder", "./my.ts", "mine"],
-])("gvfx preview shows %s", (_what, selector, environment) => {
+])("in the installed package, gvfx preview runs with %s", (_what, selector, environment) => {
   const { status, stdout } = gvfx(["preview"], selector);
   expect([status, stdout.split("\n")[0]]).toEqual([0, expect.stringMatching(` ${environment}$`)]);
 });
 
-test.each(["lab status", "docs", "drill clean"])("a command that needs the checkout reports that: gvfx %s", (typed) => {
-  const { status, stderr } = gvfx(typed.split(" "));
-  expect([status, stderr.split("\n")]).toEqual([
-    1,
-    [
-      expect.stringContaining(`gvfx ${typed} `),
-      expect.any(String),
-      expect.stringMatching(`^Fix: .*: npm ci && npm run gvfx -- ${typed}$`),
-    ],
-  ]);
-});
+test.each(["lab status", "docs", "drill clean"])(
+  "in the installed package, gvfx %s exits 1 and explains that it must be run from a Git checkout",
+  (typed) => {
+    const { status, stderr } = gvfx(typed.split(" "));
+    expect([status, stderr.split("\n")]).toEqual([
+      1,
+      [
+        expect.stringContaining(`gvfx ${typed} `),
+        expect.any(String),
+        expect.stringMatching(`^Fix: .*: npm ci && npm run gvfx -- ${typed}$`),
+      ],
+    ]);
+  },
+);

@@ -18,7 +18,7 @@ const filesIn = (folder: string): string[] =>
     .filter((entry) => entry.isFile())
     .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)));
 
-test("neither the CLI nor a quick test reads a path that only Linux has", () => {
+test("neither the CLI nor a unit test reads /proc, /sys or /dev/shm, which macOS lacks, except for the allowlisted files", () => {
   const quick = filesIn("__tests__").filter((file) => /(?<!\.programs|\.e2e)\.test\.ts$/.test(file));
   const readers = [...quick, ...filesIn("scripts")].filter((file) =>
     READS_LINUX_PATH.test(readFileSync(join(ROOT, file), "utf8")),
@@ -27,13 +27,13 @@ test("neither the CLI nor a quick test reads a path that only Linux has", () => 
 });
 
 test.each(["timeout 1 true", "stat -c %a .", "date +%s%N", "find . -prune -printf x"])(
-  "a quick test that runs %s fails",
+  "inside a unit test, the GNU-only command %s fails with a message that macOS does not have it",
   (command) => {
     const { status, stderr } = spawnSync("sh", ["-c", command], { encoding: "utf8" });
     expect([status, stderr]).toEqual([127, expect.stringContaining("macOS does not have this")]);
   },
 );
 
-test("a portable use of the same tool works", () => {
+test("inside a unit test, the guard against GNU-only commands lets find run with portable options", () => {
   expect(spawnSync("sh", ["-c", "find . -prune"], { encoding: "utf8" }).stdout).toBe(".\n");
 });

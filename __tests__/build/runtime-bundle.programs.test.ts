@@ -52,7 +52,7 @@ async function load(name = "backup"): Promise<{ text: string; file?: string; bui
 }
 
 test.each(["worker-lease", "backup", "guardian"])(
-  "%s is built once, as in a checkout, and imports only Node",
+  "in an installed package, the %s bundle is built once, equals the one from a checkout, and imports only node: modules",
   async (name) => {
     const text = programText(`${name}.mjs`);
     expect(await load(name)).toMatchObject({ text, built: true });
@@ -78,13 +78,13 @@ test.each([
   expect(readFileSync(inPackage("runtime/backup.mjs"), "utf8")).toBe(text);
 });
 
-test("a missing module is an error, although an older bundle exists", async () => {
+test("loading a runtime bundle fails if one of its source modules was deleted, even though an older bundle is cached", async () => {
   await load();
   rmSync(inPackage("runtime/backup/run.ts"));
   await expect(load()).rejects.toThrow('Could not resolve "./run"');
 });
 
-test("concurrent first runs agree and leave a valid cache", async () => {
+test("concurrent processes that build the same runtime bundle get identical code and leave a valid cache", async () => {
   for (const { text } of await Promise.all([load(), load(), load()])) expect(text).toBe(programText("backup.mjs"));
   expect(await load()).toMatchObject({ built: false });
 });

@@ -18,7 +18,7 @@ test("drops comment lines, and keeps the shebang and every other #", () => {
   expect(load('#!/bin/sh\n# Why.\n#\n  # Indented.\necho "${#1} # text"\n')).toBe('#!/bin/sh\necho "${#1} # text"\n');
 });
 
-test("inserts values verbatim, once", () => {
+test("loadShellScript substitutes @@NAME@@ placeholders verbatim, and does not expand placeholders inside the values", () => {
   expect(load("@@A@@ @@B_2@@ @@A@@\n", { A: "$& @@B_2@@\n# kept", B_2: 0 })).toBe(
     "$& @@B_2@@\n# kept 0 $& @@B_2@@\n# kept\n",
   );
@@ -28,7 +28,7 @@ test("accepts a BOM and CRLF", () => {
   expect(load("\uFEFF# Why.\r\ntrue\r\n")).toBe("true\n");
 });
 
-test("refuses a missing and an unused value", () => {
+test("loadShellScript throws for a placeholder without a value, and for a value without a placeholder", () => {
   expect(() => load("@@A@@\n")).toThrow("no value was given for @@A@@");
   expect(() => load("# @@A@@\n", { A: 1 })).toThrow("has no placeholder for A");
 });
@@ -45,7 +45,7 @@ test("no script uses `wait -n`, which can miss a child's exit and block forever"
   expect(scripts.filter((file) => /(?<![\w-])wait +-[a-z]*n/.test(code(file)))).toEqual([]);
 });
 
-test("the script files are exactly those that a module loads", () => {
+test("every .sh and .awk file in constructs/ and scripts/ is loaded with loadShellScript, and every loaded file exists", () => {
   const files = filesIn("constructs", "scripts");
   const loaded = files
     .filter((file) => file.endsWith(".ts"))

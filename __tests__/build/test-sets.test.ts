@@ -41,11 +41,11 @@ test("the workflows install every program whose absence skips a test", () => {
   expect(needed.filter((program) => !new RegExp(`\\b${program}\\b`).test(installed))).toEqual([]);
 });
 
-test("no test is retried", () => {
+test("no test file enables automatic retries with jest.retryTimes", () => {
   expect(sources.filter((file) => /\.retryTimes\(/.test(read(file)))).toEqual([]);
 });
 
-describe("with doubles of the programs on PATH", () => {
+describe("the CI test runner, with fake git, npm and docker commands", () => {
   let folder: string;
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-sets-"));
@@ -64,7 +64,7 @@ describe("with doubles of the programs on PATH", () => {
     ["programs", [], 1],
     ["core-programs", ["passed", "pending"], 0],
     ["core-programs", ["passed", "failed"], 1],
-  ])("the set %s with the results %j exits with %i", (set, results: string[], status) => {
+  ])("given the test set %s with the test results %j, exits with %i", (set, results: string[], status) => {
     const count = (result: string) => results.filter((it) => it === result).length;
     const report = {
       numPassedTests: count("passed"),
@@ -85,7 +85,7 @@ describe("with doubles of the programs on PATH", () => {
     ["edits a file and reverts it", "echo b >checkout-a; echo a >checkout-a", 1],
     ["deletes a file", "rm checkout-a", 1],
     ["creates a file", "touch checkout-b", 1],
-  ])("a passing set that %s", (_, change, status) => {
+  ])("fails a passing test set only if it modified the Git checkout, given a set that %s", (_, change, status) => {
     writeFileSync(join(folder, "checkout-a"), "a\n");
     utimesSync(join(folder, "checkout-a"), 0, 0);
     writeDouble(
@@ -113,7 +113,7 @@ describe("with doubles of the programs on PATH", () => {
     },
   );
 
-  test("a leftover lab fails the run, and is not touched", () => {
+  test("fails if lab containers from an earlier run exist, and does not remove them", () => {
     writeDouble("terraform", "exit 0");
     writeDouble(
       "docker",

@@ -46,7 +46,7 @@ const LEAVES: unknown[] = [
   { resolve: () => stringValue },
 ];
 
-test("any tree of literals and tokens resolves to the same value", () => {
+test("fast token resolution returns the same value as cdktf's own for any tree of literals and tokens", () => {
   const { tree } = fc.letrec((tie) => ({
     tree: fc.oneof(
       { maxDepth: 3 },
@@ -74,13 +74,13 @@ test.each([
   ["a value of a string map token", Token.STRING_MAP_TOKEN_VALUE],
   ["a value of a number map token", Token.NUMBER_MAP_TOKEN_VALUE],
   ["a value of any map token", Token.ANY_MAP_TOKEN_VALUE],
-])("%s fails with the same error", (_what, bad) => {
+])("resolving %s throws the same error with fast token resolution as with cdktf's own", (_what, bad) => {
   const input = { block: [{ bad }] };
   expect(resolve(input)).toHaveProperty("error");
   expect(withFastResolution(() => resolve(input))).toEqual(resolve(input));
 });
 
-test("cdktf's own function is restored after a failure", () => {
+test("withFastResolution restores cdktf's Tokenization.resolve even if its callback throws", () => {
   const original = Tokenization.resolve;
   expect(() => withFastResolution(() => Tokenization.resolve(cycle, options))).toThrow();
   expect(Tokenization.resolve).toBe(original);

@@ -58,7 +58,7 @@ async function bootstrap(answers: readonly (number | "cut")[], known: () => bool
   return { ...run, bodies, tokens, calls: call };
 }
 
-test("submits the secret once, and verifies it", async () => {
+test("the script sends the bootstrap secret to Nomad once, and then verifies that it works as a token", async () => {
   const run = await bootstrap([200], () => true);
   expect([run.status, run.output]).toEqual([0, ""]);
   expect(run.bodies.map((body) => JSON.parse(body) as unknown)).toEqual([{ BootstrapSecret: SECRET }]);
@@ -116,7 +116,12 @@ describe("in Terraform", () => {
     expect(text).not.toContain("random_uuid");
   });
 
-  test.each([true, false])("protect = %s sets the secret's prevent_destroy", (protect) => {
-    expect(one(build(protect).resource, "random_bytes", "acl_secret").lifecycle).toEqual({ prevent_destroy: protect });
-  });
+  test.each([true, false])(
+    "the environment setting protect = %s becomes prevent_destroy on the ACL bootstrap secret",
+    (protect) => {
+      expect(one(build(protect).resource, "random_bytes", "acl_secret").lifecycle).toEqual({
+        prevent_destroy: protect,
+      });
+    },
+  );
 });

@@ -32,16 +32,19 @@ async function switched(node: FormerAgentDouble = track(new FormerAgentDouble())
   return node;
 }
 
-test.concurrent("the plan lists foreign jobs and clients, and warns about the RPC port and the downtime", async () => {
-  const plan = (await survey(track(new FormerAgentDouble())))!;
-  expect(plan).toMatchObject({
-    problems: [],
-    agents: [{ node: "server-1", name: "server-1", version: "2.0.5", unit: "nomad.service" }],
-    jobs: [{ id: "default/site", nodes: ["laptop"] }],
-    clients: [{ name: "laptop", address: "100.64.0.14", status: "ready" }],
-  });
-  expect(formatAdoptionPlan(plan).join("\n")).toMatch(/default\/site on laptop[^]*port 4647[^]*Downtime/);
-});
+test.concurrent(
+  "the plan for adopting an existing Nomad cluster lists its jobs and other clients, and warns about the RPC port and downtime",
+  async () => {
+    const plan = (await survey(track(new FormerAgentDouble())))!;
+    expect(plan).toMatchObject({
+      problems: [],
+      agents: [{ node: "server-1", name: "server-1", version: "2.0.5", unit: "nomad.service" }],
+      jobs: [{ id: "default/site", nodes: ["laptop"] }],
+      clients: [{ name: "laptop", address: "100.64.0.14", status: "ready" }],
+    });
+    expect(formatAdoptionPlan(plan).join("\n")).toMatch(/default\/site on laptop[^]*port 4647[^]*Downtime/);
+  },
+);
 
 const refuseWith = (status: number) => (node: FormerAgentDouble) => {
   node.unset("api.agent.self");
@@ -90,13 +93,16 @@ test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
       node.job("site", { Constraints: [{ LTarget: "${node.unique.name}" }] });
     },
   ],
-])("refuses before any change: %s", async (message, arrange) => {
-  const node = track(new FormerAgentDouble());
-  arrange(node);
-  const { status, stderr, log } = await node.run("prepare");
-  expect(stderr).toContain(message);
-  expect([status, log, node.has(KEPT), node.has("var/lib/gvfx-rollout")]).toEqual([1, [], false, false]);
-});
+])(
+  "adopting an unsuitable Nomad agent is refused before anything changes, with an error that contains: %s",
+  async (message, arrange) => {
+    const node = track(new FormerAgentDouble());
+    arrange(node);
+    const { status, stderr, log } = await node.run("prepare");
+    expect(stderr).toContain(message);
+    expect([status, log, node.has(KEPT), node.has("var/lib/gvfx-rollout")]).toEqual([1, [], false, false]);
+  },
+);
 
 test.concurrent("a stopped job of the app does not block the adoption", async () => {
   const node = track(new FormerAgentDouble());
@@ -104,22 +110,28 @@ test.concurrent("a stopped job of the app does not block the adoption", async ()
   expect((await survey(node))?.problems).toEqual([]);
 });
 
-test.concurrent("requests the snapshot again if Raft refuses it at first", async () => {
-  const node = track(new FormerAgentDouble());
-  node.set("snapshot-refused-once");
-  const { status } = await node.run("prepare");
-  expect([status, node.has("var/lib/gvfx-adoption/raft.snap")]).toEqual([0, true]);
-});
-
-test.concurrent("changes nothing without a snapshot", async () => {
-  const node = track(new FormerAgentDouble());
-  node.set("api.operator.snapshot", "cut off");
-  const { status, log } = await node.run("prepare");
-  expect([status, log, node.has("etc/nomad.d/adopted")]).toEqual([1, [], false]);
-});
+test.concurrent(
+  "adoption requests the existing cluster's Raft snapshot again if the first request is refused",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    node.set("snapshot-refused-once");
+    const { status } = await node.run("prepare");
+    expect([status, node.has("var/lib/gvfx-adoption/raft.snap")]).toEqual([0, true]);
+  },
+);
 
 test.concurrent(
-  "backs up the old files, switches without stopping tasks, then lowers the failover heartbeat TTL",
+  "adoption fails and changes nothing if it cannot save a complete Raft snapshot of the existing cluster",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    node.set("api.operator.snapshot", "cut off");
+    const { status, log } = await node.run("prepare");
+    expect([status, log, node.has("etc/nomad.d/adopted")]).toEqual([1, [], false]);
+  },
+);
+
+test.concurrent(
+  "adoption backs up the old agent's files, replaces the agent without stopping tasks, then lowers failover_heartbeat_ttl",
   async () => {
     const node = track(new FormerAgentDouble());
     const prepared = await node.run("prepare");
@@ -146,32 +158,38 @@ test.concurrent(
   },
 );
 
-test.concurrent("carries over a Docker plugin block as Nomad 2.0 reports it", async () => {
-  const node = track(new FormerAgentDouble());
-  const volumes = { enabled: true, selinuxlabel: null };
-  const Config = { auth: null, gc: { image_delay: "3m" }, allow_caps: ["chown", "net_raw"], volumes, tls: null };
-  node.agent({ Plugins: [{ Config, Name: "docker" }] });
-  await node.run("prepare");
-  expect(JSON.parse(node.read("etc/nomad.d/adopted/999-docker.json")).plugin[0].docker[0].config).toEqual([
-    {
-      auth: [{ config: "/etc/nomad.d/registry.json" }],
-      gc: { image_delay: "720h" },
-      allow_caps: ["chown", "net_raw"],
-      volumes: { enabled: true },
-    },
-  ]);
-});
+test.concurrent(
+  "adoption keeps the existing agent's Docker plugin settings when they are reported in Nomad 2.0's format",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    const volumes = { enabled: true, selinuxlabel: null };
+    const Config = { auth: null, gc: { image_delay: "3m" }, allow_caps: ["chown", "net_raw"], volumes, tls: null };
+    node.agent({ Plugins: [{ Config, Name: "docker" }] });
+    await node.run("prepare");
+    expect(JSON.parse(node.read("etc/nomad.d/adopted/999-docker.json")).plugin[0].docker[0].config).toEqual([
+      {
+        auth: [{ config: "/etc/nomad.d/registry.json" }],
+        gc: { image_delay: "720h" },
+        allow_caps: ["chown", "net_raw"],
+        volumes: { enabled: true },
+      },
+    ]);
+  },
+);
 
-test.concurrent("resumes when the others have switched and the former cluster has no leader", async () => {
-  const node = track(new FormerAgentDouble());
-  await node.run("prepare");
-  node.set(`peers.${SERVERS[1]}`, '["100.64.0.12:4647"]');
-  for (const path of ["jobs", "operator.autopilot.health", "operator.snapshot"]) node.unset(`api.${path}`);
-  expect(await survey(node)).toMatchObject({ resumed: true, problems: [] });
-  expect((await switched(node)).read(UNIT)).toContain("-config=/etc/nomad.d/adopted");
-});
+test.concurrent(
+  "an interrupted adoption resumes when other servers already run the new agent and the old cluster has no leader",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    await node.run("prepare");
+    node.set(`peers.${SERVERS[1]}`, '["100.64.0.12:4647"]');
+    for (const path of ["jobs", "operator.autopilot.health", "operator.snapshot"]) node.unset(`api.${path}`);
+    expect(await survey(node)).toMatchObject({ resumed: true, problems: [] });
+    expect((await switched(node)).read(UNIT)).toContain("-config=/etc/nomad.d/adopted");
+  },
+);
 
-describe("a failed switch", () => {
+describe("a failed switch from the existing Nomad agent to the platform's", () => {
   const isRestored = (node: NodeDouble): boolean =>
     node.has(`${KEPT}/restored`) && !node.has("etc/systemd/system/gvfx-adoption.service");
 
@@ -182,7 +200,7 @@ describe("a failed switch", () => {
       `these agents were not healthy: ${SERVERS[2]}`,
       (node) => node.set("during-restart", `cd "$DOUBLE_STATE"; rm api.status.peers healthy.${SERVERS[2]}`),
     ],
-  ])("restores the former agent: %s", async (reason, arrange) => {
+  ])("restores and restarts the previous agent, and reports the reason: %s", async (reason, arrange) => {
     const node = track(new FormerAgentDouble());
     await node.run("prepare");
     arrange(node);
@@ -236,17 +254,26 @@ describe("a failed switch", () => {
 test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
   ["the other servers were not ready", (node) => node.respond("vars", [{ Path: "gvfx-adoption/100-64-0-11" }])],
   ["rejects the merged configuration", (node) => node.set("trial-error", "==> a startup check failed\n")],
-])("stops no agent when %s", async (message, arrange) => {
-  const node = track(new FormerAgentDouble());
-  arrange(node);
-  const { status, stderr, log } = await node.run("start");
-  expect(stderr).toContain(message);
-  expect([status, log.filter((line) => /^(stop|restart)/.test(line)), node.read(UNIT)]).toEqual([1, [], "former unit"]);
-});
+])(
+  "adoption fails before it stops the existing Nomad agent, with an error that contains: %s",
+  async (message, arrange) => {
+    const node = track(new FormerAgentDouble());
+    arrange(node);
+    const { status, stderr, log } = await node.run("start");
+    expect(stderr).toContain(message);
+    expect([status, log.filter((line) => /^(stop|restart)/.test(line)), node.read(UNIT)]).toEqual([
+      1,
+      [],
+      "former unit",
+    ]);
+  },
+);
 
-test.concurrent("the plan shows each replaced setting, and no secret", async () => {
-  const node = track(new FormerAgentDouble());
-  node.configure(`
+test.concurrent(
+  "the adoption plan shows each Nomad setting that will be replaced, and hides secret values",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    node.configure(`
     advertise { http = "100.64.0.11:4646" }
     consul { token = "consul-secret" }
     tls { verify_https_client = true }
@@ -256,42 +283,49 @@ test.concurrent("the plan shows each replaced setting, and no secret", async () 
       host_network "tailnet" { interface = "tailscale0" }
       options { "driver.allowlist" = "exec,docker" }
     }`);
-  const plan = (await survey(node))!;
-  expect(plan.problems).toEqual([]);
-  expect(plan.agents[0].replaced.map(({ path, from, to }) => [path, from, to])).toEqual([
-    ["consul.token", "(hidden)", "(hidden)"],
-    ["tls.verify_https_client", "true", "false"],
-    ["server.start_join", "[a,b]", ""],
-    ["server.encrypt", "(hidden)", ""],
-    ["client.reserved.memory", "4096", "1024"],
-    ["client.host_network.tailnet.interface", "tailscale0", ""],
-  ]);
-  expect(formatAdoptionPlan(plan).join("\n")).toMatch(
-    /reserved.memory = 4096 becomes 1024: .* reserved.memory \(server-1\)/,
-  );
-});
+    const plan = (await survey(node))!;
+    expect(plan.problems).toEqual([]);
+    expect(plan.agents[0].replaced.map(({ path, from, to }) => [path, from, to])).toEqual([
+      ["consul.token", "(hidden)", "(hidden)"],
+      ["tls.verify_https_client", "true", "false"],
+      ["server.start_join", "[a,b]", ""],
+      ["server.encrypt", "(hidden)", ""],
+      ["client.reserved.memory", "4096", "1024"],
+      ["client.host_network.tailnet.interface", "tailscale0", ""],
+    ]);
+    expect(formatAdoptionPlan(plan).join("\n")).toMatch(
+      /reserved.memory = 4096 becomes 1024: .* reserved.memory \(server-1\)/,
+    );
+  },
+);
 
-test.concurrent("refuses an app that already runs as Nomad jobs, and advises keeping its Convex", async () => {
-  const node = track(new FormerAgentDouble());
-  node.job("gvfx-convex");
-  expect((await survey(node))?.problems[0].fix).toMatch(/^Deploy to other machines.* Keep their Convex/);
-});
+test.concurrent(
+  "adoption is refused if the cluster already runs the app's Convex job, with advice to deploy elsewhere and keep that Convex",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    node.job("gvfx-convex");
+    expect((await survey(node))?.problems[0].fix).toMatch(/^Deploy to other machines.* Keep their Convex/);
+  },
+);
 
-test.concurrent.each(["2.0.5", "1.11.3"])("the rollback restores a node that ran %s", async (version) => {
-  const node = track(new FormerAgentDouble());
-  node.agent({}, version);
-  await switched(node);
-  const { status, log } = await node.shell(node.read(`${KEPT}/rollback`));
-  expect(status).toBe(0);
-  expect(log).toContain("start nomad.service");
-  expect(log.filter((line) => line.startsWith("put"))).toHaveLength(2);
-  expect([node.read(UNIT), node.read(`${UNIT}.d/limits.conf`)]).toEqual(["former unit", "former drop-in"]);
-  const ours = ["agent.json", "adopted", "registry.json"].map((name) => `etc/nomad.d/${name}`);
-  expect([...ours, "var/lib/nomad/server/serf.keyring"].filter((path) => node.has(path))).toEqual([]);
-  expect(node.has(`${UNIT}.d/zz-gvfx-version.conf`)).toBe(version !== "2.0.5");
-  // Nomad is the operator's again, even while it is stopped.
-  expect((await node.run("start")).stderr).toContain("that the platform did not install");
-});
+test.concurrent.each(["2.0.5", "1.11.3"])(
+  "the adoption's rollback script restores the original systemd unit and configuration of a node that ran Nomad %s",
+  async (version) => {
+    const node = track(new FormerAgentDouble());
+    node.agent({}, version);
+    await switched(node);
+    const { status, log } = await node.shell(node.read(`${KEPT}/rollback`));
+    expect(status).toBe(0);
+    expect(log).toContain("start nomad.service");
+    expect(log.filter((line) => line.startsWith("put"))).toHaveLength(2);
+    expect([node.read(UNIT), node.read(`${UNIT}.d/limits.conf`)]).toEqual(["former unit", "former drop-in"]);
+    const ours = ["agent.json", "adopted", "registry.json"].map((name) => `etc/nomad.d/${name}`);
+    expect([...ours, "var/lib/nomad/server/serf.keyring"].filter((path) => node.has(path))).toEqual([]);
+    expect(node.has(`${UNIT}.d/zz-gvfx-version.conf`)).toBe(version !== "2.0.5");
+    // Nomad is the operator's again, even while it is stopped.
+    expect((await node.run("start")).stderr).toContain("that the platform did not install");
+  },
+);
 
 describe("an existing Consul agent", () => {
   function colocated(name: string): NodeDouble {
@@ -303,28 +337,37 @@ describe("an existing Consul agent", () => {
     return node;
   }
 
-  test.concurrent("is left alone", async () => {
-    const node = colocated("server-1");
-    const { status, log } = await node.run("start");
-    expect([status, log.filter((line) => line.includes("consul"))]).toEqual([0, []]);
-    expect([node.read("etc/systemd/system/consul.service"), node.has("var/lib/consul")]).toEqual(["theirs", false]);
-  });
+  test.concurrent(
+    "is neither reconfigured nor restarted on a node that is listed in consul.existingAgents",
+    async () => {
+      const node = colocated("server-1");
+      const { status, log } = await node.run("start");
+      expect([status, log.filter((line) => line.includes("consul"))]).toEqual([0, []]);
+      expect([node.read("etc/systemd/system/consul.service"), node.has("var/lib/consul")]).toEqual(["theirs", false]);
+    },
+  );
 
-  test.concurrent("is refused on a node that is not listed", async () => {
+  test.concurrent("makes the deploy fail on a node that is not listed in consul.existingAgents", async () => {
     expect((await colocated("server-2").run("start")).stderr).toContain("a running consul agent (pid 9)");
   });
 
-  test.concurrent("does not exempt a foreign Nomad agent from the ownership check", async () => {
-    const node = colocated("server-1");
-    node.set("processes", "4026 8 nomad agent\n");
-    expect((await node.run("start")).stderr).toContain("a running nomad agent (pid 8)");
-  });
+  test.concurrent(
+    "listed in consul.existingAgents does not stop the deploy from refusing a Nomad agent that the platform did not install",
+    async () => {
+      const node = colocated("server-1");
+      node.set("processes", "4026 8 nomad agent\n");
+      expect((await node.run("start")).stderr).toContain("a running nomad agent (pid 8)");
+    },
+  );
 
-  test.concurrent("must have the node's name", async () => {
-    const node = colocated("server-1");
-    node.formed();
-    node.set("consul-self", '{"Config":{"NodeName":"other"}}');
-    const { status, restarts } = await node.run("turn");
-    expect([status, restarts]).toEqual([1, []]);
-  });
+  test.concurrent(
+    "makes the rollout step fail without any restart if its node name differs from the platform's name for the node",
+    async () => {
+      const node = colocated("server-1");
+      node.formed();
+      node.set("consul-self", '{"Config":{"NodeName":"other"}}');
+      const { status, restarts } = await node.run("turn");
+      expect([status, restarts]).toEqual([1, []]);
+    },
+  );
 });

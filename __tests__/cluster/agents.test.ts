@@ -123,7 +123,7 @@ test("renders the data node's Nomad agent configuration", () => {
   });
 });
 
-test("both app nodes declare the same volumes, so the data plane can leave an unreachable node; the jobs refuse empty ones", () => {
+test("both app nodes declare the same host volumes so that the data jobs can move, and those jobs refuse to start on an empty one", () => {
   const volumes = (node: Parameters<typeof nomadAgentConfig>[1]): unknown =>
     (nomadAgentConfig(env, node, all).client as unknown as Client).host_volume;
   expect(volumes(server2)).toEqual(volumes(server1));
@@ -132,7 +132,7 @@ test("both app nodes declare the same volumes, so the data plane can leave an un
   );
 });
 
-test("the witness only votes: no client, no driver, no Vault file", () => {
+test("the witness node runs only a Nomad server: its configuration has no client, task driver or Vault CA file", () => {
   const config = nomadAgentConfig(env, witness, all);
   expect(config.client).toEqual({ enabled: false });
   expect(config).not.toHaveProperty("plugin");
@@ -140,7 +140,7 @@ test("the witness only votes: no client, no driver, no Vault file", () => {
   expect(config.server).toEqual(nomadAgentConfig(env, server1, all).server);
 });
 
-test("a job may drain as long as the longest call of the app", () => {
+test("the Nomad client's max_kill_timeout is longer than the app's longest request, so that a stopping task can finish it", () => {
   const { max_kill_timeout } = nomadAgentConfig(env, server1, all).client as Client;
   expect(Duration.parse(max_kill_timeout).isLongerThan(LONGEST_CALL)).toBe(true);
 });
@@ -232,7 +232,7 @@ test("systemd units wait for the tailnet address, name their configuration files
 describe("a bundle", () => {
   const files = nodeBundle(env, server1, all, secretsOf(server1));
 
-  test("keeps secrets in files that only root or the agent's user can read", () => {
+  test("of a node's configuration files keeps secrets only in files that other users cannot read", () => {
     for (const file of files) {
       expect([file.path, file.content.includes("SECRET")]).toEqual([file.path, file.sensitive]);
       if (file.sensitive) expect([file.path, file.mode.endsWith("0")]).toEqual([file.path, true]);
@@ -245,13 +245,13 @@ describe("a bundle", () => {
     ]);
   });
 
-  test("is refused when a file's content could be mistaken for the next file", () => {
+  test("of a node's configuration files is rejected if a file contains the @@file line that separates files", () => {
     expect(() => bundleText([{ ...files[0], content: "a\n@@file nomad 0600 root /etc/passwd\n" }])).toThrow(
       /consul\.service .*"@@file"/,
     );
   });
 
-  test("is refused when Terraform would interpolate text that is meant for the node", () => {
+  test("of a node's configuration files is rejected if a file contains a literal that Terraform would interpolate", () => {
     expect(() => bundleText([{ ...files[0], content: "path ${HOME}\n" }])).toThrow(/"\$\{HOME\}/);
   });
 });

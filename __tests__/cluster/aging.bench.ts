@@ -67,7 +67,7 @@ async function measure(label: string) {
   return { kept, snapshot, memory };
 }
 
-test("under the earlier release, Nomad's snapshot grows beyond 50 MB in three days", async () => {
+test("baseline: with an earlier release's jobs and GC settings, Nomad's snapshot grows beyond 50 MB in three simulated days", async () => {
   const earlier = join(nomad.folder, "earlier");
   const render = `git clone -q . "$0" && ln -s "$PWD/node_modules" "$0" && cd "$0" && git checkout -q 67f78c0f && npm run render`;
   execFileSync("sh", ["-c", render, earlier]);

@@ -20,19 +20,22 @@ const newConsulConfig = (bundle: string): string =>
   bundle.replace('"retry_interval": "10s"', '"retry_interval": "11s"');
 
 describe("first start", () => {
-  test.concurrent("starts both agents without waiting for servers that wait for this one", async () => {
-    const node = double();
-    const { status, restarts, output } = await node.run("start");
-    expect([status, restarts]).toEqual([0, ["consul", "gvfx-image-gc", "nomad"]]);
-    expect(output).toContain("server-1: started");
-    expect(node.read("etc/nomad.d/agent.json")).toContain('"bootstrap_expect": 3');
-    expect(node.read("etc/nomad.d/tls/agent-key.pem")).toBe("SECRET-KEY of server-1\n");
-    expect(statSync(join(node.root, "etc/nomad.d/tls/agent-key.pem")).mode & 0o777).toBe(0o600);
-    expect(JSON.parse(node.read("etc/consul.d/agent-gossip.json"))).toEqual({
-      encrypt: "a2V5LWtleS1rZXkta2V5LWtleS1rZXkta2V5LWtleSE=",
-    });
-    expect(node.read("etc/consul.d/agent-ca.pem")).toBe("CONSUL AUTHORITY\n");
-  });
+  test.concurrent(
+    "starts the Consul and Nomad agents without waiting for the other servers, which would deadlock a new cluster",
+    async () => {
+      const node = double();
+      const { status, restarts, output } = await node.run("start");
+      expect([status, restarts]).toEqual([0, ["consul", "gvfx-image-gc", "nomad"]]);
+      expect(output).toContain("server-1: started");
+      expect(node.read("etc/nomad.d/agent.json")).toContain('"bootstrap_expect": 3');
+      expect(node.read("etc/nomad.d/tls/agent-key.pem")).toBe("SECRET-KEY of server-1\n");
+      expect(statSync(join(node.root, "etc/nomad.d/tls/agent-key.pem")).mode & 0o777).toBe(0o600);
+      expect(JSON.parse(node.read("etc/consul.d/agent-gossip.json"))).toEqual({
+        encrypt: "a2V5LWtleS1rZXkta2V5LWtleS1rZXkta2V5LWtleSE=",
+      });
+      expect(node.read("etc/consul.d/agent-ca.pem")).toBe("CONSUL AUTHORITY\n");
+    },
+  );
 
   test.concurrent("creates every volume's folder on both app nodes, because the data plane may move", async () => {
     const [data, other] = [double("server-1"), double("server-2")];
@@ -44,7 +47,7 @@ describe("first start", () => {
     );
   });
 
-  test.concurrent("repeats a failed first start, because no cluster has formed yet", async () => {
+  test.concurrent("restarts Nomad at once with a changed configuration if no cluster has formed yet", async () => {
     const node = double();
     await node.run("start");
     const { status, restarts } = await node.run("start", newConfig);
@@ -68,30 +71,36 @@ describe("first start", () => {
 });
 
 describe("a running server", () => {
-  test.concurrent("defers a change until its rollout step", async () => {
-    const node = await double().settled();
-    const { status, restarts } = await node.run("start", newConfig);
-    expect([status, restarts]).toEqual([0, []]);
-    expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
-  });
+  test.concurrent(
+    "keeps its old configuration during the parallel start step, and leaves the change to the one-at-a-time rollout",
+    async () => {
+      const node = await double().settled();
+      const { status, restarts } = await node.run("start", newConfig);
+      expect([status, restarts]).toEqual([0, []]);
+      expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
+    },
+  );
 
-  test.concurrent("restarts at once with an expired certificate, even if the others have new ones", async () => {
+  test.concurrent("is restarted already in the parallel start step if its TLS certificate has expired", async () => {
     const node = await double().settled();
     node.set(`expired.${node.self.address}`);
     expect(await node.run("start", newCertificate)).toMatchObject({ status: 0, restarts: ["nomad"] });
   });
 
-  test.concurrent("stops the rollout if a replica does not return, but not for one that was down before", async () => {
-    const node = await double().settled();
-    const instance = JSON.stringify({ Service: { Service: "gvfx-api-alloc" } });
-    node.set("instances", `[${instance},${instance}]`);
-    node.set("during-restart", `echo '[${instance}]' >"$DOUBLE_STATE/instances"`);
-    expect(await node.run("turn", newConfig)).toMatchObject({
-      status: 1,
-      stderr: expect.stringContaining("gvfx-api-alloc (1 of 2)"),
-    });
-    expect(await node.run("turn")).toMatchObject({ status: 0, restarts: ["nomad"] });
-  });
+  test.concurrent(
+    "fails its rollout step if a service replica stays down after the restart, but not if the replica was already down",
+    async () => {
+      const node = await double().settled();
+      const instance = JSON.stringify({ Service: { Service: "gvfx-api-alloc" } });
+      node.set("instances", `[${instance},${instance}]`);
+      node.set("during-restart", `echo '[${instance}]' >"$DOUBLE_STATE/instances"`);
+      expect(await node.run("turn", newConfig)).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining("gvfx-api-alloc (1 of 2)"),
+      });
+      expect(await node.run("turn")).toMatchObject({ status: 0, restarts: ["nomad"] });
+    },
+  );
 
   test.concurrent("raises tailscaled's priority without restarting it", async () => {
     const node = await double().settled();
@@ -109,13 +118,16 @@ describe("a running server", () => {
     ["witness", true, "1.200.0", 0],
     ["witness", false, "1.9.0", 0],
     ["server-1", true, "1.9.0", 0],
-  ])("on %s (Vultr: %s), Tailscale version %s is upgraded %i times", async (name, enabled, version, upgrades) => {
-    const node = await double(name).settled();
-    Object.assign(node.cluster, { env: { ...node.cluster.env, vultr: { enabled } } });
-    node.set("package", `tailscale\t${version}\n`);
-    const { status, log } = await node.run("turn");
-    expect([status, log.filter((line) => line.includes("apt-get install")).length]).toEqual([0, upgrades]);
-  });
+  ])(
+    "on the node %s (Vultr enabled: %s) with Tailscale %s installed, runs the Tailscale upgrade %i times",
+    async (name, enabled, version, upgrades) => {
+      const node = await double(name).settled();
+      Object.assign(node.cluster, { env: { ...node.cluster.env, vultr: { enabled } } });
+      node.set("package", `tailscale\t${version}\n`);
+      const { status, log } = await node.run("turn");
+      expect([status, log.filter((line) => line.includes("apt-get install")).length]).toEqual([0, upgrades]);
+    },
+  );
 
   test.concurrent("is left alone when nothing changed", async () => {
     const node = await double().settled();
@@ -128,7 +140,7 @@ describe("a running server", () => {
     ["Nomad's configuration", newConfig, ["nomad"]],
     ["a renewed certificate", newCertificate, ["nomad"]],
     ["Consul's configuration", newConsulConfig, ["consul"]],
-  ])("%s restarts only the agents that read it", async (_, edit, expected) => {
+  ])("restarts only the agent that is affected by a change to %s", async (_, edit, expected) => {
     const node = await double().settled();
     const { status, restarts } = await node.run("turn", edit);
     expect([status, restarts]).toEqual([0, expected]);
@@ -141,17 +153,20 @@ describe("a running server", () => {
     expect((await node.run("turn")).restarts).toEqual(["nomad"]);
   });
 
-  test.concurrent("a run that ended between writing and restarting is completed by the next", async () => {
-    const node = await double().settled();
-    node.set("broken.nomad");
-    expect(await node.run("turn", newConfig)).toMatchObject({ status: 1, restarts: ["nomad"] });
-    node.unset("broken.nomad");
-    node.set("active.nomad");
-    expect(await node.run("turn", newConfig)).toMatchObject({ status: 0, restarts: ["nomad"] });
-  });
+  test.concurrent(
+    "is restarted by the next deploy if the previous one wrote the new configuration but failed to restart it",
+    async () => {
+      const node = await double().settled();
+      node.set("broken.nomad");
+      expect(await node.run("turn", newConfig)).toMatchObject({ status: 1, restarts: ["nomad"] });
+      node.unset("broken.nomad");
+      node.set("active.nomad");
+      expect(await node.run("turn", newConfig)).toMatchObject({ status: 0, restarts: ["nomad"] });
+    },
+  );
 });
 
-describe("a restart is refused while the cluster could not lose this server", () => {
+describe("restarting a Nomad server is refused if it would put the quorum at risk", () => {
   test.concurrent.each([
     [
       "another server is not healthy",
@@ -174,13 +189,16 @@ describe("a restart is refused while the cluster could not lose this server", ()
     expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
   });
 
-  test.concurrent("except for a server that is outside the cluster, which the quorum does not need", async () => {
-    const node = await double().settled();
-    node.unset("peers.100.64.0.11");
-    node.unset("healthy.100.64.0.12");
-    // The next node is not touched until this one is healthy.
-    expect(await node.run("turn", newConfig)).toMatchObject({ restarts: ["nomad"], status: 1 });
-  });
+  test.concurrent(
+    "unless the server is not a Raft peer: then it is restarted even though another server is unhealthy",
+    async () => {
+      const node = await double().settled();
+      node.unset("peers.100.64.0.11");
+      node.unset("healthy.100.64.0.12");
+      // The next node is not touched until this one is healthy.
+      expect(await node.run("turn", newConfig)).toMatchObject({ restarts: ["nomad"], status: 1 });
+    },
+  );
 });
 
 test.concurrent("a rollout step fails when the cluster does not become healthy", async () => {
@@ -211,15 +229,18 @@ test.concurrent("a Consul agent that does not join stops the rollout step before
 });
 
 describe("programs", () => {
-  test.concurrent("another version is downloaded, verified and installed before the agent restarts", async () => {
-    const node = await double().settled();
-    node.set("downloads");
-    node.write("usr/local/bin/nomad", NOMAD_PROGRAM.replace("2.0.5", "2.0.4"), 0o755);
-    const { status, log, restarts } = await node.run("turn", newConfig);
-    expect([status, restarts]).toEqual([0, ["nomad"]]);
-    expect(log[0]).toBe("download https://releases.hashicorp.com/nomad/2.0.5/nomad_2.0.5_linux_amd64.zip");
-    expect(node.read("usr/local/bin/nomad")).toBe(NOMAD_PROGRAM);
-  });
+  test.concurrent(
+    "if the installed Nomad has another version, the configured one is downloaded, verified and installed before the restart",
+    async () => {
+      const node = await double().settled();
+      node.set("downloads");
+      node.write("usr/local/bin/nomad", NOMAD_PROGRAM.replace("2.0.5", "2.0.4"), 0o755);
+      const { status, log, restarts } = await node.run("turn", newConfig);
+      expect([status, restarts]).toEqual([0, ["nomad"]]);
+      expect(log[0]).toBe("download https://releases.hashicorp.com/nomad/2.0.5/nomad_2.0.5_linux_amd64.zip");
+      expect(node.read("usr/local/bin/nomad")).toBe(NOMAD_PROGRAM);
+    },
+  );
 
   test.concurrent("a configuration that Nomad rejects is not written, and the agent keeps running", async () => {
     const node = await double().settled();
@@ -231,25 +252,31 @@ describe("programs", () => {
     expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
   });
 
-  test.concurrent("an archive with another checksum changes nothing and is deleted", async () => {
-    const node = await double().settled();
-    node.set("downloads");
-    node.set("nomad.zip", "#!/bin/sh\necho 'Nomad v2.0.5 with a surprise'\n");
-    node.write("usr/local/bin/nomad", NOMAD_PROGRAM.replace("2.0.5", "2.0.4"), 0o755);
-    const { status, restarts, stderr } = await node.run("turn", newConfig);
-    expect([status, restarts]).toEqual([1, []]);
-    expect(stderr).toMatch(/nomad 2\.0\.5 .*[0-9a-f]{64}.*[0-9a-f]{64}/);
-    expect(node.has("var/cache/gvfx-rollout/nomad_2.0.5.zip")).toBe(false);
-    expect(node.read("usr/local/bin/nomad")).toContain("2.0.4");
-  });
+  test.concurrent(
+    "a downloaded Nomad archive with the wrong checksum is deleted, and the installed binary is kept",
+    async () => {
+      const node = await double().settled();
+      node.set("downloads");
+      node.set("nomad.zip", "#!/bin/sh\necho 'Nomad v2.0.5 with a surprise'\n");
+      node.write("usr/local/bin/nomad", NOMAD_PROGRAM.replace("2.0.5", "2.0.4"), 0o755);
+      const { status, restarts, stderr } = await node.run("turn", newConfig);
+      expect([status, restarts]).toEqual([1, []]);
+      expect(stderr).toMatch(/nomad 2\.0\.5 .*[0-9a-f]{64}.*[0-9a-f]{64}/);
+      expect(node.has("var/cache/gvfx-rollout/nomad_2.0.5.zip")).toBe(false);
+      expect(node.read("usr/local/bin/nomad")).toContain("2.0.4");
+    },
+  );
 
-  test.concurrent("without internet access, the message says where to put the archive", async () => {
-    const node = double();
-    node.write("usr/local/bin/nomad", "", 0o755);
-    expect((await node.run("start")).stderr).toMatch(/\/var\/cache\/gvfx-rollout\/nomad_2\.0\.5\.zip/);
-    node.write("var/cache/gvfx-rollout/nomad_2.0.5.zip", NOMAD_PROGRAM);
-    expect(await node.run("start")).toMatchObject({ status: 0, restarts: ["consul", "gvfx-image-gc", "nomad"] });
-  });
+  test.concurrent(
+    "if the Nomad download fails, the error says where to put the archive, and the next run installs it from there",
+    async () => {
+      const node = double();
+      node.write("usr/local/bin/nomad", "", 0o755);
+      expect((await node.run("start")).stderr).toMatch(/\/var\/cache\/gvfx-rollout\/nomad_2\.0\.5\.zip/);
+      node.write("var/cache/gvfx-rollout/nomad_2.0.5.zip", NOMAD_PROGRAM);
+      expect(await node.run("start")).toMatchObject({ status: 0, restarts: ["consul", "gvfx-image-gc", "nomad"] });
+    },
+  );
 });
 
 describe("Consul's gossip key", () => {
@@ -294,8 +321,11 @@ test.concurrent("no secret is printed, put into a command's arguments, or left w
   expect(APPLY_BODY).not.toMatch(/set -\w*x/);
 });
 
-test.concurrent("the script holds no template that Terraform would evaluate", async () => {
-  expect(() => assertPlain("the script", APPLY_BODY)).not.toThrow();
-  expect(() => assertPlain("the script", "a=${b}")).toThrow("the script");
-  expect(() => assertPlain("the script", "curl -w '%{http_code}'")).toThrow("the script");
-});
+test.concurrent(
+  "the node's apply script contains no interpolation or directive syntax that Terraform would evaluate",
+  async () => {
+    expect(() => assertPlain("the script", APPLY_BODY)).not.toThrow();
+    expect(() => assertPlain("the script", "a=${b}")).toThrow("the script");
+    expect(() => assertPlain("the script", "curl -w '%{http_code}'")).toThrow("the script");
+  },
+);

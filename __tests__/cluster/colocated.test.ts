@@ -20,13 +20,13 @@ const text = Testing.synth(
 );
 const { resource, data } = JSON.parse(text) as Synthesized;
 
-test("has no Vault provider, resource or agent block", () => {
+test("in an environment without Vault, the foundation stack has no Vault provider or resource, and Nomad has no vault block", () => {
   expect(Object.keys(resource).filter((type) => type.startsWith("vault"))).toEqual([]);
   expect(text).not.toContain("hashicorp/vault");
   expect(nomadAgentConfig(env, server1, all)).not.toHaveProperty("vault");
 });
 
-test("an existing Consul agent gets no file and no token, and is not started with Nomad", () => {
+test("a pre-existing Consul agent gets no configuration file or ACL token, and Nomad's systemd unit does not start it", () => {
   const hasConsulFiles = all.map((node) =>
     nodeBundle(mixed, node, all, secretsOf(node)).some(({ unit }) => unit === "consul"),
   );
@@ -38,14 +38,14 @@ test("an existing Consul agent gets no file and no token, and is not started wit
   expect(nomadUnit(mixed, server2)).toMatch(/^Wants=.*consul/m);
 });
 
-test("Consul servers on the nodes need no DNS for Nomad's keys", () => {
+test("Consul servers that run on the Nomad nodes fetch Nomad's JWKS through loopback, without Consul DNS", () => {
   expect(one(resource, "consul_acl_auth_method", "consul-workloads").config_json).toContain("https://127.0.0.1:4646/");
   expect(nomadUnit(env, server1)).not.toContain("/etc/hosts");
   expect(nomadUnit(mixed, server1)).toContain(`127.0.0.1 ${new URL(consulJwksUrl(mixed)).hostname} `);
   expect(nomadUnit(mixed, server2)).not.toContain("/etc/hosts");
 });
 
-test("an adopted client keeps what foreign jobs depend on", () => {
+test("on an adopted Nomad client, the platform does not override the plugins, node class, network interface or driver allowlist", () => {
   const config = nomadAgentConfig(env, server1, all);
   for (const path of ["plugin", "client.node_class", "client.network_interface"])
     expect(config).not.toHaveProperty(path);
@@ -53,7 +53,7 @@ test("an adopted client keeps what foreign jobs depend on", () => {
   expect(config).toHaveProperty("client.meta.gvfx_role", "app");
 });
 
-test("RPC without TLS is accepted only while there are other clients", () => {
+test("an adopted Nomad cluster accepts RPC without TLS only while nomad.adopt.clients lists clients outside the platform", () => {
   expect(nomadAgentConfig(env, server1, all).tls).toMatchObject({
     rpc_upgrade_mode: true,
     verify_server_hostname: false,
@@ -62,14 +62,14 @@ test("RPC without TLS is accepted only while there are other clients", () => {
   expect(nomadAgentConfig(alone, server1, all).tls).toEqual(nomadAgentConfig(existing(), server1, all).tls);
 });
 
-test("no server switches before all three have backed up their files", () => {
+test("during adoption, no server starts the new Nomad agent before all three have backed up their old files", () => {
   for (const { name } of all)
     expect(one(resource, "terraform_data", `nodes_start-${name}`).depends_on).toEqual(
       all.map((node) => expect.stringContaining(`nodes_prepare-${node.name}`)),
     );
 });
 
-test("every plan checks for the app among foreign jobs", () => {
+test("a Terraform postcondition fails the plan if the app's jobs have allocations in another Nomad namespace", () => {
   expect(one(data, "nomad_allocations", "foreign-app")).toMatchObject({
     namespace: "*",
     filter: expect.stringContaining(`Namespace != "gvfx" and JobID matches "${APP_JOB_ID}"`),

@@ -19,10 +19,13 @@ test.each([
   ["comments", '/* server {\n */ // "\nserver /* } */ { # start_join = ["x"]\n start_join = ["a", "b"] }\n'],
   ["JSON", '{"server":{"start_join":["a","b"]}}\n'],
   ["JSON with blocks as lists", '{ "server": [ { "start_join": [ "a", "b" ] } ] }\n'],
-])("a setting is found and removed in %s, and nothing else changes", (_name, file) => {
-  expect(run("list_config", file)).toBe("server.start_join\t[a,b]\n");
-  expect(run("copy_config", file)).toBe(file.replace(/"?start_join"?\s*[=:]\s*\[\s*"a",[^b]*"b",?\s*\]/i, ""));
-});
+])(
+  "server.start_join is found and removed, and nothing else changes, in a Nomad configuration file written with %s",
+  (_name, file) => {
+    expect(run("list_config", file)).toBe("server.start_join\t[a,b]\n");
+    expect(run("copy_config", file)).toBe(file.replace(/"?start_join"?\s*[=:]\s*\[\s*"a",[^b]*"b",?\s*\]/i, ""));
+  },
+);
 
 test.each([
   ['"retry_join": [], "enabled": true', { enabled: true }],
@@ -30,14 +33,17 @@ test.each([
   ['"enabled": true, "retry_max": 0, "start_join": ["a"],\n"retry_interval": ""\n', { enabled: true }],
   ['"retry_max": 3, "retry_interval": "1s"', {}],
   ['"retry_max": 3, "server_join": { "retry_max": 3 }', { server_join: { retry_max: 0 } }],
-])("JSON stays valid without the obsolete keys of %j", (members, server) => {
-  expect(JSON.parse(run("copy_config", `{ "region": "a", "server": { ${members} } }`))).toEqual({
-    region: "a",
-    server,
-  });
-});
+])(
+  "a JSON Nomad configuration stays valid after the obsolete join settings are removed from the server block %j",
+  (members, server) => {
+    expect(JSON.parse(run("copy_config", `{ "region": "a", "server": { ${members} } }`))).toEqual({
+      region: "a",
+      server,
+    });
+  },
+);
 
-test("text that only looks like a setting is left alone", () => {
+test("text in meta blocks, strings and heredocs that resembles a Nomad setting is copied unchanged", () => {
   const file = String.raw`client {
   meta { leave_on_terminate = "true", note = "a \" } # quote", rack = "${"$"}{attr["rack"]}" }
   host_volume "data" { path = <<EOT

@@ -89,7 +89,7 @@ exec sh "${root}/command"`,
     expect(existsSync(received)).toBe(false);
   });
 
-  test("copies from the first node that has the file, without exposing it in arguments or output", () => {
+  test("copies Consul's gossip key from the first node that has it, without exposing it in command arguments or output", () => {
     file("deploy@two", "SECRET-GOSSIP=\n");
     const { status, output, arguments: passed } = run();
     expect([status, output]).toEqual([0, "witness has /etc/consul.d/gossip.key\n"]);
@@ -98,7 +98,7 @@ exec sh "${root}/command"`,
     expect(output + passed).not.toContain("SECRET");
   });
 
-  test("every connection is checked against the pinned keys, and never prompts", () => {
+  test("every SSH connection verifies the pinned host key, and never prompts", () => {
     const { arguments: passed } = run();
     for (const line of passed
       .trim()
@@ -111,7 +111,7 @@ exec sh "${root}/command"`,
     expect(readFileSync(join(root, "known"), "utf8")).toBe("server-1 key-1\nserver-2 key-2\nwitness key-3\n");
   });
 
-  test("reports a machine that does not accept the file within five minutes", () => {
+  test("fails and names the target machine if it stays unreachable over SSH for five minutes", () => {
     rmSync(join(root, "root@three"), { recursive: true });
     const { status, output, arguments: passed } = run();
     expect(status).toBe(1);

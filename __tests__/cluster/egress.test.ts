@@ -111,19 +111,19 @@ describe("exit node failover", () => {
     expect(run(stateFolder).changes.filter((exit) => exit !== "none")).toEqual([WITNESS, OTHER]);
   });
 
-  test("selects none while all are down, which keeps DNS working, and logs that once", () => {
+  test("selects no exit node while all are down, so that DNS keeps working, and logs the outage once", () => {
     const up = "[ $((round / 20)) != 1 ]";
     const { changes, log } = run({ ping: up, curl: `${up} && ${KNOWN}` });
     expect(changes).toEqual([WITNESS, "none", WITNESS]);
     expect(log).toHaveLength(3);
   });
 
-  test("backs off from exit nodes that are reachable but unusable", () => {
+  test("retries with backoff when the exit nodes are reachable but their public IP addresses are not the configured ones", () => {
     const { changes } = run({ curl: UNKNOWN });
     expect([changes.filter((exit) => exit === WITNESS).length, changes.at(-1)]).toEqual([6, "none"]);
   });
 
-  test("keeps its exit node through a DNS outage that is not the exit node's", () => {
+  test("returns to the same exit node instead of failing over if DNS also fails without an exit node", () => {
     expect(run({ dns: "false", curl: "return 6" }).changes).toEqual([WITNESS, "none", WITNESS]);
   });
 });

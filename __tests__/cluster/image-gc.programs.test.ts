@@ -48,7 +48,7 @@ function prune() {
   return [status, readFileSync(removed, "utf8")];
 }
 
-test("keeps the images of a failover, a rollback and other programs, and removes the rest", () => {
+test("removes old Docker images, but keeps those needed for a failover or a rollback and those that other programs use", () => {
   expect(prune()).toEqual([0, "api@failed\napi@old\n"]);
 });
 

@@ -58,17 +58,23 @@ describeUnless(missing(), "the merged configuration", () => {
       '{"server":{"enabled":true,"server_join":{"start_join":["100.90.0.1"]},"retry_join":["a"]}}',
       "nomad.json",
     ],
-  ])("starts with %s", async (_name, config, file) => {
-    expect(await prepare(config, file)).toEqual({ status: 0, stderr: "", dataWritten: false });
-  });
+  ])(
+    "of an existing Nomad agent and the platform starts in the real Nomad, given an existing file with %s",
+    async (_name, config, file) => {
+      expect(await prepare(config, file)).toEqual({ status: 0, stderr: "", dataWritten: false });
+    },
+  );
 
   test.each([
     ["raft_multiplier cannot be 11", "server { raft_multiplier = 11 }", undefined],
     ["server_join and retry_max cannot both be defined", "", "server { retry_max = 3 }"],
-  ])("is refused although it passes validation: %s", async (message, config, copied) => {
-    expect(await prepare(config, "nomad.hcl", copied)).toMatchObject({
-      status: 1,
-      stderr: expect.stringContaining(message),
-    });
-  });
+  ])(
+    "is rejected by a trial start of the real Nomad, although nomad config validate accepts it: %s",
+    async (message, config, copied) => {
+      expect(await prepare(config, "nomad.hcl", copied)).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining(message),
+      });
+    },
+  );
 });

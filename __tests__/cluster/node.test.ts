@@ -17,7 +17,7 @@ test("the cluster has three voters, two app nodes and the witness, each with its
   ]);
 });
 
-test("Vultr's values fill in those that the environment omits", () => {
+test("if the environment omits the witness's address and SSH host key, those of the machine created at Vultr are used", () => {
   const witness = clusterNodes(environment(), { address: "${made.address}", hostKey: WITNESS_KEY })[2];
   expect(witness).toMatchObject({ address: "${made.address}", ssh: { host: "${made.address}", hostKey: WITNESS_KEY } });
 });

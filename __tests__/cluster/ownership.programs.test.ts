@@ -28,10 +28,13 @@ test.each([
   ["nomad", "./nomad agent -dev"],
   ["nomad", "/opt/bin/nomad_1.9 agent -config /srv/nomad"],
   ["consul", "consul agent -server -encrypt=SECRET"],
-])("refuses a hand-started %s: %s", async (program, command) => {
-  node.set("processes", `4026 812 ${command}\n`);
-  await expectRefusal(`a running ${program} agent (pid 812)`);
-});
+])(
+  "the deploy refuses to change a node that runs a manually started %s agent with the command line: %s",
+  async (program, command) => {
+    node.set("processes", `4026 812 ${command}\n`);
+    await expectRefusal(`a running ${program} agent (pid 812)`);
+  },
+);
 
 test.each([
   "etc/systemd/system/nomad.service",
@@ -41,34 +44,37 @@ test.each([
   "var/lib/nomad/client/state.db",
   "var/lib/consul/raft",
   "opt/nomad/data/server/raft",
-])("refuses a node with a stopped foreign installation, detected by %s", async (path) => {
-  node.write(path, "theirs");
-  await expectRefusal(path);
-});
+])(
+  "the deploy refuses to change a node with a stopped Nomad or Consul that it did not install, detected by the file %s",
+  async (path) => {
+    node.write(path, "theirs");
+    await expectRefusal(path);
+  },
+);
 
-test("refuses a packaged unit", async () => {
+test("the deploy refuses to change a node whose nomad.service unit was installed by an OS package", async () => {
   node.set("unit.nomad.service", "/usr/lib/systemd/system/nomad.service\n");
   await expectRefusal("/usr/lib/systemd/system/nomad.service");
 });
 
-test("refuses when processes cannot be listed", async () => {
+test("the deploy refuses to change a node if it cannot list the processes to look for existing agents", async () => {
   node.unset("processes");
   await expectRefusal("procps");
 });
 
-test("refuses an agent that was started by hand in place of ours", async () => {
+test("the deploy refuses to change its own node if a manually started Nomad agent runs instead of the systemd service", async () => {
   await node.settled();
   node.unset("active.nomad");
   node.set("processes", "4026 812 nomad agent -dev\n");
   await expectRefusal("pid 812");
 });
 
-test("ignores CLI calls, and agents in containers with their own network", async () => {
+test("the check for existing agents ignores nomad CLI processes, and agents in containers with their own network namespace", async () => {
   node.set("processes", "4026 5 nomad status\n4026 6 grep nomad agent\n4099 7 consul agent -dev\n");
   expect((await node.run("start")).status).toBe(0);
 });
 
-test("marks the node before its first change, so an interrupted deploy resumes", async () => {
+test("the deploy writes an ownership marker file before its first change, so that it can be rerun after a failure", async () => {
   node.set("broken.consul");
   expect((await node.run("start")).status).toBe(1);
   expect(node.has(`${STATE}/owner`)).toBe(true);
@@ -79,10 +85,13 @@ test("marks the node before its first change, so an interrupted deploy resumes",
 test.each([
   ["finished", ["owner"]],
   ["interrupted", ["owner", "nomad", "consul"]],
-])("upgrades and marks a node after an earlier release's %s deploy", async (_, absent) => {
-  await node.settled();
-  for (const name of absent) node.delete(`${STATE}/${name}`);
-  node.set("processes", "4026 7 /usr/local/bin/nomad agent -config=/etc/nomad.d/agent.json\n");
-  expect((await node.run("turn")).status).toBe(0);
-  expect(node.has(`${STATE}/owner`)).toBe(true);
-});
+])(
+  "a node without an ownership marker, left by an earlier release's %s deploy, is upgraded and gets the marker",
+  async (_, absent) => {
+    await node.settled();
+    for (const name of absent) node.delete(`${STATE}/${name}`);
+    node.set("processes", "4026 7 /usr/local/bin/nomad agent -config=/etc/nomad.d/agent.json\n");
+    expect((await node.run("turn")).status).toBe(0);
+    expect(node.has(`${STATE}/owner`)).toBe(true);
+  },
+);

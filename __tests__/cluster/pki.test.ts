@@ -43,7 +43,7 @@ test("a node's certificate lists every name that clients use for it", () => {
   }
 });
 
-test("the witness cannot pass as a client, and its address may still be unknown", () => {
+test("the witness's certificate omits the Nomad client name, and accepts an IP address that is known only at apply time", () => {
   const names = certificateNames({ ...example.witness, address: "${made.address}" }, "global", "staging.consul");
   expect(names.dns).not.toContain("client.global.nomad");
   expect(names.dns).toContain("http.nomad.service.staging.consul");
@@ -90,7 +90,7 @@ describe("while the CA and the gossip key are rotated", () => {
     one(pki(example, true, rotation).resource, "tls_locally_signed_cert", "pki_server-1-certificate")
       .ca_private_key_pem;
 
-  test("existing resources keep their names, and the next generation has its own", () => {
+  test("existing Terraform resources keep their names, and the new CA and gossip key are added as separate resources", () => {
     const types = ["tls_private_key", "tls_self_signed_cert", "random_bytes"] as const;
     const before = pki(example).resource;
     const during = pki(example, true, two(1)).resource;
@@ -105,7 +105,7 @@ describe("while the CA and the gossip key are rotated", () => {
     expect(signedBy(two(2))).toEqual(keyOf("pki_ca-key-2_"));
   });
 
-  test("every node accepts both CAs and both keys; a deploy verifies the servers with the CA that preceded it", () => {
+  test("nodes accept both CAs and both gossip keys, and the deploy trusts the new CA only once it signs the certificates", () => {
     const seen = [1, 2].map((used) => {
       let made: ClusterPki | undefined;
       synthesize(

@@ -1,7 +1,7 @@
 /** The whole guardian with its production intervals, for seven simulated days. */
 import { HOUR, SECOND, Simulation } from "../guardian/simulation/support/simulation";
 
-test("a quiet week with a deploy each day sends no page and no reminder, and misses no heartbeat", async () => {
+test("in a simulated week with a daily deploy and no incident, the guardian sends no alert or reminder and misses no heartbeat", async () => {
   const sim = await new Simulation().start();
   for (let day = 0; day < 7; day++) {
     await sim.advance(24 * HOUR);

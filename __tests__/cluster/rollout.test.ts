@@ -58,7 +58,7 @@ test("all nodes start in parallel, then running nodes are updated one at a time"
   });
 });
 
-test("the quorum dependency is the last node's rollout step, also with the data on server-2", () => {
+test("resources that depend on the cluster's quorum wait for the last node's rollout step, also when server-2 is the data node", () => {
   const { env, all } = cluster(
     existing((input) => {
       input.dataPlane.node = "server-2";
@@ -102,7 +102,7 @@ test("a node without a host key is refused: any server that answered would get t
   expect(() => sshConnection(node, { scriptPath: "./x" })).toThrow(/server-1 .*100\.64\.0\.11/);
 });
 
-test("the folder for the keys is made private before they are sent", () => {
+test("each rollout step creates a private folder on the node before it uploads the configuration and keys into it", () => {
   for (const step of Object.values(steps)) {
     const [folder, delivery, apply] = step.provisioner;
     expect(folder["remote-exec"].inline).toEqual(["#!/bin/sh\numask 077; rm -rf .gvfx-rollout; mkdir .gvfx-rollout"]);
@@ -112,7 +112,7 @@ test("the folder for the keys is made private before they are sent", () => {
   }
 });
 
-test("the state holds only hashes, never a bundle", () => {
+test("the rollout steps' triggers put only hashes into the Terraform state, never a node's configuration files or keys", () => {
   for (const step of Object.values(steps)) {
     expect(step.triggers_replace).toEqual({
       bundle: expect.stringMatching(/^\$\{nonsensitive\(sha256\(local\.nodes_bundle-[\w-]+\)\)\}$/),
@@ -123,7 +123,7 @@ test("the state holds only hashes, never a bundle", () => {
   }
 });
 
-test("no secret appears in a run's output: Terraform hides the output of a command that contains one", () => {
+test("the rollout's commands and triggers contain no secret, which would make Terraform suppress their output", () => {
   const printed = Object.entries(locals).filter(([name]) => !name.startsWith("nodes_bundle-"));
   expect(printed).toHaveLength(4);
   for (const [, text] of printed) expect(text).not.toContain("SECRET");
@@ -131,11 +131,11 @@ test("no secret appears in a run's output: Terraform hides the output of a comma
     expect(JSON.stringify([step.provisioner[0], step.provisioner[2], step.triggers_replace])).not.toContain("SECRET");
 });
 
-test("the output is deterministic", () => {
+test("synthesizing the node rollout twice gives identical Terraform JSON", () => {
   expect(rollout(example).text).toBe(rollout(cluster()).text);
 });
 
-test("the address and key of a witness created at Vultr are passed everywhere as expressions", () => {
+test("the address of a witness created at Vultr reaches the other nodes' settings and files as a Terraform expression", () => {
   const env = environment();
   const all = clusterNodes(env, {
     address: Token.asString(ref("terraform_data.address.output")),
@@ -151,7 +151,7 @@ test("the address and key of a witness created at Vultr are passed everywhere as
   );
 });
 
-test("a replaced node with the same name and address gets its bundle again, and no other node does", () => {
+test("a changed SSH host key, as on a replaced machine, reruns the rollout steps of that node only", () => {
   const before = cluster();
   const all = before.all.map((node) =>
     node.name === "server-2" ? { ...node, ssh: { ...node.ssh, hostKey: "ssh-ed25519 AAAAnew" } } : node,

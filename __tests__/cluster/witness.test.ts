@@ -25,7 +25,7 @@ test("the public firewall admits Tailscale over IPv4 and IPv6, and no TCP", () =
   expect(instance.firewall_group_id).toMatch(/^\$\{vultr_firewall_group\.witness_firewall_\w+\.id\}$/);
 });
 
-test("a postcondition detects firewall rules that others add", () => {
+test("a Terraform postcondition fails if the witness's Vultr firewall group has rules that were added outside Terraform", () => {
   const admitted = one(made.data, "vultr_firewall_group", "witness_admitted");
   expect(admitted.filter).toEqual([
     { name: "id", values: [expect.stringMatching(/^\$\{vultr_firewall_group\.witness_firewall_\w+\.id\}$/)] },
@@ -36,7 +36,7 @@ test("a postcondition detects firewall rules that others add", () => {
   });
 });
 
-test("the machine matches the environment, and is not recreated for a new auth key", () => {
+test("the witness's Vultr instance has the configured plan and region, and is not recreated when its user data changes", () => {
   expect(instance).toMatchObject({
     plan: "vc2-1c-2gb",
     region: "fra",
@@ -91,7 +91,7 @@ describe("first boot", () => {
   const contents = [...userData.matchAll(/^ {4}content: (.*)$/gm)].map(([, json]) => JSON.parse(json) as string);
   const script = contents.find((text) => text.startsWith("#!/bin/sh"))!;
 
-  test("every value is one line of JSON, so none breaks out of its place in the YAML", () => {
+  test("every value in the cloud-init file is single-line JSON, so that none can break the YAML structure", () => {
     for (const line of userData.split("\n").filter((l) => l && !l.startsWith("#")))
       expect(line).toMatch(/^ {0,4}(- )?([\w-]+:( .+)?|\[.*\])$/);
     for (const [, value] of userData.matchAll(/: (".*"|\[.*\]|true|false)$/gm)) {
@@ -106,7 +106,7 @@ describe("first boot", () => {
     expect(script).not.toContain("tskey-auth-secret");
   });
 
-  test("closes the public interface before joining, and installs exact versions with checksums", () => {
+  test("blocks incoming public traffic before joining the tailnet, and installs pinned versions of Tailscale, Nomad and Consul", () => {
     const at = (text: string): number => {
       expect(script).toContain(text);
       return script.indexOf(text);
@@ -123,7 +123,7 @@ describe("first boot", () => {
     at(`program_ready consul '${consul.version}' '${consul.url}' '${consul.sha256}'\nprogram_place consul`);
   });
 
-  test("no rule opens a TCP port", () => {
+  test("the ufw firewall allows only the Tailscale interface and Tailscale's UDP port, and no public TCP port", () => {
     expect(script.match(/^ufw allow .*$/gm)).toEqual(["ufw allow in on tailscale0", "ufw allow 41641/udp"]);
   });
 
@@ -142,7 +142,7 @@ describe("first boot", () => {
     );
   });
 
-  test("a non-root user may become root, which delivering a bundle requires", () => {
+  test("a non-root SSH user gets passwordless sudo, which the deploy needs to install the node's configuration", () => {
     expect(userData).not.toContain("NOPASSWD");
     expect(cloudInit({ ...boot, user: "deploy" })).toContain(
       '  - name: "deploy"\n    lock_passwd: true\n    shell: /bin/bash\n    ssh_authorized_keys: ["ssh-ed25519 AAAA operator"]\n    sudo: "ALL=(ALL) NOPASSWD:ALL"\n',

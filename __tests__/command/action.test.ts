@@ -38,7 +38,7 @@ test("prints the result as text, or with --json as JSON without progress message
   expect([JSON.parse(written), errorOutput]).toEqual([{ environment: "production", names: ["a"] }, ""]);
 });
 
-test("the exit code is the handler's own, 1 for a refusal, or 2 for an error", async () => {
+test("a command exits with the code that its handler returns, with 1 if it throws a UserError, or with 2 for any other error", async () => {
   const failing = (error: Error) => (): never => {
     throw error;
   };
@@ -48,7 +48,7 @@ test("the exit code is the handler's own, 1 for a refusal, or 2 for an error", a
   expect(await run(failing(new Error("no route")), [], {}, { onError: 1 })).toMatchObject({ status: 1 });
 });
 
-test("an interrupt is acknowledged immediately, and its outcome is reported", async () => {
+test("on SIGINT, a command prints a notice at once, then reports the state that it left, and exits with 130", async () => {
   const interrupt = { notice: () => "stops at the next safe point", result: "nothing was changed" };
   const seen = await run(
     async ({ signal }) => {
@@ -78,7 +78,7 @@ test("errors exit with 2, except in commands that exited with 1 in earlier relea
   );
 });
 
-test("a command fails if Node exits before it finishes, and only then", async () => {
+test("a command exits 1 with a message if Node's event loop empties before the command has finished, and not otherwise", async () => {
   const said: string[] = [];
   void runToCompletion(new Promise(() => undefined), (text) => void said.push(text));
   process.emit("beforeExit", 0);

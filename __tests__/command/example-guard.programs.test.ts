@@ -71,7 +71,7 @@ const namesBelow = (command: Command): string[] => [
   ...command.commands.flatMap(namesBelow),
 ];
 
-test("every command refuses the example before it connects or starts a program", () => {
+test("with the unedited example environment, every command fails before it opens a connection or starts a program", () => {
   const lines = namesBelow(createProgram(() => environment))
     .filter((name) => !NOT_RUN.includes(name))
     .map((name) => `${name} ${ARGUMENTS[name] ?? ""}`.trim());

@@ -10,6 +10,9 @@ test.each([
   ],
   [{ restarted: [], secondsUntilHealthy: 3 }, { secondsUntilWell: 3 }],
   [{ what: "a", fix: "b" }, {}],
-])("the JSON of %j also has the released keys %j", (result, released) => {
-  expect(JSON.parse(formatJson({ results: [result] }))).toEqual({ results: [{ ...result, ...released }] });
-});
+])(
+  "the --json output for the result %j also contains the old key names %j, for backward compatibility",
+  (result, released) => {
+    expect(JSON.parse(formatJson({ results: [result] }))).toEqual({ results: [{ ...result, ...released }] });
+  },
+);

@@ -21,16 +21,19 @@ test.each([
   ["run gvfx rollback", "release roll-back"],
   ["run gvfx -- release --source app rollback", "release roll-back"],
   ["run gvfx release roll back", "release roll-back"],
-])("npm %s is refused, and the fix suggests: %s", async (line, meant) => {
-  const { status, stderr } = await checkout.run(`npm ${line}`);
-  expect([status, /^Fix: .*? -- (.*)/m.exec(stderr)?.[1] ?? stderr]).toEqual([1, meant]);
-});
+])(
+  "the mistyped command line npm %s exits 1, and the error suggests the corrected arguments: %s",
+  async (line, meant) => {
+    const { status, stderr } = await checkout.run(`npm ${line}`);
+    expect([status, /^Fix: .*? -- (.*)/m.exec(stderr)?.[1] ?? stderr]).toEqual([1, meant]);
+  },
+);
 
 test.each([
   "npm run -s gvfx -- data move --dry-run",
   "npm run gvfx status --silent",
   "npm_config_yes=true npm run gvfx deploy",
   "npm exec --yes -- gvfx deploy --alone",
-])("%s reaches its command", async (line) =>
+])("the valid command line %s is not rejected as mistyped, and starts the gvfx command", async (line) =>
   expect((await checkout.run(line)).stderr).toContain('"none" is not an environment'),
 );

@@ -10,7 +10,7 @@ function written(isTTY: boolean): {
   return { text: () => out, progress, later: (ms) => void (now += ms) };
 }
 
-test("in a log: one line when a step starts, at most one every five seconds, and one when it ends", () => {
+test("without a TTY, progress is printed when a step starts, at most every five seconds while it runs, and when it ends", () => {
   const { text, progress, later } = written(false);
   const step = progress.step("checking", 1_000);
   for (let i = 0; i < 10; i++) {
@@ -28,7 +28,7 @@ test("in a log: one line when a step starts, at most one every five seconds, and
   );
 });
 
-test("on a terminal: one live line for all steps, within its width, redrawn at most ten times a second", () => {
+test("on a TTY, all running steps share one progress line that fits the width and is redrawn at most ten times a second", () => {
   const { text, progress, later } = written(true);
   const [one, two] = [progress.step("hashing", 100), progress.step("a long name ".repeat(10))];
   const before = text().length;

@@ -21,6 +21,9 @@ walk(
 /** The name of an option's value is help text; whether it takes one is the interface. */
 const withoutPlaceholder = (flags: string): string => flags.replace(/<[\w|]+>/, "<>");
 
-test.each(Object.entries(released))("gvfx %s keeps its released arguments and options", (path, before) => {
-  expect(offered.get(path)?.map(withoutPlaceholder)).toEqual(expect.arrayContaining(before.map(withoutPlaceholder)));
-});
+test.each(Object.entries(released))(
+  "gvfx %s still accepts every argument and option that it had in an earlier release",
+  (path, before) => {
+    expect(offered.get(path)?.map(withoutPlaceholder)).toEqual(expect.arrayContaining(before.map(withoutPlaceholder)));
+  },
+);

@@ -24,15 +24,18 @@ const walk = (command: Command): void => {
 };
 walk(createProgram(() => environment));
 
-test.each(names.filter((name) => !OF_REAL_MACHINES.includes(name)))("gvfx %s has a transcript", (name) => {
-  expect(existsSync(transcriptOf(name))).toBe(true);
-});
+test.each(names.filter((name) => !OF_REAL_MACHINES.includes(name)))(
+  "gvfx %s has a golden transcript file of its output",
+  (name) => {
+    expect(existsSync(transcriptOf(name))).toBe(true);
+  },
+);
 
-test("every exempt name is an existing command", () => {
+test("every command that is exempt from having a golden transcript still exists in the CLI", () => {
   expect(names).toEqual(expect.arrayContaining([...OF_REAL_MACHINES]));
 });
 
-test("every scene belongs to an existing test", () => {
+test("the title of every scenario in the golden transcript files appears in a test file", () => {
   const root = join(__dirname, "..");
   const tests = readdirSync(root, { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".test.ts"))

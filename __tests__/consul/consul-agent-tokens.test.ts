@@ -10,38 +10,44 @@ const { resource, data } = synthesize(production);
 const NODES = ["server-1", "server-2", "witness"];
 const policy = (name: string) => readPolicy(named(resource, "consul_acl_policy", name).rules as string);
 
-test.each(NODES)("%s has three tokens, each with one policy, and each secret is read back", (node) => {
-  for (const holder of ["agent", "dns", "nomad"]) {
-    const [id, token] = Object.entries(resource.consul_acl_token).find(([key]) =>
-      key.startsWith(`agents_${node}-${holder}-token`),
-    )!;
-    expect(token.policies).toEqual([expect.stringContaining(`agents_${node}-${holder}-policy`)]);
-    named(data, "consul_acl_token_secret_id", `\${consul_acl_token.${id}.accessor_id}`, "accessor_id");
-  }
-});
+test.each(NODES)(
+  "the node %s has Consul tokens for its agent, DNS and Nomad, each with one policy and a data source for its secret ID",
+  (node) => {
+    for (const holder of ["agent", "dns", "nomad"]) {
+      const [id, token] = Object.entries(resource.consul_acl_token).find(([key]) =>
+        key.startsWith(`agents_${node}-${holder}-token`),
+      )!;
+      expect(token.policies).toEqual([expect.stringContaining(`agents_${node}-${holder}-policy`)]);
+      named(data, "consul_acl_token_secret_id", `\${consul_acl_token.${id}.accessor_id}`, "accessor_id");
+    }
+  },
+);
 
 test.each(NODES)("the Consul agent of %s writes its own node only", (node) => {
   expect(labelled(policy(`${node}-agent`), "node", "policy")).toEqual({ [node]: "write" });
   expect(labelled(policy(`${node}-agent`), "service_prefix", "policy")).toEqual({ "": "read" });
 });
 
-test.each(NODES)("DNS on %s reads nodes and services, and nothing more", (node) => {
+test.each(NODES)("the Consul DNS token of the node %s may read nodes and services, and nothing else", (node) => {
   expect(rights({ dns: policiesOf(resource)[`${node}-dns`] })).toEqual([
     { holder: "dns", type: "node_prefix", label: "", access: "read" },
     { holder: "dns", type: "service_prefix", label: "", access: "read" },
   ]);
 });
 
-test.each(NODES)("the Nomad agent of %s queries only its own Consul agent, and reads the app nodes", (node) => {
-  expect(labelled(policy(`${node}-nomad`), "agent", "policy")).toEqual({ [node]: "read" });
-  expect(labelled(policy(`${node}-nomad`), "node", "policy")).toEqual({
-    [node]: "read",
-    "server-1": "read",
-    "server-2": "read",
-  });
-});
+test.each(NODES)(
+  "the Consul token of the Nomad agent on %s may read only its own Consul agent, its own node and the app nodes",
+  (node) => {
+    expect(labelled(policy(`${node}-nomad`), "agent", "policy")).toEqual({ [node]: "read" });
+    expect(labelled(policy(`${node}-nomad`), "node", "policy")).toEqual({
+      [node]: "read",
+      "server-1": "read",
+      "server-2": "read",
+    });
+  },
+);
 
-test("the witness registers a server and no allocation's service", () => {
+test("the witness's Nomad agent may register only the nomad server service in Consul, and no job's service", () => {
   const rights = Object.entries(labelled(policy("witness-nomad"), "service", "policy"));
   expect(rights.filter(([, access]) => access !== "read")).toEqual([["nomad", "write"]]);
   expect(Object.keys(labelled(policy("server-1-nomad"), "service", "policy"))).toEqual(
@@ -83,7 +89,7 @@ describe("legacy's lease token", () => {
     };
   };
 
-  test("exists until legacy is retired", () => {
+  test("the Consul token for the legacy worker's lease is created only until the legacy deployment is retired", () => {
     expect(lease(false).secretId).toBeDefined();
     expect(Object.keys(lease(false).json.resource!)).toEqual(["consul_acl_policy", "consul_acl_token"]);
     expect(lease(true)).toMatchObject({ secretId: undefined });

@@ -27,7 +27,7 @@ const everyPolicy = {
 describe("login", () => {
   const login = named(resource, "consul_acl_auth_method", "nomad-workloads");
 
-  test("fetches keys through the DNS name of the healthy servers, trusts Nomad's CA, and is not destroyed", () => {
+  test("the Consul auth method fetches Nomad's JWKS through Consul DNS, trusts Nomad's CA, and has prevent_destroy set", () => {
     expect(login).toMatchObject({
       type: "jwt",
       token_locality: "local",
@@ -53,35 +53,41 @@ describe("login", () => {
 });
 
 describe("jobs", () => {
-  test.each(KEYS)("%s has one policy, one role and one rule that binds it for tasks and services alike", (key) => {
-    const name = `nomad-gvfx-${JOBS[key]}`;
-    expect(named(resource, "consul_acl_role", name).policies).toHaveLength(1);
-    const bindings = all(resource, "consul_acl_binding_rule").filter((rule) =>
-      (rule.selector as string).includes(`"${JOBS[key]}"`),
-    );
-    expect(bindings).toHaveLength(1);
-    expect(bindings[0]).toMatchObject({
-      bind_type: "role",
-      selector: `value.nomad_namespace == "gvfx" and value.nomad_job_id == "${JOBS[key]}"`,
-      bind_name: expect.stringMatching(new RegExp(`consul_acl_role\\.consul-workloads_${JOBS[key]}_role_`)),
-    });
-  });
+  test.each(KEYS)(
+    "the job %s has one Consul policy, one role, and one binding rule that covers both its tasks and its services",
+    (key) => {
+      const name = `nomad-gvfx-${JOBS[key]}`;
+      expect(named(resource, "consul_acl_role", name).policies).toHaveLength(1);
+      const bindings = all(resource, "consul_acl_binding_rule").filter((rule) =>
+        (rule.selector as string).includes(`"${JOBS[key]}"`),
+      );
+      expect(bindings).toHaveLength(1);
+      expect(bindings[0]).toMatchObject({
+        bind_type: "role",
+        selector: `value.nomad_namespace == "gvfx" and value.nomad_job_id == "${JOBS[key]}"`,
+        bind_name: expect.stringMatching(new RegExp(`consul_acl_role\\.consul-workloads_${JOBS[key]}_role_`)),
+      });
+    },
+  );
 
-  test("no rule binds any other job, and no two bind the same role", () => {
+  test("each job that uses Consul has exactly one binding rule, with its own role, and no other job has one", () => {
     const bindings = all(resource, "consul_acl_binding_rule");
     expect(bindings).toHaveLength(KEYS.length);
     expect(new Set(bindings.map((rule) => rule.bind_name)).size).toBe(KEYS.length);
   });
 
-  test.each(KEYS)("%s may register exactly the services that it registers", (key) => {
-    const registered = job(key)
-      .TaskGroups[0].Services.map((service) => service.Name)
-      .sort();
-    expect([...servicesOf(JOBS[key])].sort()).toEqual(registered);
-    expect(Object.keys(labelled(policy(`nomad-gvfx-${JOBS[key]}`), "service", "policy")).sort()).toEqual(registered);
-  });
+  test.each(KEYS)(
+    "the Consul policy of the job %s allows registering exactly the services that the job declares",
+    (key) => {
+      const registered = job(key)
+        .TaskGroups[0].Services.map((service) => service.Name)
+        .sort();
+      expect([...servicesOf(JOBS[key])].sort()).toEqual(registered);
+      expect(Object.keys(labelled(policy(`nomad-gvfx-${JOBS[key]}`), "service", "policy")).sort()).toEqual(registered);
+    },
+  );
 
-  test.each(KEYS)("the templates of %s read only keys that its policy grants", (key) => {
+  test.each(KEYS)("the templates of the job %s read only Consul keys that the job's policy grants", (key) => {
     const read = [...JSON.stringify(job(key)).matchAll(/\{\{[^}]*\bkey(?:OrDefault)? \\+"([^"\\]+)\\+"/g)].map(
       ([, path]) => path,
     );
@@ -105,7 +111,7 @@ describe("jobs", () => {
   });
 
   test.each(PLATFORM_SERVICES)(
-    "service %s is registered by one job, and deregistered by the app nodes' Nomad agents",
+    "the Consul service %s is writable only by one job's policy and by the app nodes' Nomad agents",
     (service) => {
       expect(writers(policiesOf(resource), "service", service)).toEqual([
         expect.stringMatching(/^nomad-gvfx-/),
@@ -119,16 +125,16 @@ describe("jobs", () => {
 describe("lease", () => {
   const HOLDERS = ["gvfx-legacy-lease", "nomad-gvfx-gvfx-worker"];
 
-  test("is written by the worker and by the one legacy token, and by no other policy anywhere", () => {
+  test("only the Nomad worker's and the legacy worker's policies may write the worker lease key or create sessions", () => {
     expect(writers(everyPolicy, "key", paths.workerLease)).toEqual(HOLDERS);
     for (const node of NODES) expect(writers(everyPolicy, "session", node)).toEqual(HOLDERS);
   });
 
-  test("holders cannot write the worker-owner key", () => {
+  test("the policies that may hold the worker lease cannot write the worker-owner key, which decides who may take the lease", () => {
     expect(writers(everyPolicy, "key", paths.workerOwner)).toEqual(["cutover-operator", "guardian-that-acts"]);
   });
 
-  test("is writable only by the worker once legacy is retired", () => {
+  test("only the Nomad worker's policy may write the worker lease key once the legacy deployment is retired", () => {
     const retired = synthesize({ ...production, legacy: { ...production.legacy, retired: true } });
     expect(writers(policiesOf(retired.resource), "key", paths.workerLease)).toEqual(["nomad-gvfx-gvfx-worker"]);
     expect(JSON.stringify(retired)).not.toContain("legacy-lease");
@@ -139,11 +145,14 @@ describe("lease", () => {
     ["the folder", 'key_prefix "gvfx/" {\n  policy = "write"\n}\n'],
     ["everything", 'key_prefix "" {\n  policy = "write"\n}\n'],
     ["a part of the name", 'key_prefix "gvfx/worker-l" {\n  policy = "write"\n}\n'],
-  ])("check detects a policy that grants write access through %s", (_, planted) => {
-    expect(writers({ ...everyPolicy, planted }, "key", paths.workerLease)).toContain("planted");
-  });
+  ])(
+    "the test's search for writers of the worker lease key detects a policy that grants write access through %s",
+    (_, planted) => {
+      expect(writers({ ...everyPolicy, planted }, "key", paths.workerLease)).toContain("planted");
+    },
+  );
 
-  test("the check rejects permissions to create tokens, destroy any session or change operator settings", () => {
+  test("the test's policy analysis throws on rules that allow creating tokens, destroying any session or changing operator settings", () => {
     expect(() => rights({ planted: 'acl = "write"\n' })).toThrow();
     expect(() => rights({ planted: 'session_prefix "" {\n  policy = "write"\n}\n' })).toThrow(
       /a rule of kind session_prefix/,
@@ -155,7 +164,7 @@ describe("lease", () => {
 });
 
 describe("switches", () => {
-  test("are read by the gateway and written by the cutover operator; a guardian that may act also writes the traffic switch", () => {
+  test("the gateway reads the traffic and sections keys, the cutover operator writes them, and a guardian in act mode writes traffic", () => {
     expect(labelled(policy("nomad-gvfx-gvfx-gateway"), "key", "policy")).toEqual({
       [paths.traffic]: "read",
       [paths.sections]: "read",
@@ -165,7 +174,7 @@ describe("switches", () => {
     expect(writers(everyPolicy, "key", paths.sections)).toEqual(["cutover-operator"]);
   });
 
-  test("an advisory guardian writes only the trading halt", () => {
+  test("in advise mode, the guardian's Consul policy may write only the trading halt key", () => {
     expect(production.cutover.guardianMode).toBe("advise");
     expect(labelled(policy("nomad-gvfx-gvfx-guardian"), "key", "policy")).toEqual({
       [paths.workerOwner]: "read",
@@ -177,12 +186,12 @@ describe("switches", () => {
     });
   });
 
-  test("no guardian may write evidence", () => {
+  test("only the cutover operator, and no guardian in either mode, may write the Consul keys with the cutover's recorded evidence", () => {
     expect(writers(everyPolicy, "key", `${paths.evidence}/watch`)).toEqual(["cutover-operator"]);
   });
 });
 
-test("another environment has its own login, roles, keys and folder", () => {
+test("staging has its own Consul auth method, policies, roles and KV prefix, and cannot write production's worker lease", () => {
   const other = synthesize(staging).resource;
   expect(all(other, "consul_acl_auth_method").map((method) => method.name)).toEqual(["nomad-workloads-gvfx-staging"]);
   expect(writers(policiesOf(other), "key", paths.workerLease)).toEqual([]);

@@ -23,13 +23,13 @@ const rightsOf = (rules: Parameters<typeof consulPolicyText>[0]) =>
   rights({ it: consulPolicyText(rules) }).map(({ type, label, access }) => ({ type, label, access }));
 const sorted = (list: readonly object[]) => list.map((item) => JSON.stringify(item)).sort();
 
-test("the worker may hold the lease on every node that it can run on, register its service, and nothing else", () => {
+test("the worker's Consul policy grants only what it needs to hold the lease on each app node and to register its service", () => {
   const services = servicesOf(JOBS.worker).map((label) => ({ type: "service", label, access: "write" }));
   expect(sorted(rightsOf(jobRules("gvfx", JOBS.worker, { leaseNodes: NODES, guardianMode: "act" })))).toEqual(
     sorted([...services, ...lease]),
   );
 });
 
-test("the legacy worker may hold the lease, and nothing else", () => {
+test("the legacy worker's Consul policy grants only what it needs to hold the worker lease", () => {
   expect(sorted(rightsOf(legacyLeaseRules("gvfx", NODES)))).toEqual(sorted(lease));
 });

@@ -39,7 +39,7 @@ describe("markets", () => {
 });
 
 describe("secrets", () => {
-  test("every key that the contract marks secret is in the catalog, except the forbidden one", () => {
+  test("every app variable marked as secret is in the secrets catalog, except NEXT_PUBLIC_API_TOKEN, which must never be set", () => {
     const marked = new Set(ENV_CONTRACT.filter((e) => e.secret).map((e) => e.key));
     marked.delete("NEXT_PUBLIC_API_TOKEN");
     expect([...marked].filter((key) => !SECRETS.some((s) => s.field === key))).toEqual([]);
@@ -60,7 +60,7 @@ describe("secrets", () => {
     expect(new Set(SECRETS.map((s) => s.field)).size).toBe(SECRETS.length);
   });
 
-  test("the paths that must exist are those that rendered jobs read", () => {
+  test("the Vault paths that are required to exist are exactly those that the rendered jobs' templates read", () => {
     const read = new Set(
       JOB_KEYS.flatMap((key) =>
         [
@@ -73,7 +73,7 @@ describe("secrets", () => {
     expect([...read].sort()).toEqual(pathsThatMustExist());
   });
 
-  test("a job is refused another job's secret", () => {
+  test("secretFor throws if a job asks for an unknown secret, or for one that it is not allowed to read", () => {
     expect(() => secretFor(JOBS.worker, "API_TOKEN")).toThrow(/gvfx-worker .*API_TOKEN.*app\/api-token/);
     expect(() => secretFor(JOBS.api, "NOPE")).toThrow(/ NOPE:/);
     expect(secretPathsFor(JOBS.gateway)).toEqual([]);
@@ -87,7 +87,7 @@ describe("secrets", () => {
     "REGISTRY_PASSWORD",
     "BACKUP_KEY",
     "ALERT_TOKEN",
-  ])("%s is catalogued", (field) => {
+  ])("the secret %s appears exactly once in the secrets catalog", (field) => {
     expect(SECRETS.filter((s) => s.field === field)).toHaveLength(1);
   });
 });
@@ -96,7 +96,7 @@ describe("images.lock.json", () => {
   const lock = Object.fromEntries(IMAGE_ROLES.map((role) => [role, { digest: null, source: null }]));
   const digest = `sha256:${"a1".repeat(32)}`;
 
-  test("an image without a digest cannot be pulled", () => {
+  test("an image without a pinned digest is referenced by a placeholder digest, so that it cannot be pulled", () => {
     expect(imageReference("repo", parseImageLock(lock).backend)).toBe(`repo@${UNPINNED_DIGEST}`);
     expect(imageReference("repo", { digest, source: null })).toBe(`repo@${digest}`);
   });
@@ -114,7 +114,7 @@ describe("images.lock.json", () => {
   });
 });
 
-test("job ids are unique and named after the platform", () => {
+test("Nomad job ids are unique and start with gvfx-", () => {
   const ids = JOB_KEYS.map((key) => JOBS[key]);
   expect(new Set(ids).size).toBe(ids.length);
   for (const id of ids) expect(id).toMatch(/^gvfx-[a-z-]+$/);

@@ -52,13 +52,13 @@ test("Convex's worst-case memory use fits every memory limit from the minimum up
   expect(LIMITS.filter((mib) => !(worstCase(settingsAt(mib)) <= mib * MIB))).toEqual([]);
 });
 
-test("Convex's default part size or isolate count does not fit 3 GiB", () => {
+test("with Convex's default upload part size or default V8 isolate count, its worst-case memory use would exceed 3 GiB", () => {
   const defaults = { STORAGE_MAX_INTERMEDIATE_PART_SIZE: 200 * MIB, MAX_ISOLATE_WORKERS: 300 };
   for (const [name, value] of Object.entries(defaults))
     expect(worstCase({ ...settingsAt(3_072), [name]: value })).toBeGreaterThan(3_072 * MIB);
 });
 
-test("a higher limit never yields fewer isolates", () => {
+test("a higher memory limit never gives Convex fewer V8 isolate workers", () => {
   const isolates = (mib: number) => settingsAt(mib).MAX_ISOLATE_WORKERS;
   expect(LIMITS.filter((mib) => isolates(mib) < isolates(mib - 1))).toEqual([]);
 });
@@ -68,19 +68,22 @@ test.each([
   [1_536, [2, 1, 1], 52],
   [3_072, [6, 4, 2], 157],
   [6_144, [14, 9, 4], 314],
-])("%i MiB allows %j concurrent queries, mutations and actions, and a %i GB export to S3", (mib, slots, gigabytes) => {
-  const settings = settingsAt(mib);
-  const kinds = ["QUERIES", "MUTATIONS", "V8_ACTIONS"];
-  expect(kinds.map((kind) => settings[`APPLICATION_MAX_CONCURRENT_${kind}`])).toEqual(slots);
-  expect(settings.MAX_ISOLATE_WORKERS).toBe(slots.reduce((sum, count) => sum + count));
-  // Convex starts with parts of 5 MiB, and doubles them up to the setting.
-  const parts = Array.from({ length: 10_000 }, (_, i) =>
-    Math.min(5 * MIB * 2 ** i, settings.STORAGE_MAX_INTERMEDIATE_PART_SIZE),
-  );
-  expect(Math.floor(parts.reduce((sum, bytes) => sum + bytes) / 1e9)).toBe(gigabytes);
-});
+])(
+  "a memory limit of %i MiB gives Convex %j concurrent queries, mutations and actions, and allows a %i GB export to S3",
+  (mib, slots, gigabytes) => {
+    const settings = settingsAt(mib);
+    const kinds = ["QUERIES", "MUTATIONS", "V8_ACTIONS"];
+    expect(kinds.map((kind) => settings[`APPLICATION_MAX_CONCURRENT_${kind}`])).toEqual(slots);
+    expect(settings.MAX_ISOLATE_WORKERS).toBe(slots.reduce((sum, count) => sum + count));
+    // Convex starts with parts of 5 MiB, and doubles them up to the setting.
+    const parts = Array.from({ length: 10_000 }, (_, i) =>
+      Math.min(5 * MIB * 2 ** i, settings.STORAGE_MAX_INTERMEDIATE_PART_SIZE),
+    );
+    expect(Math.floor(parts.reduce((sum, bytes) => sum + bytes) / 1e9)).toBe(gigabytes);
+  },
+);
 
-test("a call waits longer than by default for a slot and an isolate, because there are fewer", () => {
+test("Convex's queue timeouts for function slots and V8 isolates are raised, because it is given fewer of both than by default", () => {
   expect(settingsAt(3_072)).toMatchObject({
     APPLICATION_FUNCTION_RUNNER_SEMAPHORE_TIMEOUT: 10_000,
     ISOLATE_QUEUE_IDLE_TIMEOUT_MS: 5_000,
@@ -88,7 +91,7 @@ test("a call waits longer than by default for a slot and an isolate, because the
   });
 });
 
-test("the job's settings follow its hard limit, and its beacon is off", () => {
+test("the Convex job's tuning variables are derived from its hard memory limit, and its telemetry beacon is disabled", () => {
   for (const env of [withMemory("4GiB"), withMemory("384MiB", "4GiB")])
     expect(convexJob(env, UNPINNED_IMAGES).group.tasks[0].env).toMatchObject({
       ...convexSettings(Size.gibibytes(4)),
@@ -96,7 +99,7 @@ test("the job's settings follow its hard limit, and its beacon is off", () => {
     });
 });
 
-test("doctor warns about a limit below the minimum, and names the field to raise", async () => {
+test("gvfx doctor warns if Convex's memory limit is below the minimum, and names the environment field to raise", async () => {
   const check = (env: Environment) => convexMemoryCheck(env).run({} as DoctorContext);
   const warning = (field: string) => ({ verdict: "pass", warning: true, fix: expect.stringContaining(`${field} to`) });
   expect(await check(withMemory("1535MiB"))).toMatchObject(warning("resources.convex.memory"));

@@ -8,7 +8,7 @@ const value = (text: string) => ({ from: "value", value: text }) as const;
 const secret = { from: "secret" } as const;
 const worker: EnvSpec = { CONVEX_URL: value("http://gvfx-convex.service.consul:3210"), TIMESCALE_URL: secret };
 
-test("a minimal environment honours the contract", () => {
+test("validateEnv accepts a worker that has only its required environment variables", () => {
   expect(validateEnv("worker", worker)).toEqual([]);
 });
 
@@ -34,11 +34,14 @@ test.each<[string, EnvSpec, string]>([
     { ...worker, RL_ONLINE_LEARNING_ROLLOUT_MODE: value("blue") },
     "RL_ONLINE_LEARNING_ROLLOUT_MODE .* shadow, canary, full",
   ],
-])("refuses %s", (_name, env, expected) => {
-  expect(validateEnv("worker", env)).toEqual([expect.stringMatching(`^${expected}`)]);
-});
+])(
+  "validateEnv reports one error, which names the variable, for a worker environment with %s",
+  (_name, env, expected) => {
+    expect(validateEnv("worker", env)).toEqual([expect.stringMatching(`^${expected}`)]);
+  },
+);
 
-test("the forbidden key is refused even as a secret", () => {
+test("validateEnv rejects NEXT_PUBLIC_API_TOKEN for the frontend, even when it is supplied as a secret", () => {
   expect(validateEnv("frontend", { NEXT_PUBLIC_API_TOKEN: secret })).toEqual([
     expect.stringMatching("^NEXT_PUBLIC_API_TOKEN"),
   ]);
@@ -55,7 +58,7 @@ const WRONG: Readonly<Record<EnvKind, string[]>> = {
 };
 
 test.each(ENV_CONTRACT.filter((e) => !e.secret).map((e) => [e.key, e] as const))(
-  "%s refuses values of the wrong type",
+  "validateEnv rejects values of the wrong type for the variable %s",
   (_key, entry) => {
     for (const wrong of WRONG[entry.kind]) {
       const errors = validateEnv(entry.services[0], { ...worker, [entry.key]: value(wrong) });
@@ -75,20 +78,20 @@ test.each([
   ]);
 });
 
-test("each range belongs to a distinct key of the contract", () => {
+test("every variable with a range of allowed values is a known app variable, and has only one range", () => {
   const all = ENV_RANGES.flatMap(({ keys }) => keys);
   expect(all.filter((key) => !ENV_CONTRACT.some((entry) => entry.key === key))).toEqual([]);
   expect(new Set(all).size).toBe(all.length);
 });
 
-test("every default of the contract has its key's type", () => {
+test("the default value of every app environment variable is valid for that variable's type", () => {
   for (const entry of ENV_CONTRACT.filter((e) => e.default !== null && e.default !== "" && !e.secret)) {
     const errors = validateEnv(entry.services[0], { [entry.key]: value(entry.default!) });
     expect(errors.filter((error) => error.startsWith(`${entry.key} `))).toEqual([]);
   }
 });
 
-test("worker-only keys are the worker's schedulers and its market data socket", () => {
+test("WORKER_ONLY_KEYS includes the scheduler and market data WebSocket variables, and only variables that the worker reads", () => {
   expect(WORKER_ONLY_KEYS.has("BINGX_WS_ENABLED")).toBe(true);
   expect(WORKER_ONLY_KEYS.has("TRADINGVIEW_SYNC_INTERVAL_MIN")).toBe(true);
   for (const key of ["BINANCE_WS_ENABLED", "BINANCE_MARKET_DATA_ENABLED", "BINANCE_BACKFILL_ENABLED"])
@@ -96,14 +99,14 @@ test("worker-only keys are the worker's schedulers and its market data socket", 
   for (const key of WORKER_ONLY_KEYS) expect(entriesFor("worker").some((e) => e.key === key)).toBe(true);
 });
 
-test("an inherited object property is not a key of the contract", () => {
+test("validateEnv rejects toString, constructor and __proto__ as unknown variables", () => {
   for (const key of ["toString", "constructor", "__proto__"])
     expect(validateEnv("api", Object.fromEntries([[key, value("1")]]))).toContainEqual(
       expect.stringMatching(`^${key} .* api`),
     );
 });
 
-test("property: any key outside the contract is refused for every service", () => {
+test("property: validateEnv rejects any unknown environment variable for every service", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(...APP_SERVICES),

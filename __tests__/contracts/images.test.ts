@@ -15,17 +15,20 @@ test.each([
   expect(imageReference(repository, { digest, source })).toBe(`${expected}@${digest}`);
 });
 
-test.each(["silo", "minio"])("the object store starts in an image whose server is %s", (name) => {
-  const PATH = mkdtempSync(join(tmpdir(), "gvfx-image-"));
-  try {
-    writeFileSync(join(PATH, name), `#!/bin/sh\necho ${name} "$1"`, { mode: 0o755 });
-    expect(String(execFileSync("/bin/sh", ["-c", `exec ${OBJECT_SERVER} server`], { env: { PATH } }))).toBe(
-      `${name} server\n`,
-    );
-  } finally {
-    rmSync(PATH, { recursive: true });
-  }
-});
+test.each(["silo", "minio"])(
+  "the object store's start command works in an image whose server binary is named %s",
+  (name) => {
+    const PATH = mkdtempSync(join(tmpdir(), "gvfx-image-"));
+    try {
+      writeFileSync(join(PATH, name), `#!/bin/sh\necho ${name} "$1"`, { mode: 0o755 });
+      expect(String(execFileSync("/bin/sh", ["-c", `exec ${OBJECT_SERVER} server`], { env: { PATH } }))).toBe(
+        `${name} server\n`,
+      );
+    } finally {
+      rmSync(PATH, { recursive: true });
+    }
+  },
+);
 
 test.each(["amd64", "arm64"])(
   "the nodes' image platform follows the architecture of the Nomad download: %s",

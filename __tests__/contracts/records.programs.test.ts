@@ -58,7 +58,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 
-test("a service added as the manual shows yields a job that passes every guardrail, with a pinned image", () => {
+test("a service added as CONTRIBUTING.md shows yields a Nomad job that passes every policy check and has a pinned image", () => {
   const gvfx = (...args: string[]) =>
     execFileSync(process.execPath, ["scripts/gvfx.mjs", ...args], { cwd: copy, encoding: "utf8" });
   expect(gvfx("preview", "--all")).toMatch(/ 18 guardrails passed [^]*gvfx-blackbox +1 /);
@@ -70,7 +70,7 @@ test("a service added as the manual shows yields a job that passes every guardra
   expect(job.TaskGroups[0].Tasks[0].Config.image).toMatch(/^prom\/blackbox-exporter@sha256:/);
 });
 
-test("a pair added as the manual shows reaches the app's variables, and the lab's exchange lists it", () => {
+test("a trading pair added as the docs show appears in BINGX_MARKET_DATA_PAIRS, and the lab's fake exchange lists it", () => {
   writeFileSync(
     join(copy, "pairs.ts"),
     `import { catalogEnv } from "./contracts/markets";
@@ -86,19 +86,22 @@ test("a pair added as the manual shows reaches the app's variables, and the lab'
 test.each([
   ["WEBHOOK_SIGNING_KEY", "app/api", ["gvfx-api"]],
   ["SESSION_KEY", "app/api-frontend", ["gvfx-api", "gvfx-frontend"]],
-])("the secret %s is delivered to its readers, and granted only to them and the operator", (key, path, readers) => {
-  execFileSync(process.execPath, ["scripts/synth.cjs"], { cwd: copy, env: { CDKTF_OUTDIR: "out" } });
-  const resources = (stack: string, type: string): Record<string, string>[] =>
-    Object.values(JSON.parse(readFileSync(join(copy, "out/stacks", stack, "cdk.tf.json"), "utf8")).resource[type]);
-  const jobs = resources("app", "nomad_job").filter(({ jobspec }) => jobspec.includes(`${key}={{`));
-  expect(jobs.map(({ jobspec }) => JSON.parse(jobspec).ID)).toEqual(readers);
-  const policies = resources("foundation", "nomad_acl_policy").filter(({ rules_hcl }) =>
-    rules_hcl.includes(`"secrets/${path}"`),
-  );
-  expect(policies.map(({ name }) => name)).toEqual(["gvfx-operator", ...readers.map((job) => `gvfx-secrets-${job}`)]);
-});
+])(
+  "the newly declared secret %s is delivered to the jobs that use it, and only they and the operator may read it",
+  (key, path, readers) => {
+    execFileSync(process.execPath, ["scripts/synth.cjs"], { cwd: copy, env: { CDKTF_OUTDIR: "out" } });
+    const resources = (stack: string, type: string): Record<string, string>[] =>
+      Object.values(JSON.parse(readFileSync(join(copy, "out/stacks", stack, "cdk.tf.json"), "utf8")).resource[type]);
+    const jobs = resources("app", "nomad_job").filter(({ jobspec }) => jobspec.includes(`${key}={{`));
+    expect(jobs.map(({ jobspec }) => JSON.parse(jobspec).ID)).toEqual(readers);
+    const policies = resources("foundation", "nomad_acl_policy").filter(({ rules_hcl }) =>
+      rules_hcl.includes(`"secrets/${path}"`),
+    );
+    expect(policies.map(({ name }) => name)).toEqual(["gvfx-operator", ...readers.map((job) => `gvfx-secrets-${job}`)]);
+  },
+);
 
-test("npm run contracts compares and imports a file, and keeps the catalog's comments", () => {
+test("npm run contracts checks or imports a JSON list of the app's variables, and keeps the comments in env-catalog.ts", () => {
   const catalog = () => readFileSync(join(copy, CATALOG), "utf8");
   const contracts = (records: readonly object[], ...args: string[]) => {
     writeFileSync(join(copy, "app.json"), `\uFEFF${JSON.stringify(records)}\r\n`, "utf16le");
@@ -118,7 +121,7 @@ test("npm run contracts compares and imports a file, and keeps the catalog's com
   writeFileSync(join(copy, CATALOG), edited);
 });
 
-test("a new feed causes type errors only in the lab worker's feeds.ts", () => {
+test("a market data feed added as CONTRIBUTING.md shows causes type errors only in lab/doubles/backend/feeds.ts", () => {
   const compiler = resolve(dirname(require.resolve("typescript/package.json")), "bin", "tsc");
   const { stdout } = spawnSync(process.execPath, [compiler, "--noEmit", "-p", "lab/doubles"], {
     cwd: copy,

@@ -13,13 +13,16 @@ const listed = [...table].map(
   ([, file, names]) => [file, [...names.matchAll(/`(\w+)`/g)].map(([, name]) => name)] as const,
 );
 
-test("the manual lists every function that main.ts imports as public", () => {
+test("the upgrade guide's public API table lists every function that main.ts imports", () => {
   const imported = [...readFileSync("main.ts", "utf8").matchAll(/^import \{ (\w+) \}/gm)].map(([, name]) => name);
   expect(imported.length).toBeGreaterThan(0);
   expect(listed.flatMap(([, names]) => names)).toEqual(expect.arrayContaining(imported));
 });
 
-test.each([...listed, ...Object.entries(released)])("%s still has every released export", (file, names) => {
-  const exported = load(`../../${file}.ts`) as Record<string, unknown>;
-  expect(names.filter((name) => exported[name] === undefined)).toEqual([]);
-});
+test.each([...listed, ...Object.entries(released)])(
+  "the module %s still exports every name that earlier releases exported or the public API table lists",
+  (file, names) => {
+    const exported = load(`../../${file}.ts`) as Record<string, unknown>;
+    expect(names.filter((name) => exported[name] === undefined)).toEqual([]);
+  },
+);

@@ -1,7 +1,7 @@
 import fc from "../support/properties";
 import { FIRST_GENERATIONS, nextOf, parseRotation, stepOf, type Generations } from "../../contracts/rotation";
 
-test("a rotation takes three deploys, and ends with only the next generation", () => {
+test("a key rotation takes three deploys (accept the new key, use it, retire the old one), and leaves only the new key", () => {
   let generations: Generations = { accepted: [1], used: 1 };
   const seen = [];
   do {
@@ -16,7 +16,7 @@ test("a rotation takes three deploys, and ends with only the next generation", (
   ]);
 });
 
-test("a node never uses a generation that a node one deploy behind rejects", () => {
+test("at every step of a key rotation, nodes that are one deploy apart accept the key that the other one uses", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000 }), fc.integer({ min: 1, max: 10 }), (first, steps) => {
       let before: Generations = { accepted: [first], used: first };
@@ -30,7 +30,7 @@ test("a node never uses a generation that a node one deploy behind rejects", () 
   );
 });
 
-test("the rotation file survives a round trip", () => {
+test("parseRotation returns the same key rotation state that was serialized to JSON", () => {
   expect(parseRotation(JSON.stringify(FIRST_GENERATIONS), "x.json")).toEqual(FIRST_GENERATIONS);
 });
 
@@ -48,7 +48,7 @@ test.each([
     /authority\.accepted/,
   ],
   ["a member too many", JSON.stringify({ ...FIRST_GENERATIONS, vault: 1 }), /vault/],
-])("%s is refused with all its errors", (_what, text, message) => {
+])("parseRotation rejects a key rotation state file with %s, and names the invalid part", (_what, text, message) => {
   expect(() => parseRotation(text, "x.json")).toThrow(message);
 });
 

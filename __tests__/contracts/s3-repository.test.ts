@@ -34,11 +34,15 @@ test.each([
   ["s3:backups.storage.googleapis.com/one", "s3:storage.googleapis.com/backups/one"],
   ["s3:backups.fra1.digitaloceanspaces.com/one", "s3:fra1.digitaloceanspaces.com/backups/one"],
   [`s3:backups.${ACCOUNT}.r2.cloudflarestorage.com/one`, `s3:${ACCOUNT}.r2.cloudflarestorage.com/backups/one`],
-])("%s, which restic would misread, is refused with the address %s", (text, corrected) => {
-  expect(() => parseS3Repository(text)).toThrow(corrected);
-  expect(parseS3Repository(corrected).endpoint).toMatch(/^https:/);
-});
+])(
+  "the repository address %s, which restic would misread, is rejected with an error that suggests %s",
+  (text, corrected) => {
+    expect(() => parseS3Repository(text)).toThrow(corrected);
+    expect(parseS3Repository(corrected).endpoint).toMatch(/^https:/);
+  },
+);
 
-test.each(["ab", "-abc", "abc_", "a..b", "10.0.0.1", "a".repeat(64)])("the bucket %s is refused", (bucket) =>
-  expect(() => parseS3Repository(`s3:s3.example.com/${bucket}`)).toThrow("restic refuses"),
+test.each(["ab", "-abc", "abc_", "a..b", "10.0.0.1", "a".repeat(64)])(
+  "a repository address with the invalid S3 bucket name %s is rejected",
+  (bucket) => expect(() => parseS3Repository(`s3:s3.example.com/${bucket}`)).toThrow("restic refuses"),
 );

@@ -7,6 +7,6 @@ test.each([
   ["NOMAD", "nomad"],
   ["kubernetes", undefined],
   ["x", undefined],
-])("the suggestion for %s is %s", (name, suggestion) => {
+])("for the unknown field name %s, findSimilarName suggests %s", (name, suggestion) => {
   expect(findSimilarName(name, ["app", "dataPlane", "nodes", "nomad", "replicas", "resources"])).toBe(suggestion);
 });

@@ -22,7 +22,7 @@ test("property: a duration survives formatting and parsing", () => {
   );
 });
 
-test("sizes are binary", () => {
+test("sizes are parsed and formatted in binary units (MiB, GiB), and the decimal unit GB is rejected", () => {
   expect(Size.parse("2GiB").mib).toBe(2048);
   expect(Size.parse("1GiB").toString()).toBe("1GiB");
   expect(Size.mebibytes(1536).toString()).toBe("1536MiB");

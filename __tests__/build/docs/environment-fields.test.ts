@@ -3,10 +3,13 @@ import { appSchema } from "../../../environments/schema/app";
 import { buildEnvironmentFieldRows } from "../../../scripts/build/docs/reference-environment";
 import { readSchemaComments } from "../../../scripts/build/docs/schema-comments";
 
-test.each(["jobs", "secrets"] as const)("every field of app.%s has a row with a description", (record) => {
-  const described = buildEnvironmentFieldRows(readSchemaComments(process.cwd()))
-    .filter(({ description }) => description !== "")
-    .map(({ path }) => path);
-  const fields = Object.keys(appSchema.shape[record].unwrap().valueType.shape);
-  expect(described).toEqual(expect.arrayContaining(fields.map((field) => `app.${record}.NAME.${field}`)));
-});
+test.each(["jobs", "secrets"] as const)(
+  "every field of app.%s has a row with a description in the generated environment reference",
+  (record) => {
+    const described = buildEnvironmentFieldRows(readSchemaComments(process.cwd()))
+      .filter(({ description }) => description !== "")
+      .map(({ path }) => path);
+    const fields = Object.keys(appSchema.shape[record].unwrap().valueType.shape);
+    expect(described).toEqual(expect.arrayContaining(fields.map((field) => `app.${record}.NAME.${field}`)));
+  },
+);

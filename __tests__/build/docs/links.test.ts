@@ -52,7 +52,7 @@ test("every page is linked from another one", () => {
   expect(pages.filter((page) => page.startsWith("docs/") && !known(page))).toEqual([]);
 });
 
-test("messages refer only to existing pages and headings", () => {
+test("every documentation page and heading that the source code refers to exists", () => {
   const sources = files.filter((file) =>
     /^(scripts|constructs|runtime|contracts|environments)\/.*\.(ts|mjs|sh)$/.test(file),
   );

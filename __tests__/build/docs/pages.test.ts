@@ -29,7 +29,7 @@ test("generated pages are up to date, and a stale one is reported", async () => 
   expectTranscript("docs", ["--check"], { written: "", errorOutput: errorLines.join("\n"), status });
 });
 
-test("each address that docs/reference/foundation.md names is in the synthesized stack", () => {
+test("each Terraform resource address in docs/reference/foundation.md exists in the synthesized foundation stack", () => {
   const all = new Set(listStackAddresses(foundation));
   const named = [...read("docs/reference/foundation.md").matchAll(/`((?:data\.)?[a-z_]+\.[\w-]+)`/g)].map(
     ([, address]) => address,
@@ -38,7 +38,7 @@ test("each address that docs/reference/foundation.md names is in the synthesized
   expect(named.filter((address) => !all.has(address))).toEqual([]);
 });
 
-test("each row of the foundation table has a resource address, and each address has a row", () => {
+test("each row of the docs' foundation component table matches a Terraform resource, and each resource has a row", () => {
   const all = listStackAddresses(foundation);
   for (const row of FOUNDATION_COMPONENT_ROWS)
     expect([row.component, listComponentAddresses(row, all).length]).toEqual([row.component, expect.any(Number)]);
@@ -54,7 +54,7 @@ test("each row of the foundation table has a resource address, and each address 
   ).toEqual([]);
 });
 
-test("the README's figures are the measurements with a bold label, each linked to its section", () => {
+test("the README's table of figures is generated from the bold rows of the measurements page, each linked to its section", () => {
   const page = "# Measurements\r\n\r\n## The data move\r\n\r\n| small | 1 s | 0 s |\r\n| **Large** | 9 s | 4 s |\r\n";
   expect(renderHeadlineFigures(page).split("\n").slice(2)).toEqual([
     "| [Large](docs/reference/measured.md#the-data-move) | 9 s |",

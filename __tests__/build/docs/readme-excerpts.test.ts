@@ -40,17 +40,17 @@ test("the README has at most 850 words", () => {
   expect(readme.trim().split(/\s+/).length).toBeLessThanOrEqual(850);
 });
 
-test("the table has every stack, with its dependencies", () => {
+test("the README's table of stacks lists every synthesized stack with its dependencies", () => {
   const rows = [...readme.matchAll(/^\| `([\w-]+)` \|([^|]*)\|/gm)];
   const listed = rows.map(([, stack, dependencies]) => [stack, dependencies.match(/[\w-]+/g) ?? []]);
   expect(listed).toEqual(Object.values(before.manifest.stacks).map(({ name, dependencies }) => [name, dependencies]));
 });
 
-test("the witness assertion is a test of the app stack", () => {
+test("the README's example assertion about the witness node appears verbatim in the app stack's tests", () => {
   expect(readFileSync("__tests__/stacks/app.test.ts", "utf8")).toContain(findBlock("node.class != witness"));
 });
 
-test("the diff is the offline diff of adding the environment's resources line", async () => {
+test("the README's example diff is what gvfx review diff prints after the README's resources setting is added", async () => {
   const after = synthesize("after", { ...otherFields, resources });
   const written: string[] = [];
   const write = (text: string): void => void written.push(text);
@@ -59,7 +59,7 @@ test("the diff is the offline diff of adding the environment's resources line", 
   expect(written.join("\n").split("\n\n")).toContain(findBlock("app: ").trimEnd());
 });
 
-test("the backend line gives each stack a workspace in HCP Terraform", () => {
+test("the README's example backend setting gives each stack its own workspace in HCP Terraform", () => {
   const { outdir, manifest } = synthesize("hcp", readFields("backend:"));
   const clouds = Object.values(manifest.stacks).map(
     ({ synthesizedStackPath }) => JSON.parse(readFileSync(join(outdir, synthesizedStackPath), "utf8")).terraform.cloud,

@@ -3,7 +3,7 @@ import { readReadmeCommands } from "./support/readme-commands";
 
 const gvfx = (command: string) => `npm run gvfx -- ${command}`;
 
-test("the daily commands are release, roll back, halt and logs", () => {
+test("the README's Daily commands section lists release, release roll-back, trading halt and logs", () => {
   expect(readReadmeCommands("## Daily commands").map((line) => line.replace(/ --\w.*/, ""))).toEqual(
     ["release", "release roll-back", "trading halt", "logs api"].map(gvfx),
   );

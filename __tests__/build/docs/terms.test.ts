@@ -24,7 +24,7 @@ const builderHelp = spawnSync(process.execPath, [join(root, "images/build.mjs"),
 }).stderr;
 const texts = [...files.map((file) => [file, read(file)] as const), ["images/build.mjs --help", builderHelp] as const];
 
-test("the image builder's help text is loaded for the terminology check", () => {
+test("the output of images/build.mjs --help is captured, so that the check for informal terms covers it", () => {
   expect(builderHelp).toMatch(/^usage: /);
 });
 
@@ -39,9 +39,12 @@ test.each([
   ["frontend, metrics page", /\bthe screen\b| dashboard\b/i],
   ["egress", /\bway out\b/i],
   ["prompts without echo", /\basks unseen\b/i],
-])("no text uses an informal substitute for: %s", (_term, substitute) => {
-  const uses = texts.flatMap(([file, text]) =>
-    text.split("\n").flatMap((line, index) => (substitute.test(line) ? [`${file}:${index + 1}: ${line}`] : [])),
-  );
-  expect(uses).toEqual([]);
-});
+])(
+  "neither the docs nor the CLI's output use an informal substitute for the standard term: %s",
+  (_term, substitute) => {
+    const uses = texts.flatMap(([file, text]) =>
+      text.split("\n").flatMap((line, index) => (substitute.test(line) ? [`${file}:${index + 1}: ${line}`] : [])),
+    );
+    expect(uses).toEqual([]);
+  },
+);

@@ -18,7 +18,7 @@ import { carryOverDrillMeasurements } from "../../../scripts/build/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");
 
-test("the tables have a row for each inequality and guarantee, even without a measurement", () => {
+test("the worker page's tables have a row for each lease timing inequality and guarantee, even one that was never measured", () => {
   const { inequalities, promises, margins } = renderWorkerPageTables([environment], {
     "dead-after": { measuredMs: 9_120.4, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
@@ -32,7 +32,7 @@ test("the tables have a row for each inequality and guarantee, even without a me
   expect(inequalities + promises + margins).not.toContain("undefined");
 });
 
-test("each environment has its own margins and values", () => {
+test("the worker page's tables show lease settings and timing margins in a separate column for each environment", () => {
   const slow = parseEnvironment("slow", {
     ...production,
     name: "slow",
@@ -43,7 +43,7 @@ test("each environment has its own margins and values", () => {
   expect(settings).toContain("| lease.lockDelay | 12s | 14s |");
 });
 
-test("every value of the lease section is a setting, and the place that sets it exists", () => {
+test("the worker page's settings table lists every lease.* field, and each row refers to a source file that exists", () => {
   expect(WORKER_SETTING_ROWS.map(({ name }) => name)).toEqual(
     expect.arrayContaining(Object.keys(environment.lease).map((name) => `lease.${name}`)),
   );
@@ -52,13 +52,13 @@ test("every value of the lease section is a setting, and the place that sets it 
     expect([row.name, row.value(environment)]).not.toContainEqual(expect.stringMatching(/undefined|^$/));
 });
 
-test("the lab's settings render the same tables", () => {
+test("the lab environment and the example environment produce identical lease tables on the worker page", () => {
   expect(renderWorkerPageTables([{ ...loadEnvironment("lab"), name: "" }], {})).toEqual(
     renderWorkerPageTables([{ ...environment, name: "" }], {}),
   );
 });
 
-test("only the text between the markers is replaced, and a page without them is refused", () => {
+test("regenerating a page's tables replaces only the text between the marker comments, and throws if the markers are missing", () => {
   const page = "before\n<!-- a: made by npm run docs -->\nold\n<!-- end of a -->\nafter\n";
   expect(replaceMarkedTables(page, { a: "new" })).toBe(
     "before\n<!-- a: made by npm run docs -->\nnew\n<!-- end of a -->\nafter\n",
@@ -67,7 +67,7 @@ test("only the text between the markers is replaced, and a page without them is 
   expect(renderWorkerPage(environment)).toContain("## Limits of the guarantee");
 });
 
-test("the drill's report is read, and a malformed one is an error", () => {
+test("measured timing margins are read from a drill's JSON report; a missing report yields none, and a malformed one throws", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-drill-"));
   try {
     const file = join(folder, "drill.json");
@@ -84,7 +84,7 @@ test("the drill's report is read, and a malformed one is an error", () => {
   }
 });
 
-test("without a record, a regenerated row keeps its own measurement and takes the new settings", () => {
+test("without a drill report, regenerating the worker page keeps its earlier measurements and shows the new lease settings", () => {
   const margins = {
     "dead-after": { measuredMs: 9_120, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },

@@ -8,7 +8,7 @@ const commandsByStep = (page: string): string[][] =>
 const stepsWith = (page: string, marker: string): number[] =>
   stepsIn(section(page, "Action")).flatMap((step, index) => (step.includes(marker) ? [index + 1] : []));
 
-test("a lost data node is restored before any deploy, and trading resumes before app is deployed", () => {
+test("the data-node-lost runbook restores the data before any deploy, and resumes trading before it deploys the app stack", () => {
   expect(commandsByStep("data-node-lost")).toEqual([
     [],
     [],
@@ -28,17 +28,17 @@ test("a lost data node is restored before any deploy, and trading resumes before
   ]);
 });
 
-test("after a restore, trading resumes only after the comparison with the exchange", () => {
+test("the resume-trading runbook reconciles with the exchange before it runs trading resume", () => {
   expect(commandsByStep("resume-trading")).toEqual([["data restore --start"], [], [], ["trading resume"]]);
   expect(stepsWith("resume-trading", "(reconcile.md)")).toEqual([3]);
 });
 
-test("to stop trading, the halt comes first, and the positions second", () => {
+test("the stop-trading runbook halts trading first, and closes the open positions second", () => {
   expect(commandsByStep("stop-trading")).toEqual([['trading halt --reason "bad fills"'], [], []]);
   expect(stepsWith("stop-trading", "Close the open positions")).toEqual([2]);
 });
 
-test("trading is halted before Nomad's snapshot is restored", () => {
+test("the nomad-servers-lost runbook halts trading before it restores Nomad's snapshot", () => {
   expect(commandsByStep("nomad-servers-lost")).toEqual([
     ["consul kv put gvfx/worker-owner nobody", "trading halt"],
     [],

@@ -15,7 +15,7 @@ import { environment as production } from "../../jobs/support/example-environmen
 
 const lab = loadEnvironment("lab");
 
-test("Nomad's API is reached through either node's gateway, legacy's on its host, and the lab's on loopback", () => {
+test("the app's API address is either node's gateway for the Nomad deployment, its own host for legacy, and loopback in the lab", () => {
   expect(resolveAppApiUrls(connect(production), "nomad")).toEqual([
     "http://100.64.0.11:8787",
     "http://100.64.0.12:8787",
@@ -30,7 +30,7 @@ test("Nomad's API is reached through either node's gateway, legacy's on its host
   expect(() => resolveAppApiUrls(connect(hidden), "legacy")).toThrow(/ 8787 .* legacy.*lab\.published/);
 });
 
-test("without a token, Nomad's API is not called, and the error says where to find the token", async () => {
+test("without API_TOKEN, the backfill does not call the app's API on Nomad, and the error shows how to read the token from Vault", async () => {
   const { api } = createBackfillConnections(connect(production, {}), "nomad");
   await expect(api()).rejects.toThrow(MissingCredential);
   await expect(api()).rejects.toThrow(/API_TOKEN="\$\(vault kv get -mount=gvfx -field=API_TOKEN app\/api-token\)"/);
@@ -55,7 +55,7 @@ test("an unreachable API is reported with every address that was tried", async (
   await new Promise((done) => server.close(done));
 });
 
-test("the health check and the backfill name their side, so that a gateway does not send them to the other", async () => {
+test("health and backfill requests send the x-gvfx-side header, so that the gateway routes them to the chosen deployment", async () => {
   const requests: string[] = [];
   const server = createServer(({ method, url, headers }, response) => {
     requests.push(`${method} ${url} ${String(headers["x-gvfx-side"])}`);
@@ -70,7 +70,7 @@ test("the health check and the backfill name their side, so that a gateway does 
   expect(requests).toEqual(["GET /health nomad", "POST /ingestion/bingx/backfill nomad"]);
 });
 
-test("the run timeout is the app's configured value, or the app's default", () => {
+test("the ingestion run timeout is INGESTION_RUN_TIMEOUT_MIN if that is configured, and 30 minutes otherwise", () => {
   expect(ingestionRunTimeout(production)).toEqual(Duration.minutes(30));
   expect(
     ingestionRunTimeout({ ...production, tuning: { ...production.tuning, api: { INGESTION_RUN_TIMEOUT_MIN: "45" } } }),

@@ -36,7 +36,7 @@ const whole = (): Map<string, RowTimestampsResult> =>
 const every = (stepMs: number, feed: "ticker" | "funding"): number[] =>
   grid(stepMs, computeCoverageWindow(feed, settings, NOW).from);
 
-test("a full day of candles in every interval passes", () => {
+test("the candle coverage check passes if every interval has a full day of candles", () => {
   expect(assessCandleCoverage("BTC-USDT", whole(), settings, NOW)).toMatchObject({
     pair: "BTC-USDT",
     feed: "candles",
@@ -104,7 +104,7 @@ test.each(DEFECTS)(
   },
 );
 
-test("a failure together with an inconclusive result is a failure, and both are reported", () => {
+test("candle coverage fails if one interval fails and another cannot be read, and both reasons are reported", () => {
   const cell = assessCandleCoverage(
     "BTC-USDT",
     new Map<string, RowTimestampsResult>([
@@ -121,7 +121,7 @@ test("a failure together with an inconclusive result is a failure, and both are 
   });
 });
 
-test("an interval as long as the window is checked over two candles", () => {
+test("for a candle interval longer than the coverage window, such as a month, the window is extended to two candles", () => {
   const month = computeCoverageWindow("candles", settings, NOW, "1M");
   expect(NOW - month.from).toBeGreaterThan(60 * 24 * 3_600_000);
   const cell = assessCandleCoverage(
@@ -139,7 +139,7 @@ test("an interval as long as the window is checked over two candles", () => {
   ).toBe("fail");
 });
 
-test("a feed without history fails coverage when it is empty or its longest gap between rows exceeds the limit", () => {
+test("a live-only feed such as the ticker fails coverage if it is empty or its longest gap between rows exceeds the limit", () => {
   expect(assessFeedCoverage("BTC-USDT", "ticker", every(5_000, "ticker"), settings, NOW)).toMatchObject({
     verdict: "pass",
     table: "bingx_tickers",
@@ -203,11 +203,14 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>, RegExp])[] =
   ["an interval that is none", { "coverage.intervals": ["1m", "60s"] }, /coverage\.intervals\[1\]: /],
   ["an interval twice", { "coverage.intervals": ["1m", "1m"] }, /coverage\.intervals: /],
 ];
-test.each(PLANTED)("the environment is refused for %s", (_, edits, message) => {
-  expect(() => parseEnvironment("planted", edited(production, edits))).toThrow(EnvironmentError);
-  expect(() => parseEnvironment("planted", edited(production, edits))).toThrow(message);
-});
+test.each(PLANTED)(
+  "an environment's coverage settings are rejected, with the field's name, given %s",
+  (_, edits, message) => {
+    expect(() => parseEnvironment("planted", edited(production, edits))).toThrow(EnvironmentError);
+    expect(() => parseEnvironment("planted", edited(production, edits))).toThrow(message);
+  },
+);
 
-test("an alias without rows fails like any other pair", () => {
+test("the alias pair Gold-USDT fails the coverage check if it has no rows, like any other pair", () => {
   expect(assessFeedCoverage("Gold-USDT", "ticker", [], coverage, NOW).verdict).toBe("fail");
 });

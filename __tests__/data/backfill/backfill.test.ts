@@ -101,7 +101,7 @@ const journalText = (): string =>
     "utf8",
   );
 
-test("fetches every pair's candles in one bounded call each, and stops when the window is full", async () => {
+test("the backfill fetches each pair's candles in one API call with a batch limit, and stops once the coverage window is filled", async () => {
   const results = await run();
   expect(results).toEqual([
     expect.objectContaining({ pair: "BTC-USDT", outcome: "covered", calls: 1 }),
@@ -113,7 +113,7 @@ test("fetches every pair's candles in one bounded call each, and stops when the 
 });
 
 test.each(["cut", "gateway-timeout"] as const)(
-  "a lost response (%s) is looked up in the app's records, and the call is not repeated",
+  "if a backfill request's response is lost (%s), its outcome is read from the app's ingestion runs and it is not resent",
   async (network) => {
     platform.network.push(network);
     const [btc] = await run();
@@ -124,7 +124,7 @@ test.each(["cut", "gateway-timeout"] as const)(
   },
 );
 
-test("a call that never arrived is reported, the other pairs continue, and the next run repeats it", async () => {
+test("if a backfill request never reaches the API, that pair fails, the other pairs continue, and the next run retries it", async () => {
   platform.network.push("swallowed");
   expect(await run()).toEqual([
     expect.objectContaining({ pair: "BTC-USDT", outcome: "failed", calls: 1, rows: 0 }),
@@ -138,7 +138,7 @@ test("a call that never arrived is reported, the other pairs continue, and the n
   expect(platform.calls.map(({ pairs }) => pairs[0])).toEqual(["ETH-USDT", "BTC-USDT"]);
 });
 
-test("after a kill during a call, the next run looks up that call's outcome before it makes another", async () => {
+test("after a backfill is aborted during an API request, the next run looks up that request's outcome before it sends another", async () => {
   const stop = new AbortController();
   const data = createConvexMarketDataReader(createConvexQueryClient(platform.convex, undefined, Duration.ms(1)));
   const running = run({ signal: stop.signal });
@@ -156,7 +156,7 @@ test("after a kill during a call, the next run looks up that call's outcome befo
   expect(outcomes[0]).toBe("BTC-USDT succeeded");
 });
 
-test("waits while the app runs its own ingestion, and calls when the lock is free", async () => {
+test("the backfill waits while the app's scheduled ingestion holds the ingestion lock, and sends its request once it is free", async () => {
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
@@ -176,12 +176,12 @@ test("waits while the app runs its own ingestion, and calls when the lock is fre
   expect(said[0]).toContain(`(run ${String(id)}, schedule)`);
 });
 
-describe("beside a worker that holds the lock most of the time", () => {
+describe("a backfill that competes with a worker that holds the ingestion lock most of the time", () => {
   const pairs = ["BTC-USDT"];
   const manualRuns = (): unknown[] =>
     platform.rows("ingestion_runs").filter(({ feed, trigger }) => feed === INGEST_LOCK_FEED && trigger === "manual");
 
-  test("it calls within the gap between two cycles, although reading the database's clock takes longer", async () => {
+  test("sends its request in the gap between two worker polls, even if reading the database's clock takes much of that gap", async () => {
     const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(3));
     await worker.advance(Duration.seconds(4));
     const data = createConvexMarketDataReader(createConvexQueryClient(platform.convex));
@@ -200,13 +200,13 @@ describe("beside a worker that holds the lock most of the time", () => {
     };
   }
 
-  test("it keeps trying after losing the lock 25 times, and counts one call", async () => {
+  test("keeps retrying after the worker takes the lock first 25 times, and counts only the successful request", async () => {
     expect(await run({ pairs, ...loseRaces(25) })).toMatchObject([{ outcome: "covered", calls: 1 }]);
     expect(platform.calls).toHaveLength(26);
     expect(manualRuns()).toHaveLength(1);
   });
 
-  test("it repeats a skipped call whose response was lost", async () => {
+  test("resends a request that the API skipped because the lock was held, even if the API's response was lost", async () => {
     platform.network.push("cut");
     const { onCall, onWait } = loseRaces(1);
     // The worker's cycle lasts until the API has answered the call.
@@ -217,7 +217,7 @@ describe("beside a worker that holds the lock most of the time", () => {
     expect(manualRuns()).toHaveLength(1);
   });
 
-  test("it waits through cycles without a gap, for longer than the run timeout", async () => {
+  test("keeps waiting through back-to-back worker polls, even for longer than the ingestion run timeout", async () => {
     const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(4));
     await worker.tick();
     const onWait = (time: Duration): Promise<void> => {
@@ -228,14 +228,14 @@ describe("beside a worker that holds the lock most of the time", () => {
     expect(platform.calls).toHaveLength(1);
   });
 
-  test("the pair fails once both the attempts and the run timeout are used up", async () => {
+  test("marks the pair as failed once both the retry limit and the ingestion run timeout are exceeded", async () => {
     const results = await run({ pairs, ...loseRaces(Infinity), runTimeout: Duration.minutes(1) });
     expect(results).toMatchObject([{ outcome: "failed", rows: 0 }]);
     expect(platform.calls).toHaveLength(21);
   });
 });
 
-test("a lock that is never released ends the run with a hint on what to check", async () => {
+test("the backfill fails and names the blocking ingestion run if that run never releases the ingestion lock", async () => {
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
@@ -260,7 +260,7 @@ test("a failure in the app is reported with its reason, and is not retried autom
   expect(platform.calls).toHaveLength(1);
 });
 
-test("an API that uses a different Convex is detected by the first call", async () => {
+test("the backfill fails after its first request if the API writes to a different Convex database than the backfill reads", async () => {
   const elsewhere = await startPlatform({ otherStore: new MemoryStore() });
   try {
     await expect(run({ on: elsewhere })).rejects.toThrow(DatabaseMismatchError);
@@ -270,13 +270,13 @@ test("an API that uses a different Convex is detected by the first call", async 
   }
 });
 
-test("a wrong token ends the run at once, and leaves no pending call", async () => {
+test("a wrong API token ends the backfill at once, and leaves no pending request in its journal for the next run", async () => {
   await expect(run({ token: "wrong" })).rejects.toThrow(problem("backfill-refused", { status: 401 }));
   await run();
   expect(said).toEqual([expect.stringMatching(/\.jsonl: 0 of 2 /)]);
 });
 
-test("a call to an unreachable API counts as not sent", async () => {
+test("the backfill fails with an api-unreached error that names the address if it cannot connect to the API", async () => {
   const gone = await startPlatform();
   await gone.close();
   await expect(run({ on: { ...platform, api: gone.api } })).rejects.toThrow(
@@ -319,7 +319,7 @@ test("a second concurrent backfill is refused, and a dead process's lock is take
   openJournal(folder, SCOPE).close();
 });
 
-test("a journal that has ended, has another scope or is a day old is not resumed", () => {
+test("a backfill journal is not resumed if its run has ended, had different options, or is more than a day old", () => {
   const first = openJournal(folder, SCOPE, { now: () => new Date("2026-01-01T00:00:00Z") });
   first.write({ event: "pair", result: { pair: "BTC-USDT", outcome: "covered", calls: 1, rows: 5 } });
   first.close();

@@ -178,7 +178,7 @@ describe("coverage", () => {
   });
 
   test.each(["orderbook", "trades", "open_interest", "mark_index", "ticker", "funding"] as const)(
-    "an empty %s table fails, although no gap is reported",
+    "fails for the feed %s, and only for that feed, if its table is empty",
     async (empty) => {
       await fill("BTC-USDT", (feed) => feed !== empty);
       const { cells } = JSON.parse(await gvfx("coverage --pairs BTC-USDT --json")) as CoverageReport;
@@ -187,7 +187,7 @@ describe("coverage", () => {
     },
   );
 
-  test("gives no verdict when a query fails", async () => {
+  test("exits 2 (inconclusive) when a Convex query for one feed fails", async () => {
     await fill("BTC-USDT");
     platform.refuse = (path, args) =>
       path === "data:query" && args.table === "bingx_trades" ? "Too many documents read" : undefined;
@@ -212,12 +212,12 @@ describe("coverage", () => {
     expect([process.exitCode, waits]).toEqual([0, 2]);
   });
 
-  test("all pairs that are not in the catalog are named", async () => {
+  test("rejects --pairs values that are not in the market catalog, and names all of them", async () => {
     await gvfx("coverage --pairs DOGE-USDT,BTC-USDT,PEPE-USDT");
     transcript("coverage --pairs DOGE-USDT,BTC-USDT,PEPE-USDT", "pairs that are in no catalog");
   });
 
-  test("checks the crypto section by default, and the gold section on request", async () => {
+  test("checks only the crypto pairs by default, and also the gold pairs with --gold", async () => {
     const { pairs } = JSON.parse(await gvfx("coverage --json --gold")) as CoverageReport;
     expect(pairs).toEqual([...env.markets.crypto, ...env.markets.gold]);
     expect(JSON.parse(await gvfx("coverage --json"))).toMatchObject({ pairs: env.markets.crypto, verdict: "fail" });
@@ -252,7 +252,7 @@ describe("backfill", () => {
     expect([process.exitCode, waits]).toEqual([0, 2]);
   });
 
-  test("exits 1 when a table stays empty, whatever the app responds", async () => {
+  test("exits 1 if live feeds such as the ticker still fail the coverage check, even though the candle backfill succeeded", async () => {
     platform.network.push("cut");
     const result = JSON.parse(await gvfx("backfill --pairs BTC-USDT --max-batches 4 --json")) as {
       backfill: { outcome: string }[];
@@ -267,7 +267,7 @@ describe("backfill", () => {
     expect(nonEmpty(output).every((text) => text.startsWith("{"))).toBe(true);
   });
 
-  test("reports the outcome of calls whose responses were lost", async () => {
+  test("reports each pair's outcome when API requests or their responses are lost on the network", async () => {
     await fill("ETH-USDT", (feed) => feed !== "candles");
     platform.network.push("swallowed", "cut");
     await gvfx("backfill --pairs BTC-USDT,ETH-USDT", quick());

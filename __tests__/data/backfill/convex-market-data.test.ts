@@ -45,7 +45,7 @@ describe("pagination", () => {
     );
   });
 
-  test("returns every row of a listed feed exactly once", async () => {
+  test("returns every row of a non-candle feed (the ticker) since the window's start exactly once, for any page size", async () => {
     await fc.assert(
       fc.asyncProperty(offsets, fc.integer({ min: 2, max: 30 }), async (seconds, rowsAtOnce) => {
         const times = [...new Set(seconds)].sort((a, b) => a - b).map((second) => BEGIN + second * 1_000);
@@ -102,7 +102,7 @@ describe("a table that is too large for the app's own query", () => {
       };
     });
 
-  test("is listed by Convex itself from the newest row backwards, once for all pairs", async () => {
+  test("is read newest first through Convex's admin table listing instead, in one pass for all pairs", async () => {
     const convex = large();
     const data = createConvexMarketDataReader(convex, async () => "nomad|01aa");
     const from = BEGIN + 30_000;
@@ -119,7 +119,7 @@ describe("a table that is too large for the app's own query", () => {
     expect(convex.requested).toEqual(["data:query", "_system/cli/tableData:default"]);
   });
 
-  test("is reported without the admin key, naming both the refused query and the missing key", async () => {
+  test("causes an error if the Convex admin key is unavailable, which names both the failed query and the missing credential", async () => {
     await expect(createConvexMarketDataReader(large()).times("trades", "BTC-USDT", BEGIN)).rejects.toThrow(QueryFailed);
     const data = createConvexMarketDataReader(large(), () => Promise.reject(new Error("VAULT_TOKEN is not set")));
     await expect(data.times("trades", "BTC-USDT", BEGIN)).rejects.toThrow(
@@ -128,7 +128,7 @@ describe("a table that is too large for the app's own query", () => {
   });
 });
 
-test("runs are read with their outcomes", async () => {
+test("lockRuns reads the app's ingestion runs from Convex with their status, times, row counts and errors", async () => {
   const run = {
     id: "1",
     trigger: "manual",
@@ -178,7 +178,7 @@ describe("calls", () => {
   });
   afterAll(() => new Promise((done) => server.close(done)));
 
-  test("a query interrupted by a restart is retried, at most three times", async () => {
+  test("a Convex query that gets HTTP 503, as during a restart, is attempted at most three times", async () => {
     answers.push({ status: 503, body: "" }, { status: 503, body: "" });
     expect(await convex.query("e2e:ping", {})).toBe(1);
     answers.push(...Array.from({ length: 3 }, () => ({ status: 503, body: "" })));
@@ -186,7 +186,7 @@ describe("calls", () => {
     expect(answers).toEqual([]);
   });
 
-  test("a refusal is reported by its reason and not retried; missing functions are reported as not deployed", async () => {
+  test("a Convex error response is reported with its reason and not retried, and a missing function adds a deployment hint", async () => {
     answers.push({
       status: 200,
       body: {

@@ -77,6 +77,7 @@ test.each([
     { outcome: "exhausted", note: expect.stringMatching(/ for 1d$/), minuteDays: 30 },
   ],
   ["a short history that keeps growing", { "1m": 5 }, false, { outcome: "exhausted", calls: 3, minuteDays: 5 }],
-])("loads what the exchange has, given %s", async (_, days, isEndExclusive, expected) =>
-  expect(await backfill(days, isEndExclusive)).toMatchObject(expected),
+])(
+  "the backfill loads as much of the 30-day candle window as the exchange has, given %s",
+  async (_, days, isEndExclusive, expected) => expect(await backfill(days, isEndExclusive)).toMatchObject(expected),
 );

@@ -15,7 +15,7 @@ function data(...answers: readonly (readonly string[])[]) {
   };
 }
 
-test("one query returns a feed's times for all pairs; a different point in time needs another query", async () => {
+test("one SQL query fetches a feed's row timestamps for all pairs, and only a different start time causes another query", async () => {
   const { requested, market } = data(["BTC-USDT|1000", "O'X|1500", "BTC-USDT|2000"], ["BTC-USDT|2000"]);
   const times = [await market.times("ticker", "BTC-USDT", 500), await market.times("ticker", "O'X", 500)];
   expect([times, requested.length]).toEqual([[[1000, 2000], [1500]], 1]);
@@ -34,7 +34,7 @@ test("reads candles by interval, with their first and last times", async () => {
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: undefined, newest: undefined });
 });
 
-test("a failed query is repeated", async () => {
+test("a failed Postgres query is not cached, so the next read runs it again", async () => {
   let times = 0;
   const ask = async () => (times++ === 0 ? Promise.reject(new Error("away")) : ["BTC-USDT|1000"]);
   const market = createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT"], runs);
@@ -42,14 +42,14 @@ test("a failed query is repeated", async () => {
   expect(await market.times("ticker", "BTC-USDT", 0)).toEqual([1000]);
 });
 
-test("returns no rows before the app has written anything", async () => {
+test("the market data reader returns no rows, instead of an error, if the app has not created its Postgres tables yet", async () => {
   const ask = () => Promise.reject(new Error('ERROR:  relation "bingx_candles" does not exist at character 9'));
   const market = createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT"], runs);
   expect(await market.openTimes("BTC-USDT", "1m", 0)).toEqual([]);
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: undefined, newest: undefined });
 });
 
-describe("the feeds' ages in status", () => {
+describe("the ages of each feed's newest row, which gvfx status shows", () => {
   const measure = async (query: (sql: string) => Promise<string[]>) => {
     const market = createPostgresMarketDataReader({ address: "here", query }, [], { lockRuns: async () => [] });
     const env = { ...environment, markets: { ...environment.markets, bingxOverride: ["BTC-USDT"] } };

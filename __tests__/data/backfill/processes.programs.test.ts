@@ -141,7 +141,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
       ...new Set(cells.filter(({ verdict }) => verdict !== "pass").map(({ feed, verdict }) => `${feed} ${verdict}`)),
     ].sort();
 
-  test("for six crypto pairs, nothing passes before the backfill, and candles and funding pass after it", async () => {
+  test("for the six crypto pairs, every feed fails the coverage check before the backfill, and candles and funding pass after it", async () => {
     expect(failing(await gvfx("coverage"))).toHaveLength(7);
     const { backfill, coverage } = await gvfx<{ backfill: PairBackfillResult[]; coverage: CoverageReport }>("backfill");
     expect(backfill.map(({ pair, outcome, calls }) => [pair, outcome, calls])).toEqual(
@@ -155,7 +155,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     expect(failing(coverage)).not.toEqual(expect.arrayContaining([expect.stringMatching(/candles|funding/)]));
   });
 
-  test("with a worker, all feeds of all nine pairs pass; without it, the five feeds without history fail again", async () => {
+  test("while the worker runs, all feeds of all nine pairs pass the coverage check; once it is killed, the five live-only feeds fail", async () => {
     worker = start("jobs/worker.ts", { BINGX_WS_ENABLED: "false" });
     const { backfill } = await gvfx<{ backfill: PairBackfillResult[] }>("backfill --gold --fresh");
     expect(backfill.map(({ outcome }) => outcome)).toEqual(Array.from({ length: 9 }, () => "covered"));

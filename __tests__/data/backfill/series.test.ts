@@ -54,7 +54,7 @@ describe("candles", () => {
     );
   });
 
-  test("candles missing at the window's start count, and earlier ones do not", () => {
+  test("candles absent at the start of the checked time window count as missing, and candles before the window are ignored", () => {
     expect(check(opens(121, [0, 1, 2]))).toMatchObject({
       missing: 3,
       gapCount: 1,
@@ -76,7 +76,7 @@ describe("candles", () => {
     });
   });
 
-  test("an empty table is missing every candle", () => {
+  test("with no stored candles, every closed candle in the checked time window counts as missing", () => {
     expect(check([])).toMatchObject({ rows: 0, missing: 120, gapCount: 1, oldest: undefined, newest: undefined });
   });
 
@@ -92,19 +92,22 @@ describe("candles", () => {
     });
   });
 
-  test.each([0, -8])("calendar months that begin at UTC%i h have no gap at any hour of a leap year", (hours) => {
-    const months = Array.from({ length: 18 }, (_, at) => Date.UTC(2027, 9 + at) + hours * 60 * MINUTE);
-    const wrong: string[] = [];
-    for (let now = Date.UTC(2028, 0); now < Date.UTC(2029, 0); now += 60 * MINUTE) {
-      const stored = months.filter((open) => open <= now);
-      const count = (times: number[]) =>
-        analyzeCandleSeries("1M", times, { from: now - 4 * intervalMs("1M"), now }, MINUTE).missing;
-      // The open candle may be absent, and the newest closed one may not.
-      const counts = [count(stored), count(stored.slice(0, -1)), count(stored.slice(0, -2))];
-      if (counts.join() !== "0,0,1") wrong.push(`${new Date(now).toISOString()}: ${counts.join()}`);
-    }
-    expect(wrong).toEqual([]);
-  });
+  test.each([0, -8])(
+    "monthly candles that open at a UTC offset of %i h produce no false gap when checked at any hour of a leap year",
+    (hours) => {
+      const months = Array.from({ length: 18 }, (_, at) => Date.UTC(2027, 9 + at) + hours * 60 * MINUTE);
+      const wrong: string[] = [];
+      for (let now = Date.UTC(2028, 0); now < Date.UTC(2029, 0); now += 60 * MINUTE) {
+        const stored = months.filter((open) => open <= now);
+        const count = (times: number[]) =>
+          analyzeCandleSeries("1M", times, { from: now - 4 * intervalMs("1M"), now }, MINUTE).missing;
+        // The open candle may be absent, and the newest closed one may not.
+        const counts = [count(stored), count(stored.slice(0, -1)), count(stored.slice(0, -2))];
+        if (counts.join() !== "0,0,1") wrong.push(`${new Date(now).toISOString()}: ${counts.join()}`);
+      }
+      expect(wrong).toEqual([]);
+    },
+  );
 
   test("candles in a gap of the exchange's own data do not count as missing, also at the window's start; adjacent ones do", () => {
     const span = (from: number, to: number) => ({ from: BEGIN + from * MINUTE, to: BEGIN + to * MINUTE });

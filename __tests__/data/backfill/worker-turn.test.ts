@@ -38,6 +38,6 @@ test("slow backfill calls alternate with the worker's polls", () => {
   expect(simulate({ callSeconds: 200, from: 10 })).toEqual({ longestGap: 300, calls: 6 });
 });
 
-test("the backfill waits only once for a worker that has stopped polling", () => {
+test("if the worker has stopped polling, the backfill pauses for its next poll only once and then continues at full speed", () => {
   expect(simulate({ workerStopsAt: 60 }).calls).toBeGreaterThan(190);
 });

@@ -45,13 +45,13 @@ const localPath = (path: string) => join(folder.data, path.slice(RUN_FOLDER.leng
 const manifest = () => parseBackupManifest(readFileSync(localPath(BACKUP_PATHS.manifest), "utf8"));
 const objectPath = (bucket: string, key: string) => join(localPath(BACKUP_PATHS.objects), bucket, key);
 
-test("a snapshot whose connection is reset once causes no warning", async () => {
+test("a Consul snapshot request whose connection is reset once is retried, and causes no backup warning", async () => {
   services.consulResets = 1;
   await collect();
   expect([manifest().cluster.consul.taken, folder.readStep("warnings")]).toEqual([true, ""]);
 });
 
-test("records the image and its collation version, if the dump reports them", async () => {
+test("the backup manifest records the Postgres image and collation version if the database dump reports them", async () => {
   const dumped = folder.readStep("dumped")!.trim();
   folder.write("steps/dumped", `${dumped}\nimage=postgres@sha256:ab\ncollation=glibc 2.36\n`);
   expect((await collect()).status).toBe(0);
@@ -124,7 +124,7 @@ test("copies current objects and those deleted since the dump began, across list
   expect(folder.readStep("warnings")).toBe("");
 });
 
-test("between base backups, a run takes the cluster snapshots and lists no bucket", async () => {
+test("a backup run that takes no Postgres base backup still saves the cluster snapshots, and does not list the object store's buckets", async () => {
   writePlan("stream");
   expect((await collect()).status).toBe(0);
   expect([existsSync(join(localPath(BACKUP_PATHS.cluster), "nomad.snap")), folder.readStep("cluster")]).toEqual([
@@ -137,12 +137,12 @@ test("between base backups, a run takes the cluster snapshots and lists no bucke
   ]);
 });
 
-test("keeps the larger disk reserve that the plan sets on the data node", async () => {
+test("the collect task fails for lack of disk space if the backup run's plan file reserves more space than is free", async () => {
   writePlan("base", 2 ** 40);
   expect(await collect()).toMatchObject({ status: 1, output: expect.stringContaining("not enough disk space") });
 });
 
-test("waits for the dump, and times out with a message that says what to check", async () => {
+test("the collect task times out if the Postgres dump never appears, and the error points to the database task's log", async () => {
   folder.remove();
   folder = new RunFolder();
   writePlan("base");
@@ -185,7 +185,7 @@ test("objects that would fill the disk are not copied, and the error gives the f
   expect(existsSync(objectPath("convex-files", "a"))).toBe(false);
 });
 
-test("a key that would escape the backup's folder is refused and named", async () => {
+test("an object key such as ../../escape, which would leave the backup folder, fails the backup with an error that names it", async () => {
   services.buckets.set("convex-files", [{ key: "../../escape", id: "1", at: BEFORE_DUMP, body: "x" }]);
   expect(await collect()).toMatchObject({
     status: 1,
@@ -205,7 +205,7 @@ test("reports a wrong access key with the object store's error code", async () =
 });
 
 describe("cluster snapshots", () => {
-  test("a snapshot that is not permitted is not requested, and the manifest names the setting", async () => {
+  test("a Consul or Vault snapshot that the settings disable is not requested, and the backup manifest names the setting", async () => {
     await collect({
       clusterSnapshots: {
         consul: { permitted: false, reason: "it could do anything" },
@@ -240,7 +240,7 @@ describe("cluster snapshots", () => {
       () => (services.snapshot.nomad = Buffer.from("another")),
       /Nomad gave no snapshot: .*does not match the announced digest/,
     ],
-  ])("%s causes a warning, but does not fail the data backup", async (_what, arrange, expected) => {
+  ])("a failed snapshot (%s) causes a warning, but does not fail the data backup", async (_what, arrange, expected) => {
     arrange();
     expect((await collect()).status).toBe(0);
     expect(folder.readStep("warnings")).toMatch(expected);
@@ -270,7 +270,7 @@ describe("cluster snapshots", () => {
     expect([manifest().cluster.vault.taken, folder.readStep("warnings") === ""]).toEqual([taken, taken]);
   });
 
-  test("names a token that is not set", async () => {
+  test("if CONSUL_SNAPSHOT_TOKEN is not set, the backup manifest records the Consul snapshot as not taken and names the variable", async () => {
     await collect({}, { CONSUL_SNAPSHOT_TOKEN: "" });
     expect(manifest().cluster.consul).toEqual({
       taken: false,
@@ -311,14 +311,15 @@ test("property: an object that existed at any moment since the dump began is in 
 });
 
 test.each(["", "a//b", "/a", "a/", ".", "a/../b", `a/${"x".repeat(256)}`, "a\0b"])(
-  "%j is not a valid file path",
+  "the object key %j is rejected as unsafe to use as a file path in the backup",
   (key) => expect(findUnsafeKeyReason(key)).toBeDefined(),
 );
-test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is a valid file path", (key) =>
-  expect(findUnsafeKeyReason(key)).toBeUndefined(),
+test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])(
+  "the object key %j is accepted as safe to use as a file path in the backup",
+  (key) => expect(findUnsafeKeyReason(key)).toBeUndefined(),
 );
 
-test("decodes a key according to the listing's encoding type", () => {
+test("an object key in an S3 version listing is URL-decoded only if the listing's EncodingType is url", () => {
   const page = (encoding: string, key: string) =>
     parseVersionListing(
       `<ListVersionsResult>${encoding}<IsTruncated>false</IsTruncated><Version><Key>${key}</Key>` +
@@ -329,14 +330,14 @@ test("decodes a key according to the listing's encoding type", () => {
   expect(page("", "a+b%2B &amp;&#x27;&#252;")).toBe("a+b%2B &'ü");
 });
 
-test("refuses a response that is not a version listing", () => {
+test("parseVersionListing throws for a response that is not an S3 version listing, or is truncated without a continuation marker", () => {
   expect(() => parseVersionListing("<html>proxy</html>")).toThrow("invalid version listing");
   expect(() => parseVersionListing("<ListVersionsResult><IsTruncated>true</IsTruncated></ListVersionsResult>")).toThrow(
     "without a continuation marker",
   );
 });
 
-test("an unreadable step file of the database task fails the run at once", async () => {
+test("the collect task fails at once, instead of waiting, if the status file of the Postgres dump exists but cannot be read", async () => {
   rmSync(join(folder.data, "steps", "dumped"));
   mkdirSync(join(folder.data, "steps", "dumped"), { recursive: true });
   const { status, output } = await collect();
