@@ -161,7 +161,7 @@ function backupLagStatus(limit: number, samples: readonly PrometheusInstantSampl
   return { level: lag > limit ? "critical" : "healthy", value: formatDuration(lag), detail };
 }
 
-/** Returns the worst state among the repositories' rehearsals, and the last success of each. */
+/** Returns the worst restore rehearsal state among the backup repositories, and each repository's last success. */
 function rehearsalStatus(samples: readonly PrometheusInstantSample[]): CardStatus {
   if (samples.length === 0) return { level: "unknown", value: "No data", detail: "Run gvfx status" };
   const successes = samples.map(

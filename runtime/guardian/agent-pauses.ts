@@ -26,7 +26,7 @@ export function reportTradingAgentPauses(
     const { id, pair, pause } = run;
     const resumedAt = Date.parse(pause?.resumedAt ?? "") || 0;
     const known = memory.pauses?.[id];
-    // A run may have been resumed and paused again between two checks.
+    // A stored pause is outdated if the agent's run was resumed and paused again between two checks.
     const isKnown = known && !known.paged && resumedAt <= Date.parse(known.since);
     if (!pause)
       pages.resolve(`agent:${id}`, `Resolved: the agent's ${formatTradingAgentRunName(run)} is ${run.status}.`);

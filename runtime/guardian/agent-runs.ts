@@ -52,14 +52,14 @@ interface OpsAlert {
 
 /** The most audit events that the app returns. */
 const PAGE_SIZE = 500;
-/** Longest time between a pause and the record of its cause. */
+/** Longest time between a trading agent's pause and an app alert or audit event that counts as its cause. */
 const CAUSE_WINDOW_MS = 60_000;
 /** Time without a decision after which a run is idle. Allows for a trading agent that decides on hourly candles. */
 const IDLE_AFTER_MS = 2 * 3_600_000;
 const STALE_FEEDS = "stale feeds";
 /**
- * Staleness thresholds to recommend. The app's defaults leave no margin: 8 hours for funding, which equals its period,
- * and 120 s for the other feeds.
+ * Recommended staleness thresholds for the app's market data feeds. The app's defaults leave no margin: 8 hours for the
+ * funding rate, which is also its update interval, and 120 s for the other feeds.
  */
 const THRESHOLDS_THAT_HOLD = "29400 s for funding, and 300 s for open interest, index price and trades";
 

@@ -9,7 +9,7 @@ const MAX_REASON_LENGTH = 300;
  * outlasts the restart, because a restarted worker must first regain its lease.
  */
 const RECENT_OOM_KILL_MS = 300_000;
-/** Matches the events that follow a failure without explaining it, as "type: message". */
+/** Matches Nomad task events, formatted as "type: message", that follow a failure without explaining it. */
 const CONSEQUENCE =
   /^(Not Restarting|Alloc Unhealthy|Killed|Killing: Sent interrupt|Waiting for shutdown delay|Sibling Task Failed|Main Tasks Dead)/;
 

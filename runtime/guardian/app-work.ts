@@ -47,7 +47,7 @@ export class AppHealthMonitor {
   private async runCheck(problem: (typeof CHECK_NAMES)[number]): Promise<void> {
     const error = await (problem === "agent runs" ? this.checkAgent() : this.checkLocks()).catch(describeError);
     const id = `app:${problem}`;
-    // Alert only once Nomad owns the worker. Before the cutover, the platform's Convex may have no functions.
+    // Alert only once the worker runs on Nomad. Before the cutover, the app's Convex functions may not be deployed.
     if (!error || this.observer.latest.owner !== "nomad")
       return this.pages.resolve(id, `No longer reported: ${problem}.`);
     const summary = `The guardian cannot check the ${problem} (${error}). Fix: run gvfx status`;

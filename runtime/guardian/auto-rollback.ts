@@ -43,7 +43,7 @@ export class AutoRollback {
     return evaluateTrigger(trigger, since, this.runtime.now()).verdict === "fail";
   }
 
-  /** Returns the rollback advice to include in an alert about a failing trigger. Empty once legacy is retired. */
+  /** Returns rollback advice for an alert about a failing rollback trigger. Empty once the legacy host is retired. */
   formatAdvice(): string {
     if (!this.settings.legacyHealthUrl) return "";
     return this.settings.mode === "act"
@@ -63,7 +63,8 @@ export class AutoRollback {
   ): Promise<CutoverSwitchValues | undefined> {
     const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
     if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) {
-      // Keep the rollback pages open while a trigger's page is: a new guardian has no `reasons` until it has samples.
+      // Keep the rollback alerts open while any rollback trigger's alert is open: after a restart, `reasons` is empty
+      // until the guardian has collected samples.
       if (seen && (seen.owner.value !== "nomad" || this.pages.listIds("verdict:").length === 0))
         for (const id of this.pages.listIds("rollback-")) this.pages.resolve(id, "Resolved: no rollback is required.");
       return undefined;
@@ -110,7 +111,7 @@ export class AutoRollback {
 
   /**
    * Returns the reason why a rollback is not allowed now, or undefined if it is allowed.
-   * @throws If the claims cannot be read.
+   * @throws If the locks (claims) of the operator's commands cannot be read.
    */
   private async findObstacle(): Promise<string | undefined> {
     const { legacyHealthUrl, sources } = this.settings;

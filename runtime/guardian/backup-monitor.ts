@@ -42,7 +42,7 @@ export class BackupMonitor {
         facts,
       });
     } else if (status.lastSuccess) this.pages.resolve("backup:failed", { summary: "the backup works again", facts });
-    // The last run's fallback to the data node no longer matters once the backup node is back.
+    // Once no node is down, drop the warning that the last backup ran on the data node instead of the backup node.
     const isNodeDown = this.pages.listOpenKeys(OUTAGE_PAGE).some((key) => key.startsWith("node:"));
     const warnings = (status.warning?.split("; ") ?? []).flatMap((summary): AlertCondition[] => {
       const key = summary.startsWith("the run was on the data node") ? "fallback" : fingerprintFailureCause(summary);
@@ -56,7 +56,7 @@ export class BackupMonitor {
     });
   }
 
-  /** A new platform has no backup, which counts as late only after `lateAfterMs`. */
+  /** Alerts if the newest backup is older than `lateAfterMs`, or if there is still none after that long. */
   private reportAge(id: string, name: string, time: string | undefined, advice: string, facts: object): void {
     const { lateAfterMs } = this.settings;
     const [at, now] = [Date.parse(time ?? ""), this.now()];

@@ -5,8 +5,8 @@ import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /**
- * Age at which a report is stale. The job reports every 10 s, and the guardian reads every 4 s, which leaves
- * room for a Nomad leader election.
+ * Age at which the backup stream's status report is stale. The job writes it every 10 s, and the guardian reads it
+ * every 4 s, which leaves room for a Nomad leader election.
  */
 const REPORT_STALE_AFTER_MS = 60_000;
 /** A healthy stream's recovery point is a few seconds old. */

@@ -5,7 +5,7 @@ import type { ClockAndLogger } from "./clock-and-logger";
 
 export class BackupStatusCache {
   private readonly items = new Map<string, Record<string, string>>();
-  /** The paths whose last read failed. Only the first failure in a row is logged. */
+  /** Paths of the Nomad variables whose last read failed. Only the first of consecutive failures is logged. */
   private readonly unreadable = new Set<string>();
   private reading: Promise<unknown> | undefined;
 

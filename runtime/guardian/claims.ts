@@ -7,11 +7,11 @@ import { tryParseJson } from "../shared/http";
 /** A claim is stale if it is not renewed for this long. A running command renews its claim every four seconds. */
 const STALE_AFTER_MS = 13_000;
 /**
- * Claim kinds that block the guardian until they finish, even if their process has exited, because they leave data or
- * switches partly moved.
+ * Commands whose lock (claim) blocks the guardian's actions until they finish, even if their process has exited,
+ * because an interruption leaves the data move, restore or rollback half done.
  */
 const EXCLUSIVE_CLAIM_KINDS = ["data-move", "restore", "roll-back"];
-/** Claim kinds whose commands expect the guardian to keep acting while they run. */
+/** Commands whose lock (claim) blocks the guardian's actions only during a planned downtime. */
 const SHARED_CLAIM_KINDS = ["cutover", "backfill"];
 
 interface ProcedureClaimRecord {
@@ -29,15 +29,12 @@ export class ProcedureClaimTracker {
   constructor(private readonly now: () => number) {}
 
   /**
-   * Replaces the known claims.
+   * Replaces the cached list of the locks (claims) that the operator's commands hold.
    * @param value Value of the claims key in Consul, or an empty string if the key does not exist.
    */
   update(value: string): void {
     const list = value === "" ? [] : tryParseJson<ProcedureClaimRecord[]>(value);
-    /**
-     * Treat a value that is not a JSON array as a data move's claim, which an earlier release stored as one line of
-     * text.
-     */
+    /** A value that is not a JSON array is the data move's lock (claim), which an earlier release stored as text. */
     const claims: ProcedureClaimRecord[] = Array.isArray(list)
       ? list
       : [{ kind: "data-move", by: value, run: value, beat: null }];
@@ -48,14 +45,13 @@ export class ProcedureClaimTracker {
     }));
   }
 
-  /** Returns the claims that a running process has recently renewed. */
+  /** Returns the locks (claims) that a running command has recently renewed. */
   listLive(): ProcedureClaimRecord[] {
     return this.all.filter(({ beat, renewedAt }) => beat !== null && this.now() - renewedAt < STALE_AFTER_MS);
   }
 
   /**
-   * Returns whether a step of a running procedure has deliberately stopped the worker, and its planned downtime has not
-   * expired.
+   * Returns whether an operator's running command has stopped the worker for a planned downtime that has not expired.
    */
   isInDowntime(): boolean {
     return this.findDowntimeEnd() !== undefined;

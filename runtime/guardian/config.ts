@@ -37,12 +37,15 @@ export interface GuardianConfig {
   keys: { workerOwner: string; workerLease: string; traffic: string; claims: string; tradingHalt: string };
   /** Nomad variable path prefix for the guardian's ledger entries. */
   ledger: string;
-  /** Age at which routine ledger entries are deleted. */
+  /** Age at which routine entries, such as periodic summaries, are deleted from the guardian's audit log (ledger). */
   ledgerRetentionMs: number;
   /** Alert severity for a failed run that did not publish its own failure, by periodic job. */
   periodicJobs: Readonly<Record<string, Severity>>;
   declaredJobs?: DeclaredJobSettings;
-  /** ID of the job that exits if its node's public address is not on the allowlist. Omitted without `egress`. */
+  /**
+   * ID of the job that exits if its node's public IP address is not on the exchange's allowlist. Omitted if the
+   * environment file has no `egress` setting.
+   */
   addressCheckingJob?: string;
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
@@ -51,14 +54,14 @@ export interface GuardianConfig {
   prometheusRules?: Readonly<Record<string, PrometheusRuleSettings>>;
   outages: OutageDetectionSettings;
   appWork: AppHealthMonitorSettings;
-  /** Omitted if the app's positions are not compared with the exchange's. */
+  /** Settings for comparing the app's trading positions with the exchange's. Omitted if they are not compared. */
   positions?: PositionSettings;
   backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
   storage: StorageMonitorSettings;
   /**
-   * The repairs `systemJobs`, `givenUpJobs` and `spread` run in both `advise` and `act` mode, because they move neither
-   * the worker nor traffic.
+   * Settings for rescheduling system jobs. Like `givenUpJobs` (reverting failed deployments) and `spread` (rebalancing
+   * replicas), this runs in both `advise` and `act` mode, because it changes neither the worker's owner nor traffic.
    */
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
@@ -69,7 +72,7 @@ export interface GuardianConfig {
   probeIntervalMs: number;
   /** Interval between reads of the ingestion runs and the retry queue. */
   readIntervalMs: number;
-  /** Interval between summary entries in the ledger. */
+  /** Interval between status summaries in the guardian's audit log (ledger). */
   summaryIntervalMs: number;
 }
 
@@ -92,7 +95,7 @@ export interface PositionSettings {
   job: string;
   /** Symbols that the operator trades by hand. */
   exclude: readonly string[];
-  /** Consul key of the data move's verdict. Omitted once legacy is retired. */
+  /** Consul key that is "pass" once the data migration from the legacy host is verified. Unset after its retirement. */
   dataMoveKey?: string;
 }
 

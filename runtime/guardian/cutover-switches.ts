@@ -119,8 +119,8 @@ export class CutoverSwitches {
 }
 
 /**
- * Returns whether the guardian has taken the worker from Nomad, and the traffic switch still points to Nomad and has
- * not been written since.
+ * Returns whether a guardian's rollback stopped halfway: it set the worker's owner to `nobody`, but the traffic switch
+ * still points to Nomad and has not been written since.
  */
 export function isRollbackUnfinished(owner: SwitchState, traffic: SwitchState): boolean {
   return (

@@ -1,4 +1,4 @@
-/** Reports the failed runs of the declared jobs, and stops a run that cannot start. */
+/** Reports failed runs of the batch jobs declared in the environment's `app.jobs`, and stops runs that cannot start. */
 import { REPORTED_RUNS_VARIABLE } from "../../contracts/declared-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
@@ -69,7 +69,7 @@ export class DeclaredRunMonitor {
       lastFailed = launchedAt;
       this.pages.raise(id, "failed-run", { key: fingerprintFailureCause(failure.cause), severity, summary, facts });
     }
-    // Remember a reported run even if it no longer shows a failure, as while it is being stopped, to report it once.
+    // Keep a reported run in the list even while it shows no failure (such as during a stop), so it alerts only once.
     const handled = runs.filter(({ failure, launchedAt }) => failure || seen?.handled.includes(launchedAt));
     return { handled: handled.map(({ launchedAt }) => launchedAt), lastFailed };
   }

@@ -1,11 +1,11 @@
-/** Works out from Nomad's records what became of a declared job's runs. Shared by the guardian and `gvfx status`. */
+/** Derives the run outcomes of the batch jobs in `app.jobs` from Nomad. Shared by the guardian and `gvfx status`. */
 import { findRunnerFailure, RUNNER_FAILURES } from "../../contracts/declared-runs";
 import type { BlockedEvaluation, TaskEventWithMessage } from "../shared/nomad-types";
 import { findCauseEvent } from "./allocations";
 import type { EndedRun, RunAllocation } from "./failed-runs";
 import { findOomKills } from "./oom-kills";
 
-/** Time that a run may take to start. Covers an image pull, and a deploy whose canaries hold the memory it needs. */
+/** Start timeout of a job run. Allows for an image pull, and for waiting until a deploy's canaries free memory. */
 const START_TIMEOUT_MS = 600_000;
 /** Time that a run's templates may wait for secrets. Covers a leader election of the secret store. */
 const TEMPLATE_TIMEOUT_MS = 120_000;
@@ -22,7 +22,7 @@ interface Failure {
   /** Why the run failed, as a phrase that follows the words "the run". */
   readonly cause: string;
   readonly node?: string;
-  /** Whether someone stopped the run, as a restore does. That leaves nothing to fix. */
+  /** Whether the job run was stopped on purpose, for example by a backup restore, so that nothing needs fixing. */
   readonly isDeliberate?: boolean;
 }
 
@@ -84,7 +84,7 @@ function findExitStatus(allocation: RunAllocation): number {
   return Number(listEvents(allocation).findLast(({ Type }) => Type === "Terminated")?.Details?.exit_code);
 }
 
-/** Returns what the task's templates still waited for when it last tried to start. */
+/** Returns the missing dependency, such as a secret, that blocked the task's Nomad templates at its last start. */
 function findMissingInput(allocation: RunAllocation): string | undefined {
   const last = listEvents(allocation).findLast(({ Type }) => /^(Template|Driver)/.test(Type));
   return /^Missing: (.*)/.exec(last?.DisplayMessage ?? "")?.[1];
@@ -96,7 +96,10 @@ function isLate(allocation: DeclaredRunAllocation, now: number): boolean {
   return isWaiting && now - allocation.CreateTime / 1e6 > timeout;
 }
 
-/** @param allocations a run's allocations, oldest first. Each later one replaces a lost one */
+/**
+ * Returns why a job run failed, if it did.
+ * @param allocations the run's allocations, oldest first. Each later one replaces a lost one
+ */
 function findFailure(allocations: readonly DeclaredRunAllocation[]): Failure | undefined {
   const isLost = ({ ClientStatus, DesiredDescription = "" }: DeclaredRunAllocation): boolean =>
     ClientStatus === "lost" || DesiredDescription.includes("is lost");

@@ -8,7 +8,7 @@ interface QueueOptions<T> {
   /** Maximum length. Above it, `expendable` items are dropped first, then the oldest. */
   readonly limit: number;
   readonly expendable?: (item: T) => boolean;
-  /** @default the oldest */
+  /** Chooses the next item to deliver. @default the oldest */
   readonly selectNext?: (waiting: readonly T[]) => T;
   readonly onFailure: (error: unknown) => void;
   readonly now: () => number;

@@ -31,8 +31,8 @@ export class DuplicateWorkerGuard {
   private hold: "unknown" | "none" | "held" | "due" = "unknown";
   private busy = false;
   /**
-   * Earliest time at which the two-workers page may resolve. A new guardian must first see enough passes of the app's
-   * data source monitor to detect a second worker.
+   * Earliest time at which the duplicate-worker alert may resolve. After a restart, the guardian must first observe
+   * enough runs of the app's data source monitor to detect a second worker.
    */
   private resolvesFrom: number;
 

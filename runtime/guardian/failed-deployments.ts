@@ -12,7 +12,10 @@ import type { ClockAndLogger } from "./clock-and-logger";
 import { fingerprintFailureCause } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-/** Allocations of a failed deployment may run for a while, so only a successful one resolves the page at once. */
+/**
+ * How long a job must stay up before its alert resolves without a successful deployment, because the allocations of a
+ * failed deployment may run for a while.
+ */
 const STABLE_AFTER_MS = 600_000;
 /** Nomad version tag that marks the failed version for the duration of a revert. */
 const FAILED_VERSION_TAG = "gvfx-given-up";
@@ -48,7 +51,7 @@ export class FailedDeploymentReverter {
   /** The last logged error from checking or reverting a job, by job ID. */
   private readonly lastErrors = new Map<string, string>();
 
-  /** @param isInDowntime Returns whether a procedure is within a planned downtime. */
+  /** @param isInDowntime Returns whether an operator's command has a planned downtime in effect. */
   constructor(
     private readonly settings: FailedDeploymentSettings & { namespace: string },
     nomad: NomadConnection,

@@ -24,11 +24,11 @@ export interface EndedRun {
   readonly hasOwnError: boolean;
 }
 
-/** Returns the newest ended run of each job that has one. A run on a lost node is left to that node's alert. */
+/** Returns each periodic job's newest completed or failed run. Ignores runs on lost nodes, which alert separately. */
 export function findLastEndedRuns(allocations: readonly RunAllocation[], jobs: readonly string[]): EndedRun[] {
   return jobs.flatMap((job) => {
     const own = allocations.filter(({ JobID }) => JobID.startsWith(`${job}/`));
-    // A run with several groups has failed once one has, and has completed only once all have.
+    // A job run has failed if any of its task groups failed, and is complete only when all of them are.
     const isOpen = (run: string): boolean =>
       own.some(({ JobID, ClientStatus }) => JobID === run && ["pending", "running"].includes(ClientStatus));
     const ended = own

@@ -56,7 +56,7 @@ export function listOutageFindings(
   return findings;
 }
 
-/** Any other finding is a symptom: trading or serving has stopped. */
+/** Returns whether an outage finding is an infrastructure fault, rather than a symptom such as stopped trading. */
 export const isInfrastructureFinding = (id: string): boolean => /^(consul|nomad|vault|node:|service:)/.test(id);
 export const isAppStoppingFinding = (id: string): boolean => !isInfrastructureFinding(id) || id.startsWith("service:");
 

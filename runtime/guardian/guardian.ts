@@ -1,6 +1,6 @@
 /**
- * The guardian's main loop. Runs the monitors, evaluates the rollback triggers, rolls back if permitted, and delivers the
- * page store's messages.
+ * The guardian's main loop. Runs the monitors, evaluates the rollback triggers, rolls back the cutover if permitted,
+ * and delivers alerts.
  */
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
@@ -46,7 +46,7 @@ import { AppHealthMonitor } from "./app-work";
 
 /** The kinds of alert that the ledger records too, for `gvfx status --since`. */
 const RECORDED_KINDS = ["outage", "one-worker", "kill-switch", "trading-halt", "monitoring-gap"];
-/** Timeout for reading the previous guardian's pages. The monitors start only after that read. */
+/** Timeout for loading the open alerts that the previous guardian stored. The monitors start only afterwards. */
 const STATE_TIMEOUT_MS = 5_000;
 
 export class Guardian {
@@ -215,7 +215,7 @@ export class Guardian {
     this.outbox.backlog.add({ ...alert, ...update });
   }
 
-  /** Stores the alerts while it sends them, so that neither a slow Nomad nor a slow destination delays the other. */
+  /** Persists and sends alerts concurrently, so that a slow Nomad and a slow alert receiver do not delay each other. */
   private async deliver(): Promise<void> {
     if (this.observer.isOrphaned()) return;
     const save = async (): Promise<void> => {
@@ -239,8 +239,8 @@ export class Guardian {
   }
 
   /**
-   * Runs the health checks and pages for outages. Has its own timer, because a round takes half a minute while the API
-   * hangs.
+   * Runs the health checks and alerts on outages. Has its own timer, because an iteration of the main loop takes half a
+   * minute while the API hangs.
    */
   private async checkOutages(): Promise<void> {
     const checks = Promise.all([this.observer.poll(), this.gaps.check(), this.state.read()]);
@@ -282,7 +282,7 @@ export class Guardian {
   private async collectSamples(): Promise<void> {
     const fresh = await this.samples.probeServices();
     const now = this.runtime.now();
-    // A clock that steps back must not suspend the checks.
+    // Use the absolute difference, so that setting the system clock back does not suspend the checks.
     if (Math.abs(now - this.lastReadAt) < this.settings.readIntervalMs) return;
     this.lastReadAt = now;
     // Check in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
@@ -315,7 +315,7 @@ export class Guardian {
     return this.triggers.verdict();
   }
 
-  /** The list is incomplete until the previous guardian's pages have been read. */
+  /** Returns the open alerts and active silences. Incomplete until the previous guardian's state has been loaded. */
   reportOpenPages(): OpenPagesResponse {
     const { backlog, failure } = this.outbox;
     return {

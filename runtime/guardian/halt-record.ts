@@ -28,7 +28,7 @@ export interface TradingAgentConfig {
   readonly kill_switch_reason?: string | null;
 }
 
-/** Prefix of a resumed record. The gateway's template treats any other non-empty value as a halt. */
+/** Prefix of the Consul halt record after trading resumes. The gateway treats any other non-empty value as a halt. */
 export const RESUMED_HALT_RECORD_PREFIX = '{"state":"resumed"';
 /**
  * The kill switch reason that the app's circuit breaker sets, overwriting any other. After its cooldown, the breaker

@@ -1,7 +1,7 @@
 /**
- * Deletes the guardian's old routine entries, which would grow Nomad's state every hour. Only the cutover's watch and
- * `gvfx status --since` read them. Outages, rollbacks and halts stay, and so do the cutover's own entries, which are in
- * another folder.
+ * Deletes old routine entries from the guardian's audit log (ledger), which would otherwise grow Nomad's state every
+ * hour. Only the post-cutover watch period and `gvfx status --since` read them. Entries about outages, rollbacks and
+ * trading halts are kept, and so are the cutover command's entries, which have another path prefix.
  */
 import type { ClockAndLogger } from "./clock-and-logger";
 import { describeError } from "../shared/errors";
@@ -13,7 +13,7 @@ const INTERVAL_MS = 3_600_000;
 const BATCH_SIZE = 1_000;
 
 export class LedgerRetention {
-  /** Paths of old entries that are not routine. */
+  /** Nomad variable paths of old ledger entries that are never deleted, such as outages and rollbacks. */
   private readonly kept = new Set<string>();
   private prunedAt = -Infinity;
 

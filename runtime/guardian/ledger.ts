@@ -12,7 +12,7 @@ export interface LedgerEntry {
   items: Record<string, string>;
 }
 
-/** Queue limit, enough for a day of verdicts that change every few minutes. Entries are small. */
+/** Maximum number of queued ledger entries. Enough for a day of trigger results that change every few minutes. */
 const MAX_QUEUED_ENTRIES = 500;
 
 export class CutoverLedgerWriter {

@@ -1,6 +1,7 @@
 /**
- * Releases the ingest locks of dead holders, which would otherwise stop the polled feeds for 30 minutes. It asks each
- * API and worker allocation which locks it holds. One that does not answer keeps its locks while Nomad says that it runs.
+ * Releases the ingestion locks of dead processes, which would otherwise block the polled market data feeds for 30
+ * minutes. Queries each API and worker allocation for the locks that it holds. An unresponsive allocation keeps its
+ * locks while Nomad reports it as running.
  */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
@@ -26,9 +27,9 @@ const REPORT_TIMEOUT_MS = 5_000;
 const RELEASED_SUMMARY = "released by the guardian: its holder is dead";
 
 export class IngestLockReaper {
-  /** The allocation that last reported each unfinished ingest. */
+  /** The Nomad allocation that last reported holding the locks of each unfinished data ingestion. */
   private readonly holders = new Map<string, string>();
-  /** IDs of the runs that had no live holder in the previous check. */
+  /** IDs of the ingestion runs whose lock no live process held in the previous check. */
   private suspects = new Set<string>();
   /** The problems that the app's processes reported in the last check, by ID. */
   problems: Record<string, string> = {};
@@ -48,10 +49,10 @@ export class IngestLockReaper {
   /** Releases the ingest locks whose holder is dead. @returns the ingestion runs that were released */
   async check(): Promise<IngestLock[]> {
     const { convex } = this.settings;
-    // Read the ingestion runs before the allocations' reports, so that each run's holder already reports it.
+    // List the ingestion runs before querying the allocations, so that each listed lock is in its holder's response.
     const runs = await listRecentIngestionRuns(convex);
     const dead = await this.findDead(runs.filter(({ status }) => status === "running"));
-    // A run may have finished between the two reads, so only one that is still open in the next check is released.
+    // Release a lock only if it had no live holder in two consecutive checks: its run may just have finished.
     const released = dead.filter(({ id }) => this.suspects.has(id));
     this.suspects = new Set(dead.map(({ id }) => id));
     for (const run of released) await markIngestionRunAbandoned(convex, run, RELEASED_SUMMARY);
@@ -90,7 +91,7 @@ export class IngestLockReaper {
   }
 }
 
-/** Requests an allocation's work report, even if it is lost, because a task outlives its Nomad agent. */
+/** Queries an allocation for its ingest locks and problems, even if Nomad marks it lost: tasks outlive their agent. */
 async function requestReport({ AllocatedResources }: AllocationWithPorts): Promise<WorkReport | undefined> {
   const [port] = AllocatedResources?.Shared.Ports ?? [];
   if (!port) return undefined;

@@ -1,6 +1,6 @@
 /**
- * Pages if stored market data differs from the exchange's, the exchange refuses a pair, or the app lacks a function
- * that the preload needs.
+ * Alerts if stored market data differs from the exchange's, if the exchange refuses a trading pair, or if the app lacks
+ * a function that the platform's preload script (runtime/app-preload) needs.
  */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { joinWithLimit, type AlertCondition } from "./paging/conditions";
@@ -21,8 +21,8 @@ const RESOLUTIONS: Readonly<Record<MarketDataCondition, string>> = {
   refused: "the exchange serves every pair",
 };
 /**
- * How long a refused pair takes to confirm or rule out. Covers the worker's first retry, and a new worker's first
- * request for every pair.
+ * Time needed to tell whether the exchange keeps refusing a trading pair. Covers the worker's first retry, and a new
+ * worker's first request for every pair.
  */
 const REFUSAL_CONFIRMED_MS = 240_000;
 
@@ -71,7 +71,7 @@ export function reportMarketData(
       pages.resolve(id, "No longer checked: legacy runs the worker, and its market data is not compared.");
   if (owner !== "nomad" || !report) return;
   const { comparison, comparisonError, isPaused, missing } = report;
-  // A pair's candles are one condition, because each interval is sampled in turn.
+  // Merge all candle intervals of a trading pair into one alert condition, because they are compared in rotation.
   const series = comparison?.differing.map((name) => name.replace(/ (?!funding).*/, " candles").replace(" ", ":"));
   const keys = { differing: series ?? [], missing, refused: listRefusedPairs(report).map(({ pair }) => pair) };
   // A restarted worker's report is empty at first, which is no evidence of recovery.

@@ -31,7 +31,7 @@ const MAX_EXPORTED_SIDES = 50;
 export interface PositionMetrics {
   isEnabled?: boolean;
   positions: readonly ComparedPosition[];
-  /** The sides with a confirmed difference, such as "XAUT-USDT long". */
+  /** The positions whose size is confirmed to differ between the app and the exchange, such as "XAUT-USDT long". */
   differing?: readonly string[];
   unsettled?: number;
   /** Age of the last complete comparison. */
@@ -54,7 +54,7 @@ export interface MetricsSnapshot {
   spread: Readonly<Record<string, number>>;
   /** Deployed version, by job ID. */
   versions: Readonly<Record<string, number>>;
-  /** Kinds of the procedures that are running, such as "cutover". */
+  /** The operator's commands that are running, such as "cutover". */
   procedures: readonly string[];
   /** IDs of the reported outage causes and symptoms. */
   outages?: readonly string[];
@@ -63,7 +63,7 @@ export interface MetricsSnapshot {
   /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
   tradingHalt?: TradingHalt | null;
   positions?: PositionMetrics;
-  /** Absent until the previous guardian's pages have been read. */
+  /** The open alerts. Absent until the previous guardian's state has been loaded. */
   pages?: readonly OpenPage[];
 }
 

@@ -11,13 +11,16 @@ import type { ClockAndLogger } from "./clock-and-logger";
 import { OUTAGE_PAGE } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-/** Interval between checkpoints. Each is a Raft write, and a gap's start is known only to within this time. */
+/**
+ * Interval between the guardian's stored liveness checkpoints. Each costs a Raft write, and the start of a monitoring
+ * gap is known only to within this interval.
+ */
 const CHECKPOINT_INTERVAL_MS = 60_000;
-/** Longest gap that is not reported: a checkpoint's age, plus 30 s for a restart or a deploy. */
+/** Longest monitoring gap that is not reported: one checkpoint interval, plus 30 s for a restart or a deploy. */
 const MAX_ORDINARY_GAP_MS = CHECKPOINT_INTERVAL_MS + 30_000;
-/** Longest gap that the page for a lost node explains. Nomad must first detect the loss. */
+/** Longest monitoring gap that a node-down alert accounts for. Includes the time Nomad needs to detect the loss. */
 const MAX_FAILOVER_GAP_MS = 180_000;
-/** How long a replacement guardian waits for the lost node's page, which takes at most 20 s of failed checks. */
+/** How long the guardian waits after a failover for the node-down alert, which fires within 20 s of failed checks. */
 const FAILOVER_PAGE_WAIT_MS = 40_000;
 
 /** The node that the guardian runs on. Unlike its clock, its uptime is never stepped. */
@@ -54,7 +57,7 @@ export function createNodeBootInfoReader(node: string): () => NodeBootInfo {
 }
 
 export class MonitoringGapMonitor {
-  /** The checkpoint to store. It stays at a gap's start until the gap is evaluated, so a restart still reports it. */
+  /** The liveness checkpoint to persist. Not advanced until a monitoring gap is evaluated, so no restart hides one. */
   checkpoint: GuardianCheckpoint | undefined;
   /** Whether the stored checkpoint has been read, and may therefore be overwritten. */
   hasRead = false;
@@ -77,7 +80,7 @@ export class MonitoringGapMonitor {
    */
   async check(): Promise<void> {
     const current = this.sample();
-    // After a suspension, read the checkpoint again: a replacement may have run meanwhile.
+    // After this process was suspended, reload the stored checkpoint: another guardian may have run meanwhile.
     if (current.uptimeMs - this.lastCheck.uptimeMs > MAX_ORDINARY_GAP_MS)
       [this.resumed, this.hasRead] = [current, false];
     this.lastCheck = current;
@@ -114,7 +117,7 @@ export class MonitoringGapMonitor {
     }
   }
 
-  /** Sends a notice about a gap, unless it is short or explained. Returns false to wait for a lost node's page. */
+  /** Reports a monitoring gap unless it is short or has a known cause. Returns false to await a node-down alert. */
   private judgeGap(before: GuardianCheckpoint, after: GuardianCheckpoint, waitedMs: number): boolean {
     const { gapMs, rebooted } = measureGap(before, after);
     const isPatched = before.node === after.node && this.pages.hasSilence(`${OUTAGE_PAGE}:node:${after.node}`);
@@ -162,7 +165,7 @@ function measureGap(before: GuardianCheckpoint, after: GuardianCheckpoint): { ga
   if (after.bootId !== undefined && before.bootId === after.bootId)
     return { gapMs: after.uptimeMs - before.uptimeMs, rebooted: false };
   const gapMs = after.at - before.at;
-  // A node's clock can be behind after a boot, but its reboot took at least its uptime.
+  // After a reboot the wall clock may be behind, so count at least the node's uptime as the monitoring gap.
   if (after.bootId !== undefined && before.node === after.node)
     return { gapMs: Math.max(gapMs, after.uptimeMs), rebooted: true };
   return { gapMs, rebooted: after.uptimeMs < gapMs };

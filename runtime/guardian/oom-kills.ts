@@ -32,7 +32,7 @@ export interface OomKill {
 const SIGKILL_EXIT_CODE = "137";
 /** Events after which Nomad itself sends SIGKILL, once the kill timeout has passed. */
 const STOP_EVENTS = ["Killing", "Restart Signaled"];
-/** Keys of the environment's `resources`, by job and task. */
+/** Maps "job/task" to its key under `resources` in the environment file. */
 const RESOURCE_KEYS: Readonly<Record<string, string>> = {
   "gvfx-api/api": "api",
   "gvfx-frontend/frontend": "frontend",

@@ -50,7 +50,7 @@ export class OutageMonitor {
   trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
   private dataExpectedSince: number;
   private legacyUnleasedSince: number;
-  /** Whether the open outage has stopped the app. */
+  /** Whether the current outage has stopped trading, serving or a service that the app depends on. */
   private hasStopped = false;
   /** When each recently down node went down, and was last seen down, by finding ID. */
   private readonly reboots = new Map<string, { since: number; seenAt: number }>();
@@ -160,14 +160,14 @@ export class OutageMonitor {
     this.context.pages.report(KILL_SWITCH_PAGE, reason ? [condition] : [], {
       kind: "kill-switch",
       resolveAfterMs,
-      // Only an open page needs proof of recovery. Drop a pending condition, or it would page at once next time.
+      // Only a fired alert needs proof of recovery. Drop a pending one, or the next occurrence would skip its delay.
       describeRecovery: () => (isChecked || !this.isOpen("kill-switch") ? resolution : undefined),
     });
   }
 
   /**
-   * Returns the planned states that inhibit alerts while a silenced node reboots. They last NODE_RECOVERY_MS, or for
-   * the data node's whole downtime, because its jobs cannot move to the other node.
+   * Returns the states that suppress alerts during the reboot of a node whose alert the operator has silenced. They
+   * last NODE_RECOVERY_MS, or for the data node's whole downtime, because its jobs cannot move to the other node.
    */
   private trackReboots(now: number): PlannedInhibitingState[] {
     const own = this.context.readNode();

@@ -20,7 +20,7 @@ const MAX_NAMED = { differences: 6, orders: 3, symbols: 12 };
 const isOrder = (key: string = ""): boolean => key.startsWith("order:");
 const sideOf = (key: string): string => key.split(":", 2).join(" ");
 
-/** Converts a size difference to an alert condition. Its direction is part of the key, and its size is the level. */
+/** Converts a position size mismatch to an alert condition, which notifies again if it grows or changes sign. */
 function toCondition(position: ComparedPosition, delayMs: number): AlertCondition {
   const excess = (position.exchange ?? 0) - (position.app ?? 0);
   const key = `${position.symbol}:${position.side}:${excess > 0 ? "unrecorded" : "missing"}`;
@@ -81,7 +81,7 @@ export function reportPositionMismatches(
   });
 }
 
-/** Returns the sides with a confirmed difference, such as "XAUT-USDT long". */
+/** Returns the positions with a confirmed size mismatch between the app and the exchange, such as "XAUT-USDT long". */
 export function listMismatchedPositions(pages: PageStore): string[] {
   return [...new Set(pages.listOpenKeys(BOOKS_PAGE).flatMap((key) => (isOrder(key) ? [] : [sideOf(key)])))];
 }

@@ -22,7 +22,7 @@ import { createThrottledCheck } from "./throttled-check";
 const CHECK_INTERVAL_MS = 30_000;
 /** How long the positions may go without a complete comparison before a warning. */
 const WARN_AFTER_MS = 300_000;
-/** How often unchanged positions are stored with a new timestamp, which a later guardian quotes in outage pages. */
+/** Interval at which unchanged trading positions are stored again, so that outage alerts quote a recent timestamp. */
 const STORE_TIME_EVERY_MS = 600_000;
 /** Maximum number of positions listed in a page: long and short for the eight default pairs. */
 const MAX_NAMED_POSITIONS = 16;
@@ -34,7 +34,7 @@ export class PositionMonitor {
   private readonly checkIfDue: () => Promise<void>;
   private lacksTrades = false;
   private replicas: AllocationWithPorts[] = [];
-  /** The most complete comparison of the last check. */
+  /** The most complete position comparison that any API replica returned in the last check. */
   private latest: PositionComparison | undefined;
   private known: LastKnownExchangePositions | undefined;
   private comparedAt: number | undefined;

@@ -13,9 +13,9 @@ export interface ReplicaPositionsResult {
   /** Absent if the replica returned no positions, or has no API key for the exchange. */
   readonly comparison?: PositionComparison;
   readonly hasNoKey?: boolean;
-  /** Why the replica gave no reading. */
+  /** Why the positions could not be read from the API replica. */
   readonly error?: string;
-  /** Whether the replica runs a preload that does not read positions. */
+  /** Whether the API replica runs an older preload script (runtime/app-preload) that cannot report positions. */
   readonly isOutdated?: boolean;
 }
 

@@ -6,9 +6,9 @@ import type { PageStore } from "./paging/store";
 import type { ReplicaPositionsResult } from "./position-readings";
 
 const SUBJECTS: Readonly<Record<Rejection, string>> = { key: "API key", address: "public address", clock: "clock" };
-/** How long a node must be without a replica before its rejection is forgotten. A deploy takes less. */
+/** Time without an API replica on a node after which other nodes' results can resolve its alert. Exceeds a deploy. */
 const NODE_VACATED_AFTER_MS = 300_000;
-/** How long a rejection must last. Shorter than the check interval, so the second rejection in a row pages. */
+/** Delay before an exchange rejection alerts. Below the check interval, so the second consecutive rejection alerts. */
 const CONFIRM_AFTER_MS = 10_000;
 
 const isAccepted = ({ comparison }: ReplicaPositionsResult): boolean =>
@@ -26,7 +26,7 @@ export class ExchangeRejectionMonitor {
     this.startedAt = now();
   }
 
-  /** @param readings one for each running replica */
+  /** Updates the alerts about requests that the exchange rejects. @param readings one for each running API replica */
   update(readings: readonly ReplicaPositionsResult[], isLive: boolean): void {
     for (const { node } of readings) this.occupiedAt.set(node, this.now());
     const severity = isLive ? "critical" : "warning";

@@ -36,7 +36,7 @@ interface ReceivedAlert extends PrometheusAlert {
 
 export class PrometheusAlertMonitor {
   private readonly alerts = new Map<string, ReceivedAlert>();
-  /** The latest unbroken series of scrapes, which shows that Prometheus runs and reaches this guardian. */
+  /** Start and end of the latest uninterrupted series of scrapes, which prove that Prometheus reaches this guardian. */
   private scrapes = { since: Infinity, last: -Infinity };
 
   /** @param rules by alert name */
@@ -71,7 +71,7 @@ export class PrometheusAlertMonitor {
     };
   }
 
-  /** Must be called every few seconds. */
+  /** Passes the received Prometheus alerts to the guardian's alert store. Must be called every few seconds. */
   report(): void {
     const now = this.now();
     for (const [name, { page, receivedAt, isFiring }] of this.alerts) {
@@ -84,7 +84,7 @@ export class PrometheusAlertMonitor {
       const [, name] = id.split(":");
       const { forMs = 0, resolveAfterMs } = this.rules[name] ?? {};
       const { summary = id, help = "", group_summary: title } = own[0]?.annotations ?? {};
-      // A replaced Prometheus never resolves its predecessor's alerts, but it would have sent them again by now.
+      // A restarted Prometheus never resolves earlier alerts, so treat an alert as ended if it is not resent in time.
       const { since, last } = this.scrapes;
       const isAbsent = Math.abs(now - last) <= MAX_SCRAPE_GAP_MS && last - since >= forMs + RESENT_WITHIN_MS;
       const conditions = own.filter(({ isFiring }) => isFiring).map(toCondition);
@@ -117,7 +117,7 @@ function toCondition({ key, labels, annotations = {} }: ReceivedAlert): AlertCon
   };
 }
 
-/** Names feeds with the same pairs together: "ticker, trades of BTC-USDT, ETH-USDT; funding of BTC-USDT". */
+/** Lists feeds, grouped by their trading pairs: "ticker, trades of BTC-USDT, ETH-USDT; funding of BTC-USDT". */
 function nameFeeds(conditions: readonly AlertCondition[]): string {
   const series = conditions.map(({ key = "" }) => key.split(":"));
   const feedsByPairs = new Map<string, string[]>();

@@ -29,7 +29,7 @@ export interface RebalanceSettings {
  * is full, and further attempts would only reduce capacity.
  */
 const MAX_MOVES = 3;
-/** Factor by which the delay grows with each further move in a period. */
+/** Exponential backoff factor for the delay between attempts to move a job's replica to another node. */
 const BACKOFF_FACTOR = 4;
 
 export class ReplicaRebalancer {
@@ -48,8 +48,8 @@ export class ReplicaRebalancer {
   readonly check: () => Promise<void>;
 
   /**
-   * @param isProcedureActive Returns whether a procedure is changing the jobs, in which case it may be about to stop
-   * the other replica.
+   * @param isProcedureActive Returns whether an operator's command is changing the jobs, and may therefore be about to
+   * stop the replica that would remain.
    */
   constructor(
     private readonly settings: RebalanceSettings & { namespace: string },

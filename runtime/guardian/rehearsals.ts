@@ -7,7 +7,10 @@ import {
 } from "../../contracts/backup-rehearsal";
 import { parsePastTime } from "../shared/clock-skew";
 
-/** Time allowed beyond the interval: for the base backup, the hourly schedule, a throttled restore and one retry. */
+/**
+ * Grace period before a restore rehearsal is overdue. Allows for the base backup, the hourly schedule, a throttled
+ * restore and one retry.
+ */
 const GRACE_MS = 6 * 3_600_000;
 
 export const REHEARSAL_GUIDE = "docs/guides/backup.md#restore-rehearsals";
@@ -20,10 +23,10 @@ export interface RehearsalAssessment {
   readonly repository: RehearsedRepository;
   /** `pending` means that no rehearsal has finished, and the first is not overdue. */
   readonly state: "passed" | "pending" | "failed" | "overdue";
-  /** Whether the next success is overdue, which can also be true of a failed rehearsal. */
+  /** Whether a successful restore rehearsal is overdue. Can also be true if the last rehearsal failed. */
   readonly overdue: boolean;
   readonly lastSuccess?: string;
-  /** Recovery point that the last success restored. */
+  /** Recovery point that the last successful restore rehearsal reached. */
   readonly recoveryPoint?: string;
   readonly problem?: string;
 }

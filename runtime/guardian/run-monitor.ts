@@ -15,7 +15,7 @@ export class PeriodicRunMonitor {
   private readonly pendingSince = new Map<string, number>();
   private checkedAt = -Infinity;
 
-  /** @param jobs the severity of an unreported failure, by job */
+  /** @param jobs by periodic job ID, the alert severity for a failed run that did not report its own failure */
   constructor(
     private readonly jobs: Readonly<Record<string, Severity>>,
     private readonly nomad: NomadClient,

@@ -29,8 +29,8 @@ export interface LastKnownExchangePositions {
  */
 export interface PersistedMonitorState {
   /**
-   * Whether the legacy worker has been seen holding the lease, and delivering market data. It may run without the
-   * lease, so losing either counts as an outage only after it has been seen.
+   * Whether the legacy worker has ever been seen holding the lease (`lease`) and delivering market data (`data`). It
+   * may run without the lease, so the absence of either is an outage only if it was present before.
    */
   legacy?: { lease: boolean; data: boolean };
   /** The last trading halt or resume that was announced. */
@@ -42,8 +42,8 @@ export interface PersistedMonitorState {
   pauses?: Record<string, { since: string; paged?: boolean }>;
   positions?: { isLive?: boolean; known?: LastKnownExchangePositions; hasKey?: boolean };
   /**
-   * By declared job, the launch times of the failed runs already reported, and of the last one that paged. Nomad
-   * garbage-collects a run after hours.
+   * For each batch job in `app.jobs`, the launch times of the failed runs that were already reported, and of the last
+   * one that alerted. Nomad garbage-collects a run after hours.
    */
   runs?: Record<string, { handled: readonly number[]; lastFailed?: number }>;
 }
@@ -54,7 +54,7 @@ interface StoredState extends PersistedMonitorState, OldFormatPagingState {
 
 export class GuardianState {
   readonly memory: PersistedMonitorState = {};
-  /** The variable's content, or undefined until it has been read. */
+  /** The serialized state as stored in the Nomad variable, or undefined until it has been read. */
   private stored: string | undefined;
   private saving: Promise<void> | undefined;
   private readonly errors = new Map<string, string>();
@@ -71,7 +71,7 @@ export class GuardianState {
     return this.stored !== undefined;
   }
 
-  /** Reads the silences, and the previous guardian's state until that has succeeded. Never throws. */
+  /** Reads the alert silences, and loads the previous guardian's state unless it is already loaded. Never throws. */
   async read(): Promise<void> {
     await Promise.all([
       this.attempt("the silences cannot be read", async () => {
@@ -82,8 +82,8 @@ export class GuardianState {
   }
 
   /**
-   * Writes the state until it has no further change. Concurrent calls share the writes. Never throws.
-   * @param readCheckpoint MonitoringGapMonitor's checkpoint is stored with the state.
+   * Writes the state to Nomad, and repeats if it changed meanwhile. Concurrent calls share the writes. Never throws.
+   * @param readCheckpoint Returns MonitoringGapMonitor's checkpoint, which is stored with the state.
    */
   save(readCheckpoint: () => object | undefined): Promise<void> {
     this.saving ??= this.attempt("the pages cannot be stored, so a restart may repeat or lose alerts", async () => {

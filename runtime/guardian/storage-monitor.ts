@@ -15,11 +15,14 @@ import {
 } from "../shared/disk-trend";
 import { assessRehearsals, REHEARSAL_GUIDE, type RehearsalAssessment, type RehearsalIntervals } from "./rehearsals";
 
-/** Time that the jobs get to catch up after an outage or the guardian's start: the hourly schedule, and a restore. */
+/**
+ * Delays alerts about an overdue restore rehearsal or disk measurement after an outage or the guardian's start, long
+ * enough for the next hourly job run and a restore.
+ */
 const AFTER_CATCHING_UP = { ageMs: Infinity, delayMs: 2 * 3_600_000 };
-/** Days until full above which a disk's alert resolves. Higher than the alert threshold, to prevent flapping. */
+/** A disk's alert resolves once it is more than this many days from full. The extra two days prevent flapping. */
 const DISK_RESOLVE_DAYS = DISK_ALERT_DAYS + 2;
-/** Days until full at which a disk's alert is sent again. */
+/** Thresholds, in days until a disk is full, at which its alert escalates. */
 const DISK_WORSE_DAYS = [7, 2, 0];
 
 export interface StorageMonitorSettings {
@@ -46,7 +49,7 @@ export class StorageMonitor {
     const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
     const failure = this.variables.get(REHEARSAL_STATUS_VARIABLE)?.[`${repository}Failure`] ?? "no cause was recorded";
     const facts = { repository };
-    // A failure is new only if its task or step differs. The details after those vary from run to run.
+    // Identify a restore rehearsal's failure by its task and step only, because the remaining text varies by run.
     const failed: AlertCondition = {
       key: fingerprintFailureCause(failure.split(": ", 2).join()),
       severity: "critical",

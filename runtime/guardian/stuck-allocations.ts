@@ -33,7 +33,7 @@ export class StuckAllocationReplacer {
   /** Time when each stuck allocation was first seen, by job ID and allocation ID. */
   private readonly stuckSince = new Map<string, Map<string, number>>();
 
-  /** @param isInDowntime Returns whether a procedure is within a planned downtime. */
+  /** @param isInDowntime Returns whether an operator's command has a planned downtime in effect. */
   constructor(
     { ids, checkIntervalMs, namespace }: { ids: readonly string[]; checkIntervalMs: number; namespace: string },
     nomad: NomadConnection,

@@ -184,7 +184,7 @@ export class SystemJobRescheduler {
     }
   }
 
-  /** Reports the nodes on which evaluations have not helped. A crash loop keeps the page open. */
+  /** Alerts on nodes where a system job stays down despite forced evaluations. A crash loop keeps the alert open. */
   private report(id: string, missing: readonly MissingPlacement[]): void {
     const { alertAfter, longestPauseMs } = this.settings;
     const open = this.pages.listOpenKeys(`job:${id}`);
@@ -193,7 +193,7 @@ export class SystemJobRescheduler {
       const openKey = open.findLast((key) => key === "" || key.startsWith(`${placement.name}:`));
       const hasNotHelped = retry.tries >= alertAfter && this.now() >= retry.dueAt;
       if (!hasNotHelped && openKey === undefined) return [];
-      // A garbage-collected allocation is no new cause.
+      // Keep the alert's key if Nomad has garbage-collected the failed allocation, so that it does not notify again.
       const cause = placement.allocation && fingerprintFailureCause(describeAllocationFailure(placement.allocation));
       const key = (cause === undefined && openKey) || `${placement.name}:${cause ?? ""}`;
       return [{ key, ...this.describeFailure(id, placement, retry) }];

@@ -13,7 +13,7 @@ export function createThrottledCheck(
   let startedAt = -Infinity;
   let isRunning = false;
   return async () => {
-    // A clock that steps back must not suspend the checks.
+    // Use the absolute difference, so that setting the system clock back does not suspend the checks.
     if (isRunning || Math.abs(now() - startedAt) < intervalMs) return;
     isRunning = true;
     startedAt = now();

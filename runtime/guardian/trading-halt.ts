@@ -27,7 +27,7 @@ import type { PersistedMonitorState } from "./state";
  * long.
  */
 export const HALT_CHECK_INTERVAL_MS = 1_000;
-/** Longer than the app's own 4 s timeout for reading its configuration. */
+/** Timeout for requests to the app's API. Longer than the app's own 4 s timeout for reading its configuration. */
 const API_TIMEOUT_MS = 5_000;
 
 export class TradingHaltEnforcer {

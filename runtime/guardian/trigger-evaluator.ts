@@ -69,7 +69,7 @@ export class TriggerEvaluator {
     const conditions: AlertCondition[] = [];
     if (verdict === "inconclusive" && previous !== "none" && previous !== "fail")
       conditions.push({ key: verdict, severity: "warning", summary, facts });
-    // Errors that a data plane outage explains require no rollback, and have that outage's page.
+    // Errors caused by a database (data plane) outage require no rollback, and the outage has its own alert.
     if (this.requiresRollback(name)) {
       const advice = this.switches.last?.owner.value === "nomad" ? this.rollback.formatAdvice() : "";
       // Use the key "rollback" for a failure that a rollback can fix, because no inhibition rule matches that key.

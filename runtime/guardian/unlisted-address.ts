@@ -12,7 +12,7 @@ import { createThrottledCheck } from "./throttled-check";
 const CHECK_INTERVAL_MS = 20_000;
 /** Age above which a task event is ignored. Nomad keeps events for days, and a new guardian must not page for them. */
 const MAX_EVENT_AGE_MS = 300_000;
-/** Time after the last such exit at which the page closes, because nothing reports a corrected address. */
+/** The alert resolves this long after the worker last exited for an unlisted IP address, as no event shows a fix. */
 const CLOSE_AFTER_MS = 3_600_000;
 
 /** @param job the worker's job, or undefined if the environment has no allowlist */

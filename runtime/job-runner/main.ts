@@ -1,6 +1,6 @@
 /**
- * Runs a declared job's command: at most once per run, one run at a time, within a time limit, and only while the app
- * runs on Nomad.
+ * Runs the command of a batch job declared in `app.jobs`: at most once per run, one run at a time, within a time limit,
+ * and only while the app runs on Nomad.
  */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createServer } from "node:http";
@@ -36,11 +36,11 @@ function fail({ status, cause }: RunnerFailure, error?: unknown): never {
   exit(status, `the run ${cause}${error ? `: ${describeError(error)}` : ""}`);
 }
 
-/** Waits until this run may start its command, and records that it does. */
+/** Waits for the job's lock, then records in Postgres that this run has started. Exits if it had already started. */
 async function claimRun(url: string, job: string, run: string): Promise<void> {
   const onLost = (): never => fail(RUNNER_FAILURES.lockLost);
   const session = await openPostgresSession(url, () => child && onLost());
-  // Check once before waiting for the lock, which a lost node's session may still hold.
+  // Detect a repeated start before waiting for the lock, which a lost node's Postgres session may still hold.
   if (await hasRunStarted(session, run)) fail(RUNNER_FAILURES.alreadyStarted);
   await acquireRunLock(session, job, onLost);
   if (!(await recordRunStart(session, run))) fail(RUNNER_FAILURES.alreadyStarted);
@@ -72,7 +72,7 @@ async function runJob([command, ...args]: readonly string[]): Promise<void> {
     signalCommand("SIGTERM");
   });
 
-  // Serve the work report, so that the guardian does not release the command's ingest locks as abandoned.
+  // Serve the list of ingest locks that the command holds, so that the guardian does not release them as abandoned.
   const folder = requireEnvVariable(WORK_FOLDER_VARIABLE);
   createServer((_, response) => response.end(JSON.stringify(readWorkReport(folder)))).listen(
     Number(requireEnvVariable("GVFX_JOB_PORT")),

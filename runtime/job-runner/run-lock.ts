@@ -1,4 +1,4 @@
-/** A Postgres advisory lock between a job's runs. Nomad's prohibit_overlap covers neither a forced run nor a lost node. */
+/** Serializes a job's runs with a Postgres advisory lock. Nomad's prohibit_overlap misses forced or lost runs. */
 import type { PostgresSession } from "./session";
 
 const POLL_MS = 2_000;

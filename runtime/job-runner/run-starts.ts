@@ -4,14 +4,14 @@
  */
 import type { PostgresSession } from "./session";
 
-/** In a separate schema. One named after the database role would be on the app's search path. */
+/** Table of started job runs. Its schema is not named after the database role, to keep it off the app's search path. */
 const TABLE = "gvfx_jobs.starts";
 /** How long a run's start is recorded. Longer than any run may last. */
 const RETENTION = "30 days";
 
 export async function hasRunStarted(session: PostgresSession, run: string): Promise<boolean> {
   const [{ found }] = await session.unsafe(`SELECT to_regclass('${TABLE}') IS NOT NULL AS found`);
-  // Two jobs' first runs may coincide, and IF NOT EXISTS alone does not prevent a conflict.
+  // Create the table under an advisory lock: two jobs may try at once, and IF NOT EXISTS does not prevent that race.
   if (!found)
     await session.unsafe(`DO $$ BEGIN
       PERFORM pg_advisory_xact_lock(hashtextextended('${TABLE}', 0));

@@ -39,7 +39,7 @@ export class AlertRejectedError extends Error {
   constructor({ status, text, retryAfter = "" }: HttpResponse, reason?: string) {
     super(`the destination answered ${status}${reason ? `: ${reason}` : ""}`);
     this.status = status;
-    // Discord and Telegram give the seconds in the body. The header has seconds or a date.
+    // Discord and Telegram give the retry delay in the body, in seconds. The Retry-After header has seconds or a date.
     const body = tryParseJson<ErrorBody | null>(text);
     const seconds = Number(body?.retry_after ?? body?.parameters?.retry_after ?? retryAfter);
     this.retryAfterMs = seconds * 1_000 || Date.parse(retryAfter) - Date.now() || 0;

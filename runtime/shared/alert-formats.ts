@@ -11,10 +11,10 @@ export interface DestinationSettings {
   deadManUrl?: UrlOrSecretName;
 }
 
-/** The pages that an alert concerns, and how they changed. A one-time notice has neither field. */
+/** The open incidents (pages) that a notification concerns, and how they changed. Absent from one-time notices. */
 export interface PageUpdate {
   change: "new" | "worse" | "update" | "reminder" | "resolved";
-  /** `revision` is 1 for a new page, and rises each time that it gets worse. */
+  /** The affected incidents (pages). `revision` is 1 when one first fires, and increases with each escalation. */
   pages: readonly { id: string; revision: number }[];
 }
 
@@ -122,8 +122,8 @@ export function buildAlertRequests(
 }
 
 /**
- * PagerDuty adds an event with a known key to its incident, and notifies nobody. A page that gets worse therefore opens
- * an incident with a new key, and then resolves the previous one.
+ * Builds the PagerDuty requests for an alert. PagerDuty notifies nobody of an event with a known deduplication key, so
+ * an escalation opens an incident with a new key, and then resolves the previous incident.
  */
 function buildPagerDutyRequests(url: URL, alert: Alert): AlertRequest[] {
   const routingKey = url.searchParams.get("routing_key");

@@ -1,6 +1,7 @@
 /**
- * Forecasts when a disk is full, from its peak use in each backup cycle. Comparing peaks removes the sawtooth of the
- * stream, temporary copies, rehearsals and pruning. Shared by the recorder, the guardian and `gvfx status`.
+ * Forecasts when a disk will be full, from its peak usage in each backup cycle. Comparing peaks filters out the
+ * periodic rise and fall caused by the backup stream, temporary copies, restore rehearsals and pruning. Shared by
+ * runtime/backup/disk-recorder.ts, the guardian and `gvfx status`.
  */
 import { DISKS, type Disk, type DiskUsage } from "../../contracts/disk-usage";
 import { parsePastTime } from "./clock-skew";
@@ -11,13 +12,13 @@ export const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 /** Sudden growth is reported only if it fills the disk within this many days. Slower growth may be a data import. */
 const SUDDEN_GROWTH_DAYS = 2;
-/** Finished backup cycles needed for a forecast. They give five changes, of which two can be due to a data import. */
+/** Finished backup cycles needed for a forecast. Six peaks give five differences, of which two may be outliers. */
 const MIN_CYCLES = 6;
-/** Finished cycles that are kept. With more, the forecast would take longer to follow a new rate. */
+/** Number of finished backup cycles whose peak disk usage is kept. More would make the forecast slower to adapt. */
 const KEPT_CYCLES = 9;
-/** Number of the largest, and of the smallest, changes that count as one-off events. An import can span two cycles. */
+/** Outliers dropped from each end of the sorted disk usage changes. A data import can span two backup cycles. */
 const OUTLIERS = 2;
-/** Age at which a measurement is stale. The recorder publishes every five minutes. */
+/** Age at which a disk usage measurement is stale. A new one is published every five minutes. */
 const STALE_AFTER_MS = 15 * 60_000;
 
 export const DISK_ALERT_DAYS = 14;
@@ -28,9 +29,9 @@ export const DISK_TITLES = { data: "Postgres and object store volumes", backup: 
 export interface DiskLimits {
   /** The node that has the disk. The guardian omits it, because it is not redeployed when the data node changes. */
   readonly node?: string;
-  /** Space that must remain free at the peak. */
+  /** Disk space that must remain free at peak usage. */
   readonly reserveBytes: number;
-  /** Free space below which the disk is full even without a history. */
+  /** Free space below which the disk counts as full, even without enough measurements for a forecast. */
   readonly minFreeBytes: number;
 }
 
@@ -40,7 +41,7 @@ export interface DiskTrend {
   readonly state: "unmeasured" | "not-enough-history" | "steady" | "growing" | "full";
   readonly freeBytes?: number;
   readonly growthBytesPerDay?: number;
-  /** Whole days until the peak reaches the reserve. Set in the states `growing` and `full`. */
+  /** Whole days until only `reserveBytes` are free at peak usage. Set in the states `growing` and `full`. */
   readonly daysUntilFull?: number;
   readonly text: string;
 }
@@ -57,7 +58,7 @@ export function parseDiskUsage(text: string | undefined, node: string): DiskUsag
   return isValid ? usage : undefined;
 }
 
-/** Returns the peaks with one more measurement. Drops later cycles, which a clock step has left. */
+/** Adds a measurement to the peak disk usage per backup cycle. Drops future-dated peaks, left by a clock change. */
 export function addDiskUsageToPeaks(
   peaks: DiskUsage["peaks"],
   usedBytes: number,
@@ -96,7 +97,7 @@ function forecastDisk(
     return { state: "unmeasured", text: `no current measurement; the last is dated ${measuredAt}` };
   const free = `${formatBytes(freeBytes)} free`;
   if (freeBytes < minFreeBytes) return { state: "full", freeBytes, daysUntilFull: 0, text: `full (${free})` };
-  // The unfinished cycle may not have reached its peak, so the previous one counts too.
+  // Use the higher peak of the last two backup cycles, because the current cycle may not have peaked yet.
   const freeAtPeak = Math.max(0, totalBytes - Math.max(...peaks.slice(-2).map(([, used]) => used)));
   const sudden = findSuddenGrowth(usage, freeBytes - reserveBytes, freeAtPeak - reserveBytes);
   if (sudden) {

@@ -1,4 +1,4 @@
-/** Classifies BingX's error responses. The preload, the gates and `gvfx release` all act on these classes. */
+/** Classifies the BingX exchange's error responses, for runtime/app-preload, health checks and `gvfx release`. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import type { Rejection } from "../../contracts/positions";
 import { tryParseJson } from "./http";
@@ -12,15 +12,15 @@ export interface ExchangeRefusal extends Pick<ExchangeFault, "kind" | "message">
   readonly until?: number;
 }
 
-/** BingX's codes and HTTP statuses. Those that only an order can receive are left out. */
+/** BingX's error codes and HTTP statuses, by kind of error. Omits the codes that only an order request can return. */
 const CODES: Readonly<Record<Exclude<ExchangeRefusal["kind"], "unknown">, readonly number[]>> = {
   // The symbol is paused, not yet launched, offline, nonexistent, suspended, or outside its trading hours.
   symbol: [109415, 109417, 109418, 109425, 101415, 110280, 101413, 104424],
-  // Too many requests, too many errors, and risk control.
+  // The client is blocked for too many requests, for too many errors, or by the exchange's risk control.
   ban: [418, 429, 100410, 109429, 109403],
-  // Busy, an internal or network error, and a settlement in progress.
+  // The exchange is busy, has an internal or network error, or is running a settlement.
   outage: [408, 80012, 100500, 100503, 109500, 109701, 110500, 101214, 101219],
-  // A wrong path, method or parameter, and a missing signature.
+  // The request has a wrong path, method or parameter, or lacks a signature.
   request: [400, 404, 80014, 100400, 100404, 100412, 109400],
 };
 /** Codes for a wrong signature, a missing permission, an unknown API key, an unlisted address and a wrong clock. */

@@ -16,13 +16,13 @@ export interface IngestLock {
   error_summary?: string | null;
 }
 
-/** Triggers of the worker's runs. The runs of every other process on Nomad are recorded as "manual". */
+/** `trigger` values of the worker's ingestion runs. Every other process on Nomad records its runs as "manual". */
 export const WORKER_TRIGGERS: readonly string[] = ["schedule", "retry"];
 /** Error summary of the runs that the app's scripts/fix_locks.ts marks as failed. */
 export const FIX_LOCKS_ERROR_SUMMARY = "manually cleared hung lock";
 
 const TIMEOUT_MS = 5_000;
-/** The app's maximum page size. The worker takes half an hour, the default lifetime of a lock, to start as many runs. */
+/** The app's maximum page size. The worker starts this many ingestion runs in 30 minutes, a lock's default lifetime. */
 const PAGE_SIZE = 250;
 
 async function callConvex<Value>(url: string, path: string, args: object): Promise<Value> {

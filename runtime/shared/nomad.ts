@@ -83,7 +83,7 @@ export class NomadClient {
     return (await this.get(`/v1/jobs?prefix=${encodeURIComponent(prefix)}`)) ?? [];
   }
 
-  /** Returns how many runs of a periodic job have no allocation yet. It needs no right to list jobs. */
+  /** Returns how many runs of a periodic job have no allocation yet. Does not need the `list-jobs` ACL capability. */
   async countPendingRuns(id: string): Promise<number> {
     const summary = await this.get<{ Children?: { Pending: number } }>(`/v1/job/${encodeURIComponent(id)}/summary`);
     return summary?.Children?.Pending ?? 0;

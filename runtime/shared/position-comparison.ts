@@ -98,7 +98,7 @@ function compareSide(
     const recent = orders.filter(({ ageMs }) => ageMs < UNSETTLED_AFTER_MS);
     return sum(recent, true) + offset(recent);
   };
-  // The app records an order before it sends it. So an order explains a difference only up to its own size.
+  // The app records an order before sending it, so the positions may differ by up to the size of in-flight orders.
   const margin = Math.max(...books.map(sizeInFlight));
   const isExplained =
     exchange >= round(Math.min(before, app) - margin) && exchange <= round(Math.max(before, app) + margin);

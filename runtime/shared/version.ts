@@ -1,4 +1,4 @@
-/** Defined only in a bundle (constructs/jobs/runtime-bundle.cjs). */
+/** The program's hash, injected by constructs/jobs/runtime-bundle.cjs. Undefined when run from source. */
 declare const BUNDLE_VERSION: string | undefined;
 
 /** Hash of the compiled program, shown in its log, status and metrics. */

@@ -13,7 +13,7 @@ export const WORK_FOLDER_VARIABLE = "GVFX_WORK_FOLDER";
 export const WORKER_ENTRY_VARIABLE = "GVFX_WORKER_ENTRY";
 /** Environment variable that turns the repair of stored market data off when it is "off". */
 export const MARKET_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
-/** How long a dead process's record is kept. By then, the app has expired its locks. */
+/** How long the file that lists a dead process's ingest locks is kept. By then, the app has expired those locks. */
 const DEAD_RECORD_RETENTION_MS = 3_600_000;
 
 export interface WorkReport {
@@ -21,7 +21,7 @@ export interface WorkReport {
   held: string[];
   /** The ingests that ended without releasing their locks. */
   dropped: string[];
-  /** Source types whose lock was requested, and may already be granted. */
+  /** Data source types whose ingest lock was requested, and may already be granted. */
   acquiring: string[];
   /** Messages for the operator, by problem ID. */
   problems: Record<string, string>;
@@ -29,12 +29,12 @@ export interface WorkReport {
   marketData?: MarketDataReport;
 }
 
-/** Names the ingest that a run belongs to. One ingest takes a lock per feed, all with the same start time. */
+/** Returns the ID shared by the runs of one data ingestion, which has one run (lock) per feed, all started together. */
 export function formatIngestId(run: { source_type: string; started_at: string }): string {
   return `${run.source_type}/${run.started_at}`;
 }
 
-/** Returns a live process's file name. It includes the start time, because a restarted container reuses PIDs. */
+/** Returns the name of a live process's report file. It includes the start time, because containers reuse PIDs. */
 function findRecordName(pid: number): string | undefined {
   try {
     const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
@@ -52,7 +52,7 @@ export function writeWorkRecord(folder: string, record: WorkReport): void {
   renameSync(`${file}.tmp`, file);
 }
 
-/** Merges the records of a task's processes. The locks of a dead process count as dropped. */
+/** Merges the report files of a task's processes. The ingest locks of a dead process are listed under `dropped`. */
 export function readWorkReport(folder: string): WorkReport {
   const report: WorkReport = { held: [], dropped: [], acquiring: [], problems: {} };
   mkdirSync(folder, { recursive: true });

@@ -171,7 +171,7 @@ export class ConsulLeaseClient {
     if (holder !== session) return { type: "renew-lost", session };
     if (status === 404)
       throw new Error(
-        `the session is unknown to the endpoint that was asked to renew it, but still holds the lease: ${text.trim()}`,
+        `Consul did not find the session to renew, although a consistent read shows that it holds the lease: ${text.trim()}`,
       );
     return { type: "renewed", session, sentAt, owner };
   }
@@ -255,5 +255,5 @@ function formatTransactionErrors(text: string): string {
 }
 
 function unexpectedResponseError(action: string, status: number, text: string) {
-  return new Error(`${action} was answered ${status}: ${text.trim().slice(0, 200)}`);
+  return new Error(`${action} failed with HTTP status ${status} from Consul: ${text.trim().slice(0, 200)}`);
 }

@@ -59,8 +59,8 @@ export function withDataStoreChecks(
         ),
     );
   /**
-   * Whether this program acquired the lease, so that unfinished ingestion runs may be its worker's. A release alone
-   * does not show that: one also follows a refused acquisition, while another worker runs.
+   * Whether this program acquired the lease, so that unfinished ingestion runs may belong to its own worker. A release
+   * request does not prove that: it is also sent after a refused acquisition, while another worker runs.
    */
   let heldLease = false;
   return {

@@ -65,7 +65,7 @@ export async function armKillTimerFence(program: string, descriptor: string) {
       .once("error", failed)
       .once("exit", () => failed(new Error("the lease program has closed the fence's channel")));
   });
-  // The fence's thread must not keep an otherwise finished worker alive.
+  // The thread that updates the kill timer must not keep an otherwise finished worker alive.
   thread.unref();
 }
 

@@ -14,11 +14,11 @@ import type { LeaseLogger } from "./log";
 
 /** The worker's file descriptor for receiving deadlines: the first after stdin, stdout and stderr. */
 const DEADLINE_CHANNEL_FD = 3;
-/** Environment variable that makes the bundle run as the fence instead of as the lease program. */
+/** Environment variable that makes this program's bundle set the worker's kill timer instead of managing the lease. */
 export const FENCE_ENV_VARIABLE = "WORKER_LEASE_FENCE";
 /** Sent by the worker's process once its kill timer is set. */
 export const FENCE_ARMED_MESSAGE = "armed";
-/** Time limit for arming the fence, after which the worker is killed. Bun normally needs less than 0.2 s. */
+/** Time that the worker has to set its kill timer (fence) before it is killed. Bun normally needs less than 0.2 s. */
 const ARMING_TIMEOUT_MS = 30_000;
 /**
  * Added to each deadline: twice the 10 ms resolution of /proc/uptime. The protocol requires that the timer never fires

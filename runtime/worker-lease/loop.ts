@@ -96,7 +96,7 @@ export class LeaseLoop {
     this.tickedAt = now();
   }
 
-  /** Dispatches a tick, and schedules the next one. */
+  /** Starts the loop: sends a timer event ("tick") to the lease state machine, and schedules the next one. */
   run() {
     this.dispatch({ type: "tick" });
     this.scheduleTick();
@@ -226,7 +226,7 @@ export class LeaseLoop {
     try {
       this.containment.signal(name);
     } catch (error) {
-      // The worker has just exited or has changed its user. Neither prevents the kill that follows.
+      // Signalling fails if the worker has just exited or changed its user ID. The later kill works in both cases.
       this.log("warning", "signal-failed", `${name} did not reach the worker: ${describeError(error)}`);
     }
   }

@@ -1,6 +1,6 @@
 /**
- * The bundle's entry point. The bundle has three roles: the lease program, the fence that Bun preloads into the
- * worker's process, and the fence's thread.
+ * Entry point of the worker-lease bundle, which runs as one of three things: the lease program, the kill timer setup
+ * (fence) that Bun preloads into the worker's process, or the thread that updates that timer.
  */
 import { fileURLToPath } from "node:url";
 import { isMainThread } from "node:worker_threads";

@@ -13,7 +13,7 @@ export class UserError extends Error {
 interface UserErrorOptions extends ErrorOptions {
   /** The failed checks that the message lists. */
   readonly problems?: readonly string[];
-  /** Whether the step was refused before it changed anything. @default unknown */
+  /** Whether the command's step was refused before it changed anything. @default unknown */
   readonly unchanged?: boolean;
 }
 

@@ -15,14 +15,14 @@ export async function withInterruptSignal<T>(
   onInterrupt: () => void = () => undefined,
 ): Promise<T> {
   const stop = new AbortController();
-  // Every request and child process that runs at the same time listens, so many listeners are no sign of a leak.
+  // Disable Node's listener leak warning: every concurrent request and child process listens to this AbortSignal.
   setMaxListeners(0, stop.signal);
   const interrupt = (): void => {
     if (stop.signal.aborted) return;
     stop.abort();
     onInterrupt();
   };
-  // Use `on`, not `once`: a library that restores the cursor exits the process if it is the signal's only listener.
+  // Use `on`, not `once`: a library that restores the terminal cursor exits the process if no other listener is left.
   for (const signal of SIGNALS) process.on(signal, interrupt);
   try {
     return await work(stop.signal);

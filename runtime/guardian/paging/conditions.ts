@@ -1,12 +1,12 @@
 /** Types of alert conditions, and of the pages that group them (docs/decisions/0036-paging.md). */
 
 export const OPEN_PAGES_PATH = "/pages";
-/** The page that groups an outage's causes and symptoms. Each is listed and silenced under its own ID. */
+/** ID of the alert that groups an outage's causes and symptoms. Each is listed and silenced under its own ID. */
 export const OUTAGE_PAGE = "outage";
 
 export type Severity = "critical" | "warning";
 
-/** How bad a condition is. It is worse than before if its severity or its level has risen. */
+/** Severity and magnitude (`level`) of an alert condition. The condition escalates if either rises. */
 export interface ConditionSeverityLevel {
   readonly severity: Severity;
   readonly level: number;
@@ -14,7 +14,7 @@ export interface ConditionSeverityLevel {
 
 /** A fault that a monitor currently observes. */
 export interface AlertCondition {
-  /** Distinguishes the conditions of one page, such as two nodes. A new key pages again. @default "" */
+  /** Distinguishes the conditions within one alert, such as two down nodes. A new key notifies again. @default "" */
   readonly key?: string;
   readonly severity: Severity;
   /** Magnitude of the fault. A higher level pages again. @default 0 */
@@ -35,11 +35,11 @@ export interface AlertMessage {
   readonly facts?: object;
 }
 
-/** A page's latest message and its history, from which further messages are formatted. */
+/** An open alert's latest message and its history, from which later notifications are formatted. */
 export interface PageRecord extends AlertMessage {
   /** When the first of the page's conditions began. */
   readonly since: number;
-  /** Number of times that the page was sent as new or worse. */
+  /** Number of times that the alert has fired or escalated. */
   readonly revision: number;
   /** The keys of the latest conditions that were sent, including recovered ones. */
   readonly history: readonly string[];
@@ -47,7 +47,7 @@ export interface PageRecord extends AlertMessage {
 
 export interface PageOptions {
   readonly kind: string;
-  /** Describes several conditions together. @default their summaries, and the first one's facts */
+  /** Formats one message for several alert conditions. @default their summaries, and the first one's `facts` */
   readonly format?: (conditions: readonly AlertCondition[], page: PageRecord) => Partial<AlertMessage>;
   /**
    * Returns the resolution message if there is evidence that a condition which is no longer reported has ended.
@@ -56,9 +56,9 @@ export interface PageOptions {
   readonly describeRecovery?: (key: string, page: PageRecord) => string | Partial<AlertMessage> | undefined;
   /** How long a condition must be absent before it resolves, so that a crash loop pages only once. */
   readonly resolveAfterMs?: number;
-  /** Whether the conditions share a cause, so that the message for the first one due includes the others. */
+  /** Whether the alert's conditions share a cause, so that the first to fire is sent together with the pending ones. */
   readonly hasCommonCause?: boolean;
-  /** Shortest time between two messages about new or worse conditions. */
+  /** Minimum time between two notifications that the alert has fired or escalated. */
   readonly minIntervalMs?: number;
 }
 

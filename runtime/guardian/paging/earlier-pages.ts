@@ -1,4 +1,4 @@
-/** Converts the open pages that releases up to 1.2.0 stored. */
+/** Migrates open alerts (pages) from the storage format of releases up to 1.2.0. */
 import { OUTAGE_PAGE, type Severity } from "./conditions";
 import type { StoredPage } from "./page";
 
@@ -18,7 +18,7 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^outage/, "kill-switch"],
 ];
 
-/** Converts the pages of releases up to 1.2.0. They have no delivery time, so a reminder soon lists them all. */
+/** Migrates open alerts stored by releases up to 1.2.0. They lack a delivery time, so a reminder soon lists them. */
 export function migrateOldFormatPages({ pages = [], outage, halt }: OldFormatPagingState, now: number): StoredPage[] {
   const common = { since: now, revision: 1, history: [], deliveredAt: 0, severity: "critical" } as const;
   const killSwitch = {

@@ -5,7 +5,10 @@ import { FEED_NAMES } from "../../../contracts/markets";
 export type PlannedInhibitingState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
 
 export interface InhibitionRule {
-  /** The inhibiting condition IDs or planned states. A final `*` matches any suffix, which replaces `$` in `hides`. */
+  /**
+   * IDs of the alert conditions, or planned states, that suppress those in `hides`. A trailing `*` is a wildcard, and
+   * the text that it matches replaces `$` in `hides`.
+   */
   readonly by: readonly string[];
   readonly hides: readonly string[];
   /** How long the inhibition continues after the planned state or open page has ended. @default 0 */
@@ -29,7 +32,10 @@ const UNREPORTED_STORAGE = ["local:overdue", "s3:overdue", "data:unmeasured", "b
  */
 const AFTERMATH_MS = 360_000;
 
-/** Order matters: an inhibited condition inhibits nothing, so a rule precedes those that have its targets in `by`. */
+/**
+ * Rules by which one alert suppresses another. Order matters: a suppressed alert suppresses nothing, so a rule that
+ * `hides` an alert must precede the rules that list that alert in `by`.
+ */
 export const INHIBITION_RULES: readonly InhibitionRule[] = [
   { by: PLANNED, hides: [...STOPPED_APP, "outage:service:*"] },
   { by: ["silenced-node"], hides: [...STOPPED_APP, "backup:incomplete:fallback"] },
@@ -84,7 +90,7 @@ function match(pattern: string, id: string): string | undefined {
 }
 
 export class Inhibitor {
-  /** When each condition pattern was last inhibited, keyed by linger time and pattern. */
+  /** When each pattern of alert condition IDs was last suppressed, keyed by the rule's `lingerMs` and the pattern. */
   private readonly hidden = new Map<string, { pattern: string; at: number; lingerMs: number }>();
 
   /** @param present The conditions and planned states that hold now. */

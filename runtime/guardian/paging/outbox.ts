@@ -9,7 +9,7 @@ import { DeliveryQueue } from "../delivery-queue";
 const MAX_QUEUED_ALERTS = 200;
 /** HTTP statuses that indicate an invalid request body, so a retry cannot succeed. */
 const INVALID_CONTENT_STATUSES = [400, 413, 422];
-/** Number of rejections with any other status after which an alert's content is presumed invalid too. */
+/** Number of rejections after which an alert's body is presumed invalid, even if the HTTP status does not say so. */
 const MAX_REJECTIONS = 3;
 const RATE_LIMITED_STATUS = 429;
 /**

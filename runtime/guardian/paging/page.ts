@@ -8,12 +8,12 @@ import {
   type ConditionSeverityLevel,
 } from "./conditions";
 
-/** Maximum number of no longer reported conditions that a page keeps. Limits one whose causes keep changing. */
+/** Maximum number of no longer reported conditions per alert. Bounds an alert whose causes keep changing. */
 const MAX_CONDITIONS = 500;
 const MAX_HISTORY = 20;
 /** How long a pending condition is kept after its last report, if there is no evidence of recovery. */
 const FORGET_UNCONFIRMED_AFTER_MS = 3_600_000;
-/** Time in which a new guardian finds its predecessor's conditions again. Prometheus resends an alert within 90 s. */
+/** Time for a restarted guardian to detect its stored alert conditions again. Prometheus resends alerts within 90 s. */
 const REDISCOVERY_MS = 180_000;
 
 export interface TrackedCondition {
@@ -24,7 +24,7 @@ export interface TrackedCondition {
   isSent?: boolean;
   isRecovered?: boolean;
   seenAt: number;
-  /** When the condition was first reported as new, or as worse than `rank`. */
+  /** When the alert condition was first reported, or first reported as more severe than its confirmed `rank`. */
   pendingSince?: number;
   /** The condition as a monitor last reported it to this guardian. */
   report?: AlertCondition;
@@ -36,7 +36,7 @@ export interface StoredPage extends PageRecord {
   readonly id: string;
   /** When the alert destination last accepted a message about this page. */
   readonly deliveredAt: number;
-  /** The page's open conditions. Absent if unknown, in which case those of the next report count as already sent. */
+  /** The alert's firing conditions. If absent (unknown), the conditions reported next count as already sent. */
   readonly conditions?: readonly Omit<TrackedCondition, "seenAt">[];
 }
 
@@ -76,7 +76,7 @@ export class Page {
     this.conditions = this.conditions.filter((it) => !excess.includes(it));
   }
 
-  /** Opens a reported condition, or raises its rank, so that it is sent. */
+  /** Fires a pending alert condition, or escalates a firing one, so that a notification is sent. */
   confirm(tracked: TrackedCondition, now: number): void {
     const { report, rank, pendingSince } = tracked;
     if (!report || pendingSince === undefined) return;
@@ -87,7 +87,7 @@ export class Page {
     Object.assign(tracked, { rank: { severity, level }, isSent: false, pendingSince: undefined });
   }
 
-  /** Forgets the conditions that have ended. Returns the resolution if that ends the page. */
+  /** Removes the alert conditions that have recovered. Returns the resolution message if the whole alert resolves. */
   removeRecovered(now: number): Partial<AlertMessage> | undefined {
     const { describeRecovery, resolveAfterMs = 0, hasCommonCause } = this.options;
     let recovery = this.conditions.length === 0 ? describeRecovery?.("", this.record) : undefined;
@@ -115,7 +115,7 @@ export class Page {
     return { kind: this.options.kind, severity, ...joined, ...this.options.format?.(reports, this.record) };
   }
 
-  /** Returns the message for new or worse conditions, which it names first, and marks them as sent. */
+  /** Builds the notification for `conditions`, with newly fired or escalated ones first, and marks them all as sent. */
   announce(conditions: readonly TrackedCondition[], now: number): AlertMessage {
     const message = this.describe(conditions.toSorted((a, b) => Number(Boolean(a.isSent)) - Number(Boolean(b.isSent))));
     const { since, revision, history } = this.record;

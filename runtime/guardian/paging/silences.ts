@@ -23,7 +23,7 @@ export interface OpenPagesResponse {
   readonly undelivered?: { readonly count: number; readonly error: string };
 }
 
-/** Returns the silences in the variable's items. A damaged one silences nothing. */
+/** Parses the alert silences in a Nomad variable's items, and ignores malformed ones. */
 export function parseSilences(items: Readonly<Record<string, string>> | undefined): Silence[] {
   const list = tryParseJson<(Silence | null)[]>(items?.silences ?? "");
   return Array.isArray(list) ? list.flatMap((it) => (it?.id && it.until && it.conditions ? [it] : [])) : [];

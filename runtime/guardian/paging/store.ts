@@ -1,4 +1,4 @@
-/** Turns the monitors' conditions into messages: new, worse, still open and resolved. Nothing else pages. */
+/** Turns alert conditions into notifications (fired, escalated, reminder, resolved). No other code pages. */
 import type { PageUpdate } from "../../shared/alert-formats";
 import { formatDuration } from "../../shared/format";
 import type { ClockAndLogger } from "../clock-and-logger";
@@ -18,7 +18,7 @@ import { isSilenceActive, type Silence } from "./silences";
 const WARNING_REPEAT_MS = 86_400_000;
 /** Longest delay of a reminder, as a fraction of the repeat interval, so that it can be combined with another. */
 const REMINDER_WAIT_FRACTION = 1 / 12;
-/** Time after startup without reminders, in which a new guardian finds which inherited pages have ended. */
+/** Time after startup in which no reminders are sent, so that the guardian can first resolve outdated stored alerts. */
 const FIRST_CHECKS_MS = 20_000;
 /** Total length of the summaries in one reminder, so that every page fits within each destination's size limit. */
 const REMINDER_LENGTH = 1_400;
@@ -48,7 +48,7 @@ export class PageStore {
     [this.now, this.startedAt] = [now, now()];
   }
 
-  /** Takes the result of a check: all the conditions of one page that hold now. */
+  /** Records a monitor's result: the complete list of conditions that currently hold for the alert `id`. */
   report(id: string, conditions: readonly AlertCondition[], options: PageOptions): void {
     const now = this.now();
     const blank = { kind: options.kind, severity: "warning", summary: "", since: now, revision: 0 } as const;
@@ -70,7 +70,7 @@ export class PageStore {
     this.announceIfNeeded(page, now);
   }
 
-  /** Reports one condition, and no evidence about the page's others. */
+  /** Reports one condition of the alert `id`, without resolving its other conditions. */
   raise(id: string, kind: string, condition: AlertCondition): void {
     this.report(id, [condition], { kind });
   }
@@ -132,7 +132,7 @@ export class PageStore {
     for (const page of pages?.flatMap(({ id }) => this.pages.get(id) ?? []) ?? []) page.deliveredAt = this.now();
   }
 
-  /** Returns the IDs of the pages, open or not yet, that start with `prefix`. */
+  /** Returns the IDs of the pending and firing alerts that start with `prefix`. */
   listIds(prefix: string): string[] {
     return [...this.pages.keys()].filter((id) => id.startsWith(prefix));
   }
@@ -142,7 +142,7 @@ export class PageStore {
     return this.pages.get(id)?.conditions.flatMap(({ key, rank }) => (rank ? [key] : [])) ?? [];
   }
 
-  /** Returns whether a page has a condition that will page if it lasts. */
+  /** Returns whether an alert has a pending condition: one that holds and is not suppressed, but has not fired yet. */
   hasPending(id: string): boolean {
     const now = this.now();
     this.inhibit(now);

@@ -102,7 +102,7 @@ const OPERATIONS: Readonly<Record<string, (path: string) => Promise<number>>> = 
     const different = (await diffSnapshots(path, path)).filter(
       ({ added, removed, changed }) => added + removed + changed > 0,
     );
-    if (different.length > 0) throw new Error("a data set differs from itself");
+    if (different.length > 0) throw new Error("comparing a snapshot with itself reported differences");
     return 0;
   },
 };
@@ -235,7 +235,7 @@ async function waitForConvex(convex: ChildProcess): Promise<void> {
   ) {
     if (Date.now() > end || convex.exitCode !== null)
       throw new Error(
-        `the double of Convex does not respond at ${convexDoubleAccess().address}; its output is above. Is the port free?`,
+        `the Convex test double does not respond at ${convexDoubleAccess().address}; its output is above. Is the port free?`,
       );
     await pause(200);
   }

@@ -63,7 +63,7 @@ async function findFreePorts(count) {
  */
 async function waitUntil(holds, what) {
   for (const end = performance.now() + READY_TIMEOUT_MS; !(await holds().catch(() => false)); await sleep(200))
-    if (performance.now() > end) throw new Error(`not within ${READY_TIMEOUT_MS / 1000} s: ${what}`);
+    if (performance.now() > end) throw new Error(`timed out after ${READY_TIMEOUT_MS / 1000} s waiting for ${what}`);
 }
 
 /**
@@ -184,7 +184,7 @@ async function measureResourceUse(
 async function main() {
   const seconds = Number(process.argv[2] ?? 30);
   if (!(seconds >= 1)) throw new Error(`the duration per case must be at least 1 second, not ${process.argv[2]}`);
-  if (!isOnPath("consul")) throw new Error("no consul on PATH: the lease's requests need one; put it there");
+  if (!isOnPath("consul")) throw new Error("this benchmark starts a Consul server; add consul to PATH");
   const runtimes = [
     ["node", ["node"]],
     ["bun", ["bun"]],

@@ -64,7 +64,7 @@ async function readPeakMemory(): Promise<string> {
   return formatBytes(1_024 * Number(/^VmHWM:\s*(\d+)/m.exec(status)![1]));
 }
 
-/** Returns one table row for each page size. */
+/** Imports `size` of candles into Convex, and measures one export per page size. Returns the result table's rows. */
 async function measureExports(image: string, size: Size, folder: string): Promise<string[][]> {
   const tables = [{ ...APP_TABLES[0], share: 1 }];
   const set = await writeDataset(join(folder, "set.zip"), { seed: 1, tables, bytes: size.bytes, fileShare: 0 });

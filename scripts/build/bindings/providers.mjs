@@ -42,7 +42,7 @@ export function verifySchemas(bindings, providers) {
   if (problems.length === 0) return;
   throw new BindingsError(
     problems.join("\n  "),
-    "bindings are only as good as the schema they come from, and that must be the provider's own.",
+    "the bindings are generated from these schemas, which must match the real Terraform providers.",
     'run "node scripts/build/bindings.mjs --schemas" with terraform on PATH and commit bindings/.',
   );
 }

@@ -90,14 +90,14 @@ function runTerraform(cwd, env, ...args) {
   if (error?.code === "ENOENT")
     throw new BindingsError(
       "terraform is not on PATH.",
-      "--schemas asks the real providers for their schemas, and terraform is what runs them.",
+      "--schemas runs terraform to extract the schemas from the real providers.",
       "install Terraform 1.11 or newer; to work from the committed schemas leave --schemas out.",
     );
   if (error) throw error;
   if (status !== 0)
     throw new BindingsError(
       `terraform ${args.join(" ")} failed:\n${stderr.trim()}`,
-      "without it there is no schema to trim.",
+      "the provider schemas cannot be extracted without this command.",
       "check that the registry is reachable, or name a provider mirror in the file that TF_CLI_CONFIG_FILE points to.",
     );
   return stdout;

@@ -1,4 +1,4 @@
-/** Writes drill measurements into docs/. If no drill was recorded, the pages keep their existing figures. */
+/** Writes the failure drill's measurements into docs/. Without a recorded drill, the pages keep their figures. */
 import { existsSync, readFileSync } from "node:fs";
 import { renderDrillCasesTable } from "../../drill/cases-table";
 import { DRILL_SUMMARY_PATH, JSON_FORMAT_VERSION, type SummarizedDrillReport } from "../../drill/report/json";

@@ -50,7 +50,7 @@ interface Field {
   readonly templated?: boolean;
 }
 
-/** Placeholder for a field's name. An object's comment that contains it is the template for its uncommented fields. */
+/** Placeholder for a field's name. An object's doc comment that contains it also documents the uncommented fields. */
 const KEY_PLACEHOLDER = "<key>";
 const MAX_EXAMPLE_LENGTH = 40;
 const LEGACY_SCRIPT_LINK = "[built-in script](../../environments/schema/legacy-commands.ts)";

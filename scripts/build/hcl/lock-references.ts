@@ -25,7 +25,7 @@ export function withDigestPlaceholders(lock: ImageLock): ImageLock {
 /** Replaces each placeholder in a job file with an expression that reads the digest from `lockFile`. */
 export function insertLockFileDigestLookups(hcl: string, lockFile: string): string {
   const lock = `jsondecode(file(${quoteHclString(relative(process.cwd(), lockFile))}))`;
-  // `coalesce` fails for a null digest, and `file` for a missing file. In both cases the image is unpinned.
+  // Fall back to UNPINNED_DIGEST if the digest is null (`coalesce` fails) or the lock file is missing (`file` fails).
   const expression = (role: AppImageRole): string => `\${try(coalesce(${lock}.${role}.digest), "${UNPINNED_DIGEST}")}`;
   return APP_IMAGE_ROLES.reduce((text, role) => text.replaceAll(placeholder(role), () => expression(role)), hcl);
 }

@@ -1,4 +1,4 @@
-/** Runbook for the loss of both app nodes and their disks, when only the witness is left. */
+/** Runbook for the loss of both app nodes and their disks, when only the quorum tie-breaker node (witness) is left. */
 import { DATA_PLANE_JOBS, JOBS, jobsOf, listAppWriters, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import {

@@ -37,7 +37,7 @@ export async function shortenExchangeHistory(env: Environment): Promise<void> {
   const url = `http://${findPublishedPortAddress(exchange, lab.exchange.port)}/lab/candle-history?from=${from}`;
   const { status } = await request(url, { method: "PUT" });
   if (status !== 200)
-    throw new Error(`the exchange's double answered ${status}, so its image is outdated.\nFix: npm run lab`);
+    throw new Error(`the mock exchange returned HTTP ${status}, so its image is outdated.\nFix: npm run lab`);
 }
 
 /** @throws Error if the worker has not caught up within an hour */

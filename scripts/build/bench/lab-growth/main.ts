@@ -31,7 +31,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   const { tasks } = await takeGrowthSample(env, convex);
   if (wait && Object.entries(tasks).some(([task, { isDouble }]) => task.startsWith("worker") && isDouble))
     throw new Error(
-      "the lab runs the worker's double, whose writes differ from the app's.\n" +
+      "the lab runs a test double of the worker, whose database writes differ from the real worker's.\n" +
         "Fix: GVFX_APP_SOURCE=CHECKOUT npm run lab, or measure the double with --no-wait",
     );
   await shortenExchangeHistory(env);
