@@ -11,7 +11,10 @@ import { createCoreProgram } from "./program";
 import { unsetDefaultNomadToken } from "./systems/operator/shell-exports";
 import { reportPausedRunsAfterProcedures } from "./trading/agent";
 
-/** Returns whether the arguments name a command of `group`. `data` alone does not: the migration adds to its help. */
+/**
+ * Returns whether the arguments name a subcommand of `group`. A bare `gvfx data` does not count, because its help must
+ * also list the migration's subcommands, which only the full CLI registers.
+ */
 function hasCommand(group: Command, [name, ...rest]: readonly string[]): boolean {
   const command = group.commands.find((it) => it.name() === name);
   return command !== undefined && (name !== "data" || hasCommand(command, rest));

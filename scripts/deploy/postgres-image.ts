@@ -38,7 +38,7 @@ type Versions = Readonly<Record<"major" | "collation", string | undefined>>;
 const taskSchema = z.object({ Name: z.string(), Config: z.object({ image: z.string() }) });
 const jobSchema = z.object({ TaskGroups: z.tuple([z.object({ Tasks: z.array(taskSchema) })]) });
 
-/** Returns how a plan changes the image of the deployed Postgres job; undefined if it creates the job or keeps it. */
+/** Returns the Postgres job's old and new image in a plan; undefined if the job is new or its image is unchanged. */
 export function findPostgresImageChange(stack: string, plan: unknown): ImageChange | undefined {
   const change = readPlan(stack, plan).changes.find(({ address }) => address === `nomad_job.${JOBS.postgres}`);
   const [from, to] = [change?.before, change?.after].map((values) => {
@@ -49,8 +49,9 @@ export function findPostgresImageChange(stack: string, plan: unknown): ImageChan
 }
 
 /**
- * Compares the planned image with the running server's data. Without SSH, compares the two images in their registry.
- * A version that cannot be read only warns, because the deploy may be a recovery and the job checks again at its start.
+ * Checks that the planned image has the same Postgres major and collation versions as the running server's data.
+ * Without SSH, compares the old and new image in their registry. An unreadable version only causes a warning, because
+ * the deploy may be a recovery, and the Postgres job repeats the check when it starts.
  * @returns a message for the operator
  * @throws ProblemError if a version differs
  */
@@ -109,7 +110,10 @@ function buildVersionsScript(env: Environment, image: string): string {
   });
 }
 
-/** The official image's PG_VERSION, such as "17.6-1.pgdg12+1", names the Debian release, which fixes glibc's version. */
+/**
+ * Reads an image's Postgres versions from its PG_VERSION variable, such as "17.6-1.pgdg12+1". The Debian release in
+ * that value determines the glibc version, and so the collation version.
+ */
 async function readVersionsFromRegistry(
   env: Environment,
   image: string,

@@ -20,7 +20,7 @@ export async function describeMissingSecrets(connection: Connection, jobs: reado
   if (!paths) return [];
   const stored = computeSecretsState(connection.env, paths);
   return missingSecretsByJob(stored).flatMap(({ job, lacks, without }) => {
-    // With Vault, a template also waits for a deleted path, and for a missing path of the platform.
+    // With Vault, an optional secret also blocks its job if the whole path is missing: the template waits for it.
     const awaited = without.filter(({ secret }) => connection.env.vault && stored.missingPaths.includes(secret.path));
     const fields = [...lacks, ...awaited].flatMap(({ secret, state }) => (state === "missing" ? [secret.field] : []));
     return jobs.includes(job) && fields.length > 0 ? [`${job} lacks ${fields.join(", ")}`] : [];
@@ -28,8 +28,8 @@ export async function describeMissingSecrets(connection: Connection, jobs: reado
 }
 
 /**
- * Reads the secret store, or returns undefined without a valid token. The stacks with jobs do not need that token to
- * deploy, so an expired ~/.vault-token must not block them.
+ * Reads the secret store, or returns undefined without a valid token. Deploying jobs does not need the secret store's
+ * token, so an expired ~/.vault-token must not block the deploy.
  */
 async function readPathsIfCredentialed(
   connection: Connection,

@@ -35,13 +35,14 @@ export interface DeployStacksOptions {
   /** Describes the missing secrets that the jobs would wait for, one sentence per job. */
   readonly lackedSecrets: (env: Environment, jobs: readonly string[]) => Promise<readonly string[]>;
   /**
-   * Describes what foundation does to an existing cluster, before the confirmation. Throws to refuse.
+   * Describes, before the confirmation prompt, how the foundation stack would change an existing Nomad cluster. Throws
+   * to block the deploy.
    * @default nothing
    */
   readonly reviewFoundation?: () => Promise<string | undefined>;
-  /** Describes a change of Postgres' image, before the confirmation. Throws to refuse. @default nothing */
+  /** Describes a Postgres image change before the confirmation prompt. Throws to block the deploy. @default nothing */
   readonly reviewPostgresImage?: (change: ImageChange) => Promise<string>;
-  /** Runs after the confirmation of a plan that creates a job with a data volume. @default nothing */
+  /** Permits initializing empty volumes, once a plan that creates a job with a volume is confirmed. @default nothing */
   readonly permitFirstBoot?: () => Promise<void>;
   /** Prompts the operator for confirmation. @default plans are applied without confirmation */
   readonly ask?: (question: string) => Promise<string>;

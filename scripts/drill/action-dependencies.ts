@@ -13,7 +13,7 @@ export interface OperatorActionDependencies {
   readonly dataDir: string;
   readonly wait: (time: Duration) => Promise<void>;
   /**
-   * Returns the leased worker's wall clock minus its monotonic clock in milliseconds, from its newest heartbeat tick;
+   * Returns the lease-holding worker's wall clock minus its monotonic clock in milliseconds, from its newest heartbeat;
    * undefined while no worker is running.
    */
   readonly wallClockOffset: () => number | undefined;

@@ -13,7 +13,7 @@ import {
 } from "./result";
 
 /**
- * Identifies a measured time.
+ * Identifies a failover time that the drill measures and compares with its limit.
  * `dead-after`: from the last lease renewal until all worker processes were dead.
  * `take-over`: from the last renewal until another worker held the lease.
  * `detection`: from the loss of a node until the replacement worker was in standby.
@@ -28,10 +28,7 @@ export interface TimingMargin {
   readonly samples: number;
 }
 
-/**
- * Returns each measured worst-case time with its limit, by margin id. Margins without a sample in the report are
- * omitted.
- */
+/** Returns the worst measured value and the limit of each failover time. Times that no run measured are omitted. */
 export function computeTimingMargins(report: DrillReport): Partial<Record<TimingMarginId, TimingMargin>> {
   const runs = report.runs.filter(({ error }) => error === null);
   const value = (name: string): number => parseDurationMs(report.settings.values[name]);
@@ -82,8 +79,8 @@ function parseDurationMs(text: string | undefined): number {
 const NO_RENEWAL_PATTERN = /^no renewal for (\d+) ms/;
 
 /**
- * Maximum time between a worker's death and the release of its lease, which follows immediately. A later "releasing"
- * phase comes from a standby's failed attempt to acquire the lease.
+ * Maximum delay from a worker's death to a "releasing" log entry that counts as the release of that worker's lease. A
+ * later such entry comes from a standby's failed attempt to acquire the lease.
  */
 const LEASE_RELEASE_WINDOW_MS = 2_000;
 
@@ -94,8 +91,8 @@ function lastRenewalTime({ at, reason }: LeasePhase): number | undefined {
 }
 
 /**
- * Returns, for each time a lease wrapper gave up its lease, the milliseconds from the last renewal until all its
- * processes were dead. Frozen wrappers are excluded, because their workers were not running either.
+ * Returns, for each lease given up, the milliseconds from its last renewal until all worker processes were dead. Skips
+ * cases in which the lease wrapper (the worker's supervisor) was paused, because its worker was paused too.
  */
 export function measureShutdownTimes({ phases, stretches }: DrillCaseRun): number[] {
   return groupPhasesByAllocation(phases).flatMap((own) =>
@@ -139,8 +136,8 @@ export function measureTakeoverTimes({ phases, stretches }: DrillCaseRun, expiry
 }
 
 /**
- * Returns the milliseconds from the first fault until a new lease wrapper entered standby, as a list of at most one
- * sample.
+ * Returns the milliseconds from the first fault until the replacement worker's allocation began to wait for the lease,
+ * as a list of at most one sample.
  */
 export function measureReplacementTimes({ phases, events }: DrillCaseRun): number[] {
   const fault = Math.min(...events.filter(({ kind }) => kind === "fault").map(({ at }) => at));

@@ -42,7 +42,7 @@ export interface CaseSummary {
   /** Number of repetitions that met every expectation. */
   readonly passed: number;
   readonly expectations: { readonly held: number; readonly of: number };
-  /** Summary of each worker policy (leased and plain); null if no repetition produced measurements. */
+  /** Summaries for the worker job with a lease and the one without; null if no repetition produced measurements. */
   readonly policies: Readonly<Record<WorkerJobPolicy, WorkerPolicySummary>> | null;
   /** Numbers of duplicate orders, ingestion runs and rows, summed over the repetitions. */
   readonly duplicates: DuplicateCounts;

@@ -1,6 +1,6 @@
 /**
- * Measures the overlaps and downtime of the leased or the plain worker in one run of a drill case, from the workers'
- * heartbeat ticks and exchange connections.
+ * Measures for how long a job's workers ran concurrently or not at all in one run of a drill case, from the workers'
+ * heartbeats and exchange connections.
  */
 import {
   longestInterval,
@@ -52,7 +52,7 @@ export function measureWorkerUptime(policy: WorkerJobPolicy, run: RunObservation
   };
 }
 
-/** Returns the intervals in which two workers certainly ran, for the timeline. */
+/** Returns the intervals in which heartbeats prove that two workers ran at once, for the report's timeline. */
 export function findWorkerOverlaps(policy: WorkerJobPolicy, run: RunObservations): WorkerOverlap[] {
   return findOverlaps(runningIntervals(policy, run));
 }

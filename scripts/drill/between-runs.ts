@@ -19,7 +19,7 @@ export class InterRunOverlapTracker {
     this.since = at;
   }
 
-  /** Records the start of a run. Time before the first call of `end` is not tracked. */
+  /** Records the start of a drill run, which closes the interval opened by the last call of `end`, if any. */
   begin(at: number): void {
     if (this.since !== undefined) this.windows.push({ from: this.since, to: at });
     this.since = at;
@@ -32,7 +32,7 @@ export class InterRunOverlapTracker {
 
   /**
    * Checks the pending intervals between runs for worker overlap, and clears them.
-   * @returns an upper bound on the milliseconds in which two leased workers ran
+   * @returns an upper bound on the milliseconds in which two of the platform's workers ran at once
    */
   measureOverlap(record: Pick<HeartbeatTickStore, "stretches">): number {
     const windows = this.windows;

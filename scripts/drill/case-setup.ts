@@ -93,7 +93,7 @@ async function deployMovableClock(stage: CaseSetupContext): Promise<void> {
   await waitUntilHealthy(stage);
 }
 
-/** Ensures that exactly one plain (lease-less) worker, with no restarts, runs on the leased worker's node. */
+/** Ensures that exactly one lease-less comparison worker, with no restarts, runs on the lease-holding worker's node. */
 async function colocatePlainWorker(given: CasePreconditions, stage: CaseSetupContext): Promise<void> {
   const movableClock = given.movableClock === true;
   const node = stage.running("lease")[0]?.node;
@@ -150,9 +150,8 @@ async function ensureNomadLeader(
     async () => (await stage.operator.servers()).find((server) => server.leader)?.name === target.name,
     () => `${target.name} did not become Nomad's leader`,
   );
-  // Wait until every node has sent a heartbeat to the current Nomad leader. A new leader gives a node that it has not
-  // heard from the longer failover_heartbeat_ttl, and would detect that node's loss half a minute late. Another drill
-  // case tests that delay.
+  // Wait until every node has sent a heartbeat to the current Nomad leader. Until then a new leader applies the longer
+  // failover_heartbeat_ttl, and would detect a node's loss half a minute late. Another drill case tests that delay.
   await stage.wait(stage.heartbeat.plus(Duration.seconds(1)));
 }
 

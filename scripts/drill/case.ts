@@ -17,17 +17,17 @@ export type LastingFault = (typeof LASTING_FAULTS)[number];
 
 /**
  * Where a fault is injected.
- * `worker-node`: the node on which both workers run.
+ * `worker-node`: the node that runs the platform's worker and the lease-less comparison worker.
  * `leader`: the machine of Nomad's leader.
  * `consul`: all Consul servers.
  * `workers`: both workers' containers, including the lease wrapper.
  */
 export type FaultTarget = "worker-node" | "leader" | "consul" | "workers";
 
-/** Faults that need no healing, because the process that they stop is restarted by its supervisor. */
+/** Faults that the drill need not revert, because the process that they stop is restarted by its supervisor. */
 export type MomentaryFault = "restart-consul-leader" | "kill-nomad-agent" | "kill-engine" | "kill-wrapper";
 
-/** An operator action, which is applied to both the leased and the plain worker job. */
+/** An operator action, which is applied to both the platform's worker job and the lease-less comparison job. */
 export type OperatorAction =
   | "drain"
   | "redeploy"
@@ -41,7 +41,7 @@ export type OperatorAction =
   | "deploy-twice"
   | "clock-jump";
 
-/** How long a fault lasts: a fixed time, or until another leased worker runs. */
+/** How long a fault lasts: a fixed time, or until a replacement worker holds the lease and runs. */
 type FaultDuration = Duration | "until replaced";
 
 export type CaseStep =
@@ -82,11 +82,11 @@ export interface CasePreconditions {
 }
 
 export interface CaseExpectations {
-  /** Limit on the time in which two leased workers run at once. @default 0 */
+  /** Limit on the time in which two of the platform's workers run at once. @default 0 */
   readonly overlap?: Duration;
   /** Longest time allowed without a worker. @default no limit, for a fault that keeps the worker down while it lasts */
   readonly gap?: Duration;
-  /** Id of the guaranteed time limit that this case measures through its `gap` or `overlap` expectation, if any. */
+  /** Id of the platform's guaranteed limit on worker downtime or overlap that this drill case measures, if any. */
   readonly bound?: TimingGuaranteeId;
   /** The original worker process must keep running. */
   readonly undisturbed?: true;

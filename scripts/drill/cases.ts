@@ -1,6 +1,6 @@
 /**
- * All drill cases, with the expectations for the leased worker. The plain worker, which has no lease, is measured only
- * for comparison.
+ * All drill cases, with the expectations for the platform's worker, which runs under a lease. A second, lease-less
+ * worker is measured only for comparison.
  */
 import { LONGEST_GAP, PROMISES } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
@@ -12,12 +12,12 @@ function guaranteedLimit(id: TimingGuaranteeId): Duration {
   const promise = PROMISES.find((it) => it.id === id);
   if (!promise)
     throw new Error(
-      `contracts/singleton.ts promises no "${id}", which cases of the drill measure; add it, or give these cases another bound`,
+      `contracts/singleton.ts defines no time limit "${id}", but drill cases measure it; add it, or give those cases another limit`,
     );
   return promise.most;
 }
 
-/** Expectation for a planned handover: the standby is already running, and waits only for the lease. */
+/** Expectation for a planned worker handover: the standby allocation already runs, and only needs the lease. */
 export const EXPECT_HANDOVER: CaseExpectations = { gap: guaranteedLimit("hand-over"), bound: "hand-over" };
 /**
  * Expects the worker to keep running or be handed over while the Nomad leader's machine is paused. A handover can occur
@@ -38,7 +38,7 @@ export const EXPECT_NODE_LOSS_FAILOVER: CaseExpectations = { gap: guaranteedLimi
 /** Expectation for a worker that dies on a healthy node: its lease must expire, as after a node loss. */
 const EXPECT_RESTART_AFTER_EXPIRY: CaseExpectations = { gap: LONGEST_GAP };
 const EXPECT_NO_INTERRUPTION: CaseExpectations = { undisturbed: true };
-/** Expects only no overlap and eventual recovery. The worker may be down during the fault and for a while after. */
+/** Expects only that two workers never run at once, and that the worker recovers. Its downtime has no limit. */
 const EXPECT_NO_OVERLAP: CaseExpectations = {};
 
 /**
@@ -49,8 +49,8 @@ const PAST_LEASE_EXPIRY = Duration.seconds(40);
 /** Duration of the fault in the drill cases that pause the worker's node or stop all Consul servers. */
 const ONE_MINUTE = Duration.seconds(60);
 /**
- * Duration of a brief partition: shorter than the heartbeat grace, and than the time after which the lease wrapper
- * stops the worker.
+ * Duration of a brief network partition: shorter than Nomad's heartbeat_grace, and than the time after which failed
+ * lease renewals stop the worker.
  */
 const BRIEF_PARTITION = Duration.seconds(4);
 /**
@@ -74,7 +74,7 @@ const WAIT_AFTER_AGENT_KILL = Duration.seconds(20);
  * session that is not renewed.
  */
 const WAIT_AFTER_CONSUL_ELECTION = Duration.seconds(20);
-/** How long the worker jobs stay scaled to two: enough for the second plain worker to start and run for a while. */
+/** How long the worker jobs stay scaled to two: enough for a second lease-less worker to start and run. */
 const DOUBLE_COUNT_DURATION = Duration.seconds(15);
 
 const partitionCase = (seconds: number, leader: boolean): DrillCase => ({

@@ -14,5 +14,7 @@ export async function runCleanupSteps(all: readonly (() => Promise<unknown>)[]):
   const fix = failed.some((error) => error instanceof WorkerJobMissing)
     ? `Only a deploy can register that job again: npm run lab${failed.length > 1 ? `, and then: ${CLEANUP_COMMAND}` : ""}`
     : `Try again with: ${CLEANUP_COMMAND}`;
-  throw new Error(`the lab was not left as it was found: ${failed.map(({ message }) => message).join("; ")}\n${fix}`);
+  throw new Error(
+    `the drill's changes to the lab could not all be reverted: ${failed.map(({ message }) => message).join("; ")}\n${fix}`,
+  );
 }

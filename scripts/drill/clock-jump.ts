@@ -1,4 +1,4 @@
-/** Sets the wall clock in both workers' containers an hour ahead, then an hour behind, then back to normal. */
+/** Sets the wall clock in the drill's worker containers an hour ahead, then an hour behind, then back to normal. */
 import { JOBS } from "../../contracts/services";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
@@ -40,14 +40,14 @@ export async function injectClockJumps(at: ClockJumpDependencies, mark: Timeline
       throw new ProblemError(
         "no-fault",
         { at: "clock", seconds },
-        `the worker's wall clock should be ${what} (${seconds} s) and moved by ${moved.toFixed(1)} s: its image lacks libfaketime, or its clock is not that library's`,
+        `the worker's wall clock should be ${what} (${seconds} s) but shifted by ${moved.toFixed(1)} s: its image lacks libfaketime, or the worker does not read the time through libfaketime`,
       );
   }
 }
 
 /**
- * Shifts both workers' wall clocks by writing their clock offset files. It writes from the node, to avoid starting a
- * process inside the container that the lease wrapper does not know.
+ * Shifts the workers' wall clocks by writing their libfaketime offset files. Writes from the node, so that no foreign
+ * process appears in a container that the lease wrapper supervises.
  */
 async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, seconds: number): Promise<void> {
   const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(LEASELESS_WORKER_JOB))];

@@ -1,6 +1,6 @@
 /**
- * Tracks the monotonic clock of the workers' timestamps. It is exact if the container engine shares this process's
- * kernel, and otherwise estimated to within a few milliseconds.
+ * Provides the lab's monotonic clock, which the workers use for their timestamps. It is exact if the container engine
+ * shares this process's kernel, and otherwise estimated to within a few milliseconds.
  */
 
 const localMonotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;

@@ -46,7 +46,7 @@ const QUERY_TIMEOUT = Duration.seconds(60);
 const MAX_INGESTION_RUN_DURATION = Duration.seconds(15);
 
 interface DuplicateQueryFilter {
-  /** Start of the window, in epoch milliseconds like `to`. */
+  /** Start of the time range in which duplicates are counted. Like `to`, it is in epoch milliseconds. */
   readonly from: number;
   readonly to: number;
   /**

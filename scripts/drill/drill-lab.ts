@@ -26,16 +26,16 @@ export interface DrillCaseEvidence {
   readonly connections: readonly ExchangeConnection[];
   readonly phases: readonly LeasePhase[];
   readonly duplicates: DuplicateCounts;
-  /** Times at which leased workers' orders reached the exchange. */
+  /** Times at which orders from the platform's workers reached the exchange's test double. */
   readonly workerOrders: readonly number[];
   /**
-   * Upper bound on the time in which two leased workers ran at once before this drill run, counted from the end of the
-   * previous run or from the drill's start.
+   * Upper bound on the time in which two of the platform's workers ran at once before this drill run, counted from the
+   * end of the previous run or from the drill's start.
    */
   readonly overlapBeforeMs: number;
   /**
-   * Number of ingestion runs written by the last leased worker. It writes none if a previous worker's stale ingestion
-   * run blocks it.
+   * Number of market data ingestion runs recorded by the last worker to hold the lease. It is 0 if a previous worker's
+   * stale ingestion run blocks new ones.
    */
   readonly lastWorkerRuns: number;
 }
@@ -61,7 +61,7 @@ export interface DrillStepResult {
    * @throws Error if it did not
    */
   readonly confirm?: () => Promise<void>;
-  /** Reverts a lasting fault or change. */
+  /** Reverts the injected fault or operator action, if it stays in effect until it is reverted. */
   readonly heal?: () => Promise<void>;
 }
 
@@ -77,7 +77,8 @@ export interface DrillLab {
   readonly problems: () => Promise<readonly string[]>;
   readonly running: (policy: WorkerJobPolicy) => readonly RunningWorker[];
   /**
-   * Establishes a case's preconditions: a healthy lab, both workers on one node, and the required Nomad leader.
+   * Establishes a case's preconditions: a healthy lab, both worker jobs (with and without a lease) on one node, and the
+   * required Nomad leader.
    * @throws Error after a timeout
    */
   readonly arrange: (given: CasePreconditions) => Promise<void>;
@@ -90,6 +91,6 @@ export interface DrillLab {
   ) => Promise<DrillStepResult>;
   /** Undoes every fault that is left, even after an error. */
   readonly healAll: () => Promise<void>;
-  /** Reverts the persistent changes that `arrange` or an operator action made. */
+  /** Reverts the persistent changes to the lab that a drill case's setup (`arrange`) or operator actions made. */
   readonly restore: () => Promise<void>;
 }

@@ -64,7 +64,7 @@ export function selectWorkerConnections(record: z.output<typeof connectionsSchem
 const isLeasedWorkerOrder = (id: string | null): boolean => new RegExp(`^worker-${JOBS.worker}-\\d+$`).test(id ?? "");
 const isPlainWorkerOrder = (id: string | null): boolean => id?.startsWith(`worker-${LEASELESS_WORKER_JOB}-`) ?? false;
 
-/** Returns the arrival times of leased workers' orders within a window. A connected worker sends one per second. */
+/** Returns the arrival times of the lease-holding workers' orders in a time range. Each sends one per second. */
 export function leasedWorkerOrderTimes(
   { orders }: Pick<RecordedOrders, "orders">,
   window: { readonly from: number; readonly to: number },
@@ -90,7 +90,7 @@ export function countOrders(
   const began = new Map<string, number>();
   for (const { policy, instance, from } of stretches)
     if (policy === "lease") began.set(instance, Math.min(from, began.get(instance) ?? Infinity));
-  // Count an order as late if a worker that started after its sender was already running when the order arrived.
+  // Count an order as late if a newer worker than its sender was already running when the order arrived.
   const late = within.filter(({ clientOrderId, agent, at }) => {
     const own = began.get(agent ?? "");
     return (

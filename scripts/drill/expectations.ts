@@ -1,4 +1,4 @@
-/** Checks one run of a drill case against the case's expectations for the leased worker. */
+/** Checks one run of a drill case against the case's expectations for the platform's worker. */
 import { formatDuration } from "../command/format";
 import type { CaseExpectations } from "./case";
 import type { DrillCaseRun, ExpectationResult } from "./result";
@@ -6,9 +6,9 @@ import type { DrillCaseRun, ExpectationResult } from "./result";
 export type RunMeasurements = Pick<DrillCaseRun, "measures" | "duplicates" | "recoveredMs"> & {
   /** Nomad's error message if it rejected the operator's request; otherwise undefined. */
   readonly refused: string | undefined;
-  /** Upper bound on the time in which two leased workers ran at once between the previous drill run and this one. */
+  /** Upper bound on the time in which two of the platform's workers ran at once between the last drill run and this. */
   readonly overlapBeforeMs: number;
-  /** Number of ingestion runs written by the leased worker that ran last. */
+  /** Number of market data ingestion runs recorded by the last worker to hold the lease. */
   readonly lastWorkerRuns: number;
   /** Longest time during the fault in which no worker order reached the exchange. */
   readonly silentForMs: number;
@@ -30,8 +30,8 @@ export function evaluateExpectations(
   const { gap, bound } = expected;
   const at = (measuredMs: number, ofMs: number): Pick<ExpectationResult, "bound"> =>
     bound ? { bound: { id: bound, measuredMs, ofMs } } : {};
-  // A case that pauses a node measures two guaranteed limits: "frozen" for the worker overlap, and the case's own
-  // `bound` for the downtime.
+  // A drill case that pauses a node tests two guaranteed limits: the limit with id "frozen" on how long two workers run
+  // at once, and the case's own limit (`bound`) on downtime.
   const frozen: Pick<ExpectationResult, "bound"> =
     allowed > 0 ? { bound: { id: "frozen", measuredMs: lease.overlapAtMostMs, ofMs: allowed } } : {};
   return [

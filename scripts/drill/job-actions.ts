@@ -25,7 +25,7 @@ export class WorkerJobOperatorActions {
 
   constructor(private readonly at: Pick<OperatorActionDependencies, "jobs" | "terraform" | "wait">) {}
 
-  /** Registers `count` new versions of both worker jobs in immediate succession. */
+  /** Registers `count` new versions of the platform's worker job and the lease-less one, in immediate succession. */
   async redeploy(count: number, what: string, mark: TimelineEventRecorder): Promise<DrillStepResult> {
     return this.register(
       what,
@@ -67,8 +67,8 @@ export class WorkerJobOperatorActions {
   }
 
   /**
-   * Purges and re-registers the leased worker's job through Terraform, and the plain worker's job directly, because
-   * Terraform does not manage it.
+   * Purges and re-registers both worker jobs: the platform's through Terraform, and the lease-less comparison job
+   * directly, because Terraform does not manage it.
    */
   async replace(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { jobs, terraform } = this.at;
@@ -102,8 +102,8 @@ export class WorkerJobOperatorActions {
   }
 
   /**
-   * Scales both worker jobs to two. Nomad accepts that for the plain job; the result reports whether Nomad rejected it
-   * for the leased worker.
+   * Requests a count of two for both worker jobs. Nomad accepts it for the lease-less comparison job; the result
+   * reports whether Nomad rejected it for the platform's worker.
    */
   private async requestCountOfTwo(
     what: string,
@@ -144,7 +144,7 @@ export class WorkerJobOperatorActions {
           throw new ProblemError(
             "not-stopped",
             { job: job.ID },
-            `${job.ID} was stopped, but after ${polls} checks Nomad still wants its allocations to run; see: npm run gvfx -- why ${job.ID}`,
+            `${job.ID} was stopped, but after ${polls} checks its allocations still have the desired status "run"; see: npm run gvfx -- why ${job.ID}`,
           );
         await wait(POLL_INTERVAL);
       }
@@ -177,7 +177,7 @@ async function settleAllOrThrow(all: readonly (Promise<unknown> | undefined)[]):
   for (const result of await Promise.allSettled(all)) if (result.status === "rejected") throw result.reason;
 }
 
-/** Returns Nomad's message if the job's scaling policy rejected the count. Any other error proves nothing about it. */
+/** Returns Nomad's message if it rejected a count above the job's scaling maximum. Rethrows any other error. */
 function rejectionMessage(error: unknown): string {
   if (error instanceof UnexpectedResponse && /greater than .*maximum/.test(error.explanation ?? ""))
     return error.message;

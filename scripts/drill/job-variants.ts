@@ -1,6 +1,6 @@
 /**
- * Pure functions that build the drill's job specifications: variants of the worker job, and a plain worker job without
- * a lease for comparison.
+ * Pure functions that build the drill's job specifications: variants of the worker job, and a lease-less copy of it for
+ * comparison.
  */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -72,11 +72,11 @@ function withTasks(job: RegisteredJob, change: (task: RegisteredTask) => Registe
 }
 
 /**
- * Builds the plain worker job: the same image under a typical hand-written policy, with no lease, no disconnect block,
- * unlimited rescheduling and otherwise Nomad's defaults. This worker ticks and connects to the exchange, but writes
- * nothing to the database, where the leased worker's rows are counted.
+ * Builds the lease-less comparison job: the worker's image in a typical hand-written job, with no disconnect block,
+ * unlimited rescheduling and otherwise Nomad's defaults. This worker writes heartbeats and connects to the exchange,
+ * but writes nothing to the database, where the platform worker's rows are counted.
  * @param leased the platform's worker job as registered
- * @param node the preferred node: the leased worker's, so that one fault hits both
+ * @param node the preferred node: that of the platform's worker, so that one fault hits both workers
  */
 export function buildLeaselessWorkerJob(leased: RegisteredJob, env: Environment, node: string): RegisteredJob {
   const [group] = leased.TaskGroups;
@@ -119,7 +119,7 @@ export function buildLeaselessWorkerJob(leased: RegisteredJob, env: Environment,
 }
 
 /**
- * Returns the plain worker's environment variables. The job has no workload identity for Vault, Consul or Nomad
+ * Returns the lease-less worker's environment variables. The job has no workload identity for Vault, Consul or Nomad
  * variables, so it gets literal values, and the default key of the exchange's test double.
  */
 function plainEnvironment(env: Environment): Record<string, string> {

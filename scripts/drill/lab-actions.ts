@@ -1,7 +1,4 @@
-/**
- * Performs the drill's operator actions on both worker jobs at the same time: the leased one and the plain (lease-less)
- * one.
- */
+/** Performs the drill's operator actions on the platform's worker job and the lease-less comparison job together. */
 import { JOBS } from "../../contracts/services";
 import type { OperatorActionDependencies } from "./action-dependencies";
 import type { OperatorAction } from "./case";

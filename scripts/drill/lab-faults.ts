@@ -128,7 +128,7 @@ export class LabFaultInjector {
     }
   }
 
-  /** Kills the main process of both workers' containers: the lease wrapper, and the plain worker itself. */
+  /** Kills the main process of each worker container: the lease wrapper if there is one, otherwise the worker. */
   private async killMainProcesses(mark: TimelineEventRecorder): Promise<void> {
     const tasks = await this.listWorkerTasks();
     await Promise.all(
@@ -136,7 +136,7 @@ export class LabFaultInjector {
         const pid = findMainProcessId(
           await this.engine.inside(node.container).lines(["top", container, "-eo", "pid,args"]),
         );
-        if (!pid) throw new Error(`${job}: nothing to kill in ${container}`);
+        if (!pid) throw new Error(`${job}: found no main process to kill in container ${container}`);
         mark("fault", `${job}: ${job === JOBS.worker ? "lease wrapper" : "worker"} killed with -9`);
         await this.engine.text(["exec", node.container, "kill", "-9", pid]);
       }),
@@ -160,7 +160,7 @@ export class LabFaultInjector {
 }
 
 /**
- * Returns the PID of a container's command below its init: the lease wrapper if there is one, otherwise the worker.
+ * Returns the PID of the child of a container's init process: the lease wrapper if there is one, otherwise the worker.
  * @param top output lines of `docker top -eo pid,args`
  */
 export function findMainProcessId(top: readonly string[]): string | undefined {

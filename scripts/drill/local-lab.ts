@@ -37,9 +37,9 @@ import { WorkerJobs } from "./worker-jobs";
 /** A lab that is prepared for a drill, and the function that restores it afterwards. */
 export interface OpenedDrillLab {
   readonly scene: DrillLab;
-  /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
+  /** Returns the total time with two platform workers running, and the longest with none, in ms after `since`. */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
-  /** Heals all faults, removes the plain job and reverts the drill's changes. Idempotent. */
+  /** Reverts all faults and the drill's other changes, and removes the lease-less comparison job. Idempotent. */
   readonly close: () => Promise<void>;
   /** Version of the container engine. */
   readonly engineVersion: string;
@@ -165,7 +165,7 @@ export async function openDrillLab(
     },
     healAll: async () => void (await breaker.heal({}, say)),
     restore: async () => {
-      if (await jobs.restoreLeased({ versions: false })) say("the platform's worker is as it was deployed");
+      if (await jobs.restoreLeased({ versions: false })) say("reverted the drill's changes to the worker job");
     },
   };
   const opened = async (): Promise<void> => {
@@ -218,7 +218,8 @@ export function publishedPortUrl(machine: LabMachineDefinition, port: number): s
 }
 
 /**
- * Returns the problems from `lab status`, plus an unfinished worker deployment or a leased worker count other than one.
+ * Returns the problems from `gvfx lab status`. Adds one if the worker's deployment is unfinished, or if the platform
+ * does not run exactly one worker.
  */
 async function platformProblems(
   env: Environment,
@@ -256,7 +257,7 @@ async function prepareLab(
   const owner = await new ConsulKeyOverride(consul, kvPaths(env.nomad.namespace).workerOwner).value();
   if (owner !== "nomad")
     throw new Error(
-      `the worker belongs to "${owner ?? "nobody"}", so Nomad's only stands by and there is nothing to drill; give it to Nomad: npm run gvfx -- lab up --owner nomad`,
+      `the worker is assigned to "${owner ?? "nobody"}", so the worker job on Nomad stays in standby and cannot be tested; assign it to Nomad: npm run gvfx -- lab up --owner nomad`,
     );
   await breaker.heal({}, say);
   await traffic.set("nomad");
@@ -280,12 +281,12 @@ async function seen(
     if (waited > FIRST_TICK_TIMEOUT.seconds) {
       const [worker] = await jobs.current(JOBS.worker);
       throw new Error(
-        `no worker ticks were observed` +
+        `no worker heartbeats were observed` +
           (worker
-            ? `, although ${JOBS.worker} runs on ${worker.node}: it may stand by without the lease, ` +
-              `or its image may not be the lab's double of this version`
+            ? `, although ${JOBS.worker} runs on ${worker.node}: it may be waiting for the lease, ` +
+              `or its image may not be the current version of the worker's test double`
             : "") +
-          `; see: npm run gvfx -- lab status. A drill needs the double (no GVFX_APP_SOURCE)`,
+          `; see: npm run gvfx -- lab status. A drill needs the worker's test double, so start the lab without GVFX_APP_SOURCE`,
       );
     }
     await wait(Duration.seconds(1));

@@ -31,7 +31,7 @@ export interface DrillObservationSources {
  * one.
  */
 const TICK_HISTORY_MS = 10_000;
-/** Bytes to read from a lease wrapper's log: several hours, including its worker's output. */
+/** Bytes to read from the end of a worker task's log: enough for several hours of output. */
 const LOG_BYTES = 400_000;
 /** Number of recent allocations whose logs are read, each from its own node. Covers all that one case can create. */
 const MAX_ALLOCATION_LOGS = 8;
@@ -85,8 +85,8 @@ export async function startDrillCaseObservation(sources: DrillObservationSources
 }
 
 /**
- * Returns the lease wrappers' phase changes between two times. The verdict does not depend on them, so an unreadable
- * log is skipped.
+ * Returns the lease state changes (standby, active and so on) that the worker tasks logged between two times. An
+ * unreadable log is skipped, because the drill's verdict does not depend on these changes.
  */
 async function readLeasePhases(
   { jobs, clock, say }: DrillObservationSources,
@@ -109,6 +109,7 @@ async function readLeasePhases(
   const phases = logs
     .flatMap((log) => (log ? parseLeasePhases(log, (wall) => clock.fromWall(wall)) : []))
     .filter(({ at }) => at >= from && at <= to);
-  if (phases.length === 0 && logs.every((log) => log === undefined)) say("no wrapper's log could be read");
+  if (phases.length === 0 && logs.every((log) => log === undefined))
+    say("no worker task's log could be read, so the report will lack the lease phases");
   return phases.sort((a, b) => a.at - b.at);
 }

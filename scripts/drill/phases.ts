@@ -1,4 +1,4 @@
-/** Phase changes of the lease wrappers, from their logs. */
+/** Parses lease phases (standby, active and so on) from the logs of the lease wrapper, which supervises the worker. */
 import { z } from "zod";
 import type { LeasePhase } from "./result";
 import { parseJson } from "../command/json";
@@ -38,7 +38,7 @@ export function parseLeasePhases(
     phase: name,
     reason,
   });
-  // A wrapper starts in standby without logging that phase, so the time of its first line is used.
+  // The lease wrapper does not log its initial standby phase, so date that phase from its first log line.
   const begun = whole && entries.length > 0 ? [phase(entries[0].at, "standby", "starting")] : [];
   return [
     ...begun,

@@ -20,9 +20,9 @@ interface DrillProgressProps {
 }
 
 const SECOND_MS = 1_000;
-/** Time between progress lines. A poll that runs into a 15 s request timeout still keeps them about 30 s apart. */
+/** Minimum time between progress lines. With a 15 s request timeout in between, they are about 30 s apart. */
 const PROGRESS_INTERVAL_MS = 15_000;
-/** Longest time without a line while a case runs, where there is no live status line. */
+/** Longest time without output while a drill case runs, if no live status line is shown (as in CI). */
 const MAX_SILENCE_MS = 30_000;
 const CLEAR_LINE = "\r\u001b[2K";
 

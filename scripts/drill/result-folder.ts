@@ -42,7 +42,7 @@ export class ResultFolder {
       throw new ProblemError(
         "no-drill",
         { folder: this.path },
-        `${this.path} holds no drill (there is no ${RESULT_FILE} in it); drills are in ${DRILL_RESULTS_FOLDER}`,
+        `${this.path} contains no drill results (there is no ${RESULT_FILE} in it); results are in ${DRILL_RESULTS_FOLDER}`,
       );
     return JSON.parse(readFileSync(file, "utf8")) as DrillReport;
   }

@@ -62,20 +62,20 @@ export interface DrillEvent {
   readonly what: string;
 }
 
-/** A phase change that a lease wrapper logged. */
+/** A change of lease state, such as standby to active, logged by the lease wrapper that supervises the worker. */
 export interface LeasePhase {
   readonly at: number;
   readonly node: string;
   /** First eight characters of the wrapper's allocation id. */
   readonly allocation: string;
-  /** One of standby, acquiring, active, draining, killing, releasing, destroying or done. */
+  /** The lease wrapper's state: standby, acquiring, active, draining, killing, releasing, destroying or done. */
   readonly phase: string;
   readonly reason: string | null;
 }
 
 /**
- * Overlap, downtime and restarts of the leased or the plain worker in one run of a drill case, derived from the
- * workers' heartbeat ticks.
+ * Overlap, downtime and restarts of one worker job (with or without a lease) in one run of a drill case, derived from
+ * the workers' heartbeat ticks.
  */
 export interface WorkerUptimeMeasurements {
   /**
@@ -103,10 +103,10 @@ export interface WorkerUptimeMeasurements {
 }
 
 /**
- * Time limits that the platform guarantees and that cases measure.
- * `hand-over`: the gap during a planned handover.
- * `node-lost`: the gap after a node is lost, whether or not it is the leader.
- * `frozen`: the overlap after a node was paused past its lease.
+ * Time limits that the platform guarantees and that drill cases measure.
+ * `hand-over`: worker downtime during a planned handover of the lease.
+ * `node-lost`: worker downtime after a node is lost, whether or not it is Nomad's leader.
+ * `frozen`: how long two workers run at once after a node was paused until its lease expired.
  */
 export const TIMING_GUARANTEE_IDS = ["hand-over", "node-lost", "frozen"] as const;
 export type TimingGuaranteeId = (typeof TIMING_GUARANTEE_IDS)[number];
@@ -129,15 +129,15 @@ export interface ExpectationResult {
 /** Duplicate work counted during a case, at the exchange and in the database. */
 export interface DuplicateCounts {
   /**
-   * Orders that the exchange received more than once, by client order id or by API request. Excludes the plain
-   * workers'.
+   * Orders that the exchange received more than once, by client order id or by API request. Excludes those of the
+   * lease-less comparison workers.
    */
   readonly orders: number;
   /**
    * Total orders that reached the exchange during the drill case. If none did, finding no duplicates proves nothing.
    */
   readonly ordersSent: number;
-  /** Orders that a leased worker sent after its successor had started. */
+  /** Number of orders that one of the platform's workers sent after its replacement had started. */
   readonly ordersInOverlap: number;
   /**
    * Orders that the plain (lease-less) workers sent twice. They are reported for comparison, and never fail a drill

@@ -34,9 +34,9 @@ export function carryOverValidRuns(
   const decisive = changed.filter((name) => !(name in CASE_SPECIFIC_SETTINGS));
   if (decisive.length > 0)
     throw new Error(
-      `the drill of ${report.createdAt} ran with other values, which affect every case: ` +
+      `the drill of ${report.createdAt} ran with different environment settings, which affect every case: ` +
         `${decisive.map((name) => `${name} ${then[name] ?? "unset"}, now ${now.values[name] ?? "unset"}`).join("; ")}. ` +
-        `Nothing was done; begin a new one with: npm run gvfx -- drill singleton`,
+        `Nothing was done; start a new drill with: npm run gvfx -- drill singleton`,
     );
   const again = new Set(
     cases.filter((it) => changed.some((name) => CASE_SPECIFIC_SETTINGS[name](it))).map(({ id }) => id),
@@ -68,7 +68,7 @@ export function carryOverValidRuns(
   };
 }
 
-/** Returns the report without the runs of the given cases, so that they are repeated. Its commit and settings stay. */
+/** Removes the given cases' runs from a drill report, so that they are repeated. Keeps its commit and settings. */
 export function withoutRunsOfCases(report: DrillReport, again: readonly DrillCase[]): DrillReport {
   const ids = new Set(again.map(({ id }) => id));
   if (ids.size === 0) return report;
@@ -101,7 +101,7 @@ function withoutRepeatedCases(earlier: readonly CarriedOverRuns[], again: Readon
     .filter(({ runs }) => runs.length > 0);
 }
 
-/** Removes from the newest group of carried-over runs those that an older group already lists. */
+/** Removes duplicates from the newest list of runs kept across a resume: the runs that an older list has too. */
 function withoutAlreadyListedRuns(newest: CarriedOverRuns, older: readonly CarriedOverRuns[]): CarriedOverRuns {
   const known = (caseId: string, repetition: number): boolean =>
     older.some(({ runs }) => runs.some((it) => it.caseId === caseId && it.repetitions.includes(repetition)));

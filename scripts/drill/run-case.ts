@@ -10,7 +10,7 @@ import { MAX_WORKER_STALL_MS, type DrillCaseRun, type DrillEvent } from "./resul
 import type { TimelineEventRecorder, DrillLab } from "./drill-lab";
 import { CommandInterrupted } from "../command/errors";
 
-/** Baseline period before the fault, in which both workers are seen running. */
+/** Baseline period before the fault, in which the workers with and without a lease are both seen running. */
 const BASELINE_PERIOD = Duration.seconds(3);
 /** How long the lab must stay healthy to count as recovered. A failing job shows within one health check interval. */
 const MIN_HEALTHY_TIME = Duration.seconds(3);
@@ -123,8 +123,8 @@ export async function runCase(
 
 /**
  * Performs one step of a drill case.
- * @returns Nomad's rejection message, if any, and when the fault was reverted if the step then waited for a replacement
- * worker
+ * @returns Nomad's rejection message, if any, and the time at which the fault was reverted (only if the step went on to
+ * wait for a replacement worker)
  */
 async function performStep(
   step: CaseStep,

@@ -19,10 +19,10 @@ const RECONNECT_DELAY = Duration.ms(500);
 const CATCH_UP_TIMEOUT = Duration.seconds(30);
 
 /**
- * Python program that prints each tick file's new complete lines, and a scan timestamp, every 200 ms. It exits by
- * itself, because a process in a container outlives a disconnected client. Of what was written before the drill, it
- * reads only the last 8 KiB per file. File offsets arrive on standard input, because an argument is limited to 128 KiB,
- * which is a few hundred files.
+ * Python program that prints the new complete lines of each worker's heartbeat file, and a scan timestamp, every 200
+ * ms. It exits by itself, because a process in a container outlives a disconnected client. Of what was written before
+ * the drill, it reads only the last 8 KiB per file. File offsets arrive on standard input, because an argument is
+ * limited to 128 KiB, which is a few hundred files.
  */
 const TICK_READER_PROGRAM = String.raw`
 import glob, json, os, sys, time

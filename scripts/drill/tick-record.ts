@@ -32,8 +32,8 @@ export function workerPolicyOfJob(job: string | undefined): WorkerJobPolicy | un
 }
 
 /**
- * Returns whether a heartbeat tick file named `.../ticks.<job>.<instance>.log` belongs to the "lease" or the "plain"
- * worker job; undefined for any other job.
+ * Returns which worker job wrote a heartbeat file named `.../ticks.<job>.<instance>.log`: "lease" for the platform's,
+ * "plain" for the lease-less comparison job, or undefined for any other.
  */
 export function workerPolicyOfTickFile(path: string): WorkerJobPolicy | undefined {
   return workerPolicyOfJob(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
@@ -41,13 +41,13 @@ export function workerPolicyOfTickFile(path: string): WorkerJobPolicy | undefine
 
 export class HeartbeatTickStore {
   private readonly files = new Map<string, TickFile>();
-  /** Invalid lines by file, and how many of them have already been reported. */
+  /** Invalid lines in each worker heartbeat file, and how many of them have already been reported. */
   private readonly unreadable = new Map<
     string,
     { readonly lines: readonly string[]; readonly reportedCount: number }
   >();
 
-  /** Parses and stores complete lines that were appended to a tick file. */
+  /** Parses and stores complete lines that were appended to a worker's heartbeat file. */
   append(node: string, path: string, text: string): void {
     const policy = workerPolicyOfTickFile(path);
     if (!policy) return;
@@ -62,8 +62,8 @@ export class HeartbeatTickStore {
   }
 
   /**
-   * Checks the tick files for invalid lines. One per file is tolerated: the first line may be truncated because only
-   * the file's end is read, and so may a killed worker's last.
+   * Checks the workers' heartbeat files for invalid lines. One per file is tolerated, because a line is truncated when
+   * reading starts mid-file or a worker is killed mid-write.
    * @throws Error naming the files with more, since those lines could hide a running worker; each line is reported once
    */
   checkReadable(): void {
@@ -75,11 +75,11 @@ export class HeartbeatTickStore {
       throw new Error(
         "the heartbeat tick files contain invalid lines, so it is unknown when a worker ran: " +
           `${bad.map(([key, { lines }]) => `${lines.length} in ${key}, the last one "${lines[lines.length - 1].slice(0, 80)}"`).join("; ")}; ` +
-          "what writes there besides the worker's double?",
+          "check whether a process other than the worker's test double writes to these files",
       );
   }
 
-  /** Discards ticks older than `at`. */
+  /** Discards the worker heartbeats older than `at`. */
   discardBefore(at: number): void {
     for (const [key, file] of this.files) {
       file.ticks = file.ticks.filter((tick) => tick.at >= at);
@@ -111,7 +111,7 @@ export class HeartbeatTickStore {
     return last && last.wall - last.at;
   }
 
-  /** Returns the leased or plain workers whose newest heartbeat tick is recent enough for them to count as running. */
+  /** Returns one job's workers whose newest heartbeat is recent enough for them to count as running. */
   running(policy: WorkerJobPolicy, now: number): RunningWorker[] {
     return [...this.files.values()].flatMap(({ node, policy: of, ticks }) => {
       const last = ticks.at(-1);

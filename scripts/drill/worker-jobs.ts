@@ -1,4 +1,4 @@
-/** Operates on the drill's two Nomad jobs: the platform's leased worker, and the plain worker for comparison. */
+/** Operates on the drill's two Nomad jobs: the platform's worker, and a lease-less worker for comparison. */
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { DockerClient } from "../systems/docker";
@@ -36,37 +36,38 @@ export class WorkerJobs {
     readonly operator: NomadOperatorClient,
   ) {}
 
-  /** Returns the leased worker's job as registered. @throws WorkerJobMissing */
+  /** Returns the platform's worker job (the one with a lease) as registered in Nomad. @throws WorkerJobMissing */
   async leased(): Promise<RegisteredJob> {
     const job = await this.operator.job(JOBS.worker);
     if (!job) throw new WorkerJobMissing();
     return job;
   }
 
-  /** Returns both worker jobs as registered, omitting the plain one if it does not exist. */
+  /** Returns the platform's worker job and, if it exists, the lease-less comparison job, as registered in Nomad. */
   async both(): Promise<RegisteredJob[]> {
     const plain = await this.operator.job(LEASELESS_WORKER_JOB);
     return [await this.leased(), ...(plain ? [plain] : [])];
   }
 
   /**
-   * Recreates the plain job with an affinity for `node`. A new job has no restart history to delay its next restart.
+   * Recreates the lease-less comparison job with an affinity for `node`. A new job has no restart history to delay its
+   * next restart.
    */
   async placePlain(node: string): Promise<void> {
     await this.removePlain();
     await this.operator.register(buildLeaselessWorkerJob(withoutDrillChanges(await this.leased()), this.env, node));
   }
 
-  /** Removes the plain job in any state; does nothing when there is none. */
+  /** Removes the lease-less comparison job in any state; does nothing when there is none. */
   async removePlain(): Promise<void> {
-    // Unpause the plain worker's containers first, because a paused container cannot be stopped.
+    // Unpause the lease-less worker's containers first, because a paused container cannot be stopped.
     for (const { node, container } of await this.tasks(LEASELESS_WORKER_JOB))
       await this.engine.inside(node.container).call(["unpause", container]);
     await this.operator.deregister(LEASELESS_WORKER_JOB, true);
   }
 
   /**
-   * Reverts the drill's changes to the leased worker's job.
+   * Reverts the drill's changes to the platform's worker job.
    * @param versions also revert a change that only forced a new job version. Such a change can stay between drill
    * cases, because reverting it would cause another worker handover
    * @returns whether the job was changed

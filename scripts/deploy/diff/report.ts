@@ -15,7 +15,7 @@ const outcomeSchema = z.discriminatedUnion("outcome", [
     stack: z.string(),
     /** Terraform's error message. */
     problem: z.string(),
-    /** Protected resources that the plan would have destroyed, and what would be lost. */
+    /** Resources with prevent_destroy that the plan would have destroyed, each with what would be lost. */
     refused: z.array(z.object({ what: z.string(), loss: z.string() })).readonly(),
   }),
 ]);
@@ -193,7 +193,7 @@ export function formatCommentWithTitleAndFooter(
   const foot = ["", footer, ""];
 
   let room = MAX_COMMENT_LENGTH - countCodePoints([...title, ...table, ...foot].join("\n"));
-  /** Renders a section in at most `share` of the remaining length, so that later sections have room too. */
+  /** Renders a section of the pull request comment, using at most the fraction `share` of the space left. */
   const part = (linesFor: (most: number) => string[], share = 0.5): string[] => {
     const lines = linesFor(Math.floor(room * share) - 1);
     room -= countCodePoints(lines.join("\n")) + 1;

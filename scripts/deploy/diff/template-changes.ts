@@ -6,7 +6,7 @@ import { joinWithAnd } from "../preview/descriptions";
 import { describeArgumentChanges, subtractLines } from "./argument-changes";
 import { formatValueChange } from "./value-changes";
 
-/** Files that are rendered from the environment's settings. The guardrails keep secrets out of them. */
+/** Matches a task's configuration files, which are safe to show: the synth-time guardrails keep secrets out of them. */
 const SETTINGS_FILE = /^local\/.*\.(json|cfg|conf|map|env|sh)$/;
 const MAX_SETTINGS_PER_FILE = 10;
 
@@ -49,12 +49,12 @@ export function describeTemplateChange(file: string, before: unknown, after: unk
   return restWas === restIs ? references : [...references, ...describeTextChanges(file, restWas, restIs)];
 }
 
-/** Matches an action that opens or closes the block in which a secret or variable is read. */
+/** Matches a template directive, such as `{{ with secret "…" }}` or `{{ end }}`, around a secret or Nomad variable. */
 const BLOCK_ACTION = /\{\{-? *(?:(?:with secret|with nomadVar|if nomadVarExists) "[^"]+"|end) *-?\}\}/g;
 
 /**
- * Removes from a template what `describeReferenceChanges` reports: the actions around each block, and the lines that
- * use a key that the other version does not.
+ * Removes the parts of a template that `describeReferenceChanges` already reports: the `{{ with … }}` and `{{ end }}`
+ * directives, and the lines that use a secret or variable key that `otherVersion` does not use.
  */
 function omitReferenceLines(template: string, otherVersion: string): string {
   const otherKeys = new Set(findReferencedKeys(otherVersion));
@@ -87,7 +87,7 @@ function describeReferenceChanges(
   });
 }
 
-/** Shows the changes of a settings file. Of any other file, which may hold a secret, it shows only variable names. */
+/** Describes a template's text changes. Values are shown only for configuration files, as others may hold secrets. */
 function describeTextChanges(file: string, before: string, after: string): string[] {
   const counts = `file ${file}: ${describeLineChanges(before, after)}`;
   if (!SETTINGS_FILE.test(file)) {

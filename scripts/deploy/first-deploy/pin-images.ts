@@ -20,8 +20,8 @@ import { parseImageLocation } from "../images/reference";
 export type RegistryClientFactory = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
 
 /**
- * Returns the tag to resolve for an unpinned image: the lock's `source`, else the tag that the platform is tested with.
- * The app's images have no default, because `latest` names no commit.
+ * Returns the tag to resolve for an unpinned image: its `source` in the lock file, else the tag that the platform is
+ * tested with. The app's images have no default, because `latest` names no commit.
  */
 export function selectImageTagToPin(role: ImageRole, lock: ImageLock): string | undefined {
   const tested: Partial<Record<ImageRole, string>> = TESTED_TAGS;
@@ -29,7 +29,7 @@ export function selectImageTagToPin(role: ImageRole, lock: ImageLock): string | 
   return lock[role].source?.trim().split(/\s+/).at(-1) || tested[role];
 }
 
-/** Returns whether the operator has yet to build or name one of the app's images. */
+/** Returns whether one of the app's images has neither a digest nor a tag in the lock file. */
 export function lacksAppImages(lock: ImageLock): boolean {
   return APP_IMAGE_ROLES.some((role) => !lock[role].digest && !selectImageTagToPin(role, lock));
 }

@@ -113,7 +113,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
   let { secrets } = options;
   const resumed = existsSync(firstDeployMarkerPath(env));
 
-  /** Connects with Nomad's management token. Returns undefined until foundation has created that token. */
+  /** Connects with Nomad's management token. Returns undefined until the foundation stack has created it. */
   const connectWithManagementToken = async (): Promise<Connection | undefined> => {
     const token = (await terraform.outputs("foundation"))["management-token"];
     return token === undefined ? undefined : options.connect(token);
@@ -121,8 +121,8 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
   let connection = options.connect();
 
   /**
-   * Reads the stored secrets. Returns an empty map before the store exists, and the reason if Nomad fails, as it
-   * does after a half-applied foundation.
+   * Reads the stored secrets. Returns an empty map if the secret store does not exist yet, or the error message if the
+   * Nomad request fails, as it does when the foundation stack is only partly applied.
    */
   const readStored = async (): Promise<ReadonlyMap<string, SecretPathReadResult> | string> => {
     if (env.vault) return readSecretPaths(connection.secrets(SECRET_STORE_PERMISSIONS), env);

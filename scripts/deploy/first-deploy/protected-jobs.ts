@@ -14,9 +14,9 @@ const stateSchema = z.object({
 });
 
 /**
- * Untaints the jobs with prevent_destroy whose creation failed. While such a job is tainted, every plan fails, because
- * it may not be replaced. The job is registered and Nomad keeps restarting it, so it is kept, and the final health
- * check verifies it.
+ * Runs `terraform untaint` on the jobs with prevent_destroy whose creation failed. Terraform would have to replace such
+ * a job but may not, so every plan would fail. Keeping the job is safe: Nomad keeps restarting it, and the first
+ * deploy's final health check verifies it.
  * @returns the addresses that were tainted
  */
 export async function untaintProtectedJobs(

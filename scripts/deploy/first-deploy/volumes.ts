@@ -18,7 +18,7 @@ export interface FirstBootClients {
   /** Runs a script as root on the data node, and returns its output lines. */
   readonly onDataNode: (script: string) => Promise<readonly string[]>;
   readonly consul: () => Pick<ConsulCluster, "read" | "write">;
-  /** IDs of the platform's jobs, in Nomad or in data-plane's state. */
+  /** Returns the IDs of the platform's jobs that exist in Nomad or in the data-plane stack's Terraform state. */
   readonly knownJobs: () => Promise<readonly string[]>;
 }
 
@@ -40,8 +40,8 @@ export function createFirstBootClients(
 }
 
 /**
- * The stateful jobs, each with the shell test by which its start-up guard detects existing data
- * (constructs/jobs/first-boot.ts).
+ * The jobs with a data volume, each with the `test` arguments that detect existing data on it. The jobs run the same
+ * check at start-up (constructs/jobs/first-boot.ts).
  */
 const VOLUMES = [
   { job: JOBS.postgres, hasData: "-s pgdata/PG_VERSION" },

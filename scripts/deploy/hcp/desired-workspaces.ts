@@ -30,8 +30,8 @@ const STATE_READERS: Readonly<Record<StackId, readonly StackId[]>> = {
 };
 
 /**
- * For each stack, the stacks whose apply triggers a run of it, which then waits for confirmation. Only an operator
- * starts runs of cutover.
+ * Run triggers: maps each stack to the stacks whose apply queues a run in its workspace. The run then waits for
+ * confirmation. The cutover stack has no trigger, so only an operator starts its runs.
  */
 const RUN_TRIGGER_SOURCES: Readonly<Record<StackId, readonly StackId[]>> = {
   foundation: [],
@@ -43,7 +43,7 @@ const RUN_TRIGGER_SOURCES: Readonly<Record<StackId, readonly StackId[]>> = {
 export interface DesiredWorkspaceVariable {
   readonly key: string;
   readonly purpose: string;
-  /** Environment variables that may supply the value. The first that is set wins. */
+  /** Environment variables that may supply the workspace variable's value. The first that is set wins. */
   readonly from: readonly string[];
 }
 

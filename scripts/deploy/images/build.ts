@@ -66,7 +66,7 @@ export async function runImageBuild(
   return (await run(process.execPath, [resolveSourceFile("images/build.mjs"), ...args], { onLine, signal })).output;
 }
 
-/** Returns the hash of each image's build inputs. @throws Error if the folder differs from its commit */
+/** Returns the hash of each image's build inputs. @throws Error if the checkout has uncommitted changes */
 export async function hashImageInputs(
   env: Environment,
   build: Omit<ImageBuild, "only">,

@@ -1,7 +1,7 @@
 /** Keeps images that the nodes cannot run out of the lock file. */
 import { ProblemError } from "../../../contracts/problem";
 
-/** @throws ProblemError unless the image exists for the nodes' platform */
+/** Checks that an image is available for the nodes' OS and CPU architecture. @throws ProblemError if it is not */
 export function requireImageForNodeArchitecture(
   image: string,
   platforms: Iterable<string> | undefined,

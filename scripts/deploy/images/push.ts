@@ -30,8 +30,8 @@ function splitTaggedReference(reference: string): readonly [repository: string, 
 }
 
 /**
- * Pushes one commit's images. The app's own CI also tags by commit, so if a tag belongs to an image that the platform has
- * not pinned, all of them go under `gvfx-TAG`.
+ * Pushes the images built from one commit. The app's own CI also tags images by commit, so if the registry already has
+ * a different, unpinned image under one of the tags, all images are pushed as `gvfx-TAG` instead.
  */
 export async function pushBuiltImages(
   references: ReadonlyMap<ImageRole, string>,

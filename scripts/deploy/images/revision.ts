@@ -58,8 +58,8 @@ export function deriveImageTagFromCommit(
 }
 
 /**
- * Returns the local reference of the image to push. The tag of a dirty checkout holds the time of its build, so this is
- * the newest dirty build of the same commit.
+ * Returns the local reference of the image to push. For a checkout with uncommitted changes, whose tags include the
+ * build time, returns the newest such build of the same commit.
  */
 export async function findBuiltImage(
   engine: Pick<DockerClient, "call">,

@@ -28,7 +28,7 @@ export async function keepUnchangedImages(
       (await registry(host).imageLabels(repository, of, platform))[INPUTS_LABEL];
     const inputs = await readInputs(digest!);
     if (inputs === undefined || inputs !== (await readInputs(pinned.digest))) continue;
-    say(`${role}: the pinned image has the same inputs, and stays pinned`);
+    say(`${role}: the image's build inputs are unchanged, so its pinned digest is kept`);
     entries.set(role, { digest: pinned.digest, source: formatImageSource(pinned.source?.split(" ")[0], source!) });
   }
   return entries;

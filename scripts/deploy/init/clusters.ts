@@ -22,8 +22,8 @@ export function chooseNodeName({ consul, device }: DiscoveredNode): string {
 }
 
 /**
- * Returns the value that all nodes share.
- * @throws UserError if they differ, because an environment has one value for all nodes
+ * Returns the value of a setting that must be the same on all nodes.
+ * @throws UserError if the nodes' values differ, because the environment file can hold only one
  */
 export function requireSameValueOnNodes<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
   if (new Set(values.map(([, value]) => value)).size === 1) return values[0][1];
@@ -106,9 +106,7 @@ export function filterNomadNodes(nodes: readonly DiscoveredNode[]): NomadNode[] 
   return nodes.filter((node): node is NomadNode => node.nomad !== undefined);
 }
 
-/**
- * Returns the node's existing Nomad reservations that exceed the platform's defaults, or undefined if there are none.
- */
+/** Returns the CPU, memory and disk that the node's Nomad client reserves, where above the defaults; else undefined. */
 export function findReservationsAboveDefaults({
   nomad,
 }: DiscoveredNode): { cpuMhz?: number; memory?: string; disk?: string } | undefined {

@@ -111,8 +111,8 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
       say: io.say,
       note: (text) => void notes.push(text),
     });
-    // Outside a checkout, keep the lock file in the project: one inside the installed package would be lost with
-    // node_modules.
+    // When gvfx runs as an installed package, keep the image lock file in the operator's project, where it is not
+    // deleted with node_modules.
     const images = IN_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
     const build = (changes: readonly EnvironmentFieldOverride[]): EnvironmentFile =>
       applyOverrides({ ...found, images }, changes);

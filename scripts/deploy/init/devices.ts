@@ -8,8 +8,8 @@ const MAX_LISTED = 20;
 const isUsable = ({ expired, shared }: TailscaleStatusDevice): boolean => !expired && !shared;
 
 /**
- * Returns the devices that match a name or address. A reinstalled machine joins as "name-1" and keeps its host name, so
- * a device with the exact name wins only while it is online.
+ * Returns the devices that match a name or address. Host names are matched too, unless the device with that tailnet
+ * name is online and usable, because a reinstalled machine rejoins as "name-1" with its old host name.
  * @param word a tailnet name, host name or address
  */
 export function matchDevices({ devices }: DiscoveredTailnet, word: string): TailscaleStatusDevice[] {
@@ -21,7 +21,7 @@ export function matchDevices({ devices }: DiscoveredTailnet, word: string): Tail
   return devices.filter((device) => named.includes(device) || device.hostName.toLowerCase() === wanted);
 }
 
-/** @throws UserError unless exactly one device matches, and it can be used */
+/** Finds a tailnet device by name or address. @throws UserError unless exactly one matches, and it is usable */
 export function findDevice(tailnet: DiscoveredTailnet, word: string): TailscaleStatusDevice {
   const found = matchDevices(tailnet, word);
   if (found.length === 0)

@@ -68,7 +68,7 @@ interface DiscoveryContext extends DiscoverySources {
   readonly note: (text: string) => void;
 }
 
-/** The tailnet tags written for the default environment only, because environments on one tailnet cannot share tags. */
+/** Tailscale tags for the default environment. Only it gets them, because environments cannot share tags. */
 const DEFAULT_ENVIRONMENT_TAILNET_TAGS = {
   server: "tag:nomad-server",
   client: "tag:nomad-client",

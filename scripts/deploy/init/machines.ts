@@ -18,7 +18,8 @@ interface SelectedMachine {
 const MACHINE_FIELD_PATHS: readonly FieldPath[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
 
 /**
- * @param localUser the SSH user for the legacy host, if that is this machine
+ * Selects the environment's machines from the tailnet's devices.
+ * @param localUser the SSH user for the legacy host, if gvfx runs on that host
  * @returns the two app nodes, the witness and the legacy host, in this order
  */
 export async function chooseMachines(

@@ -18,8 +18,8 @@ export interface EnvironmentFieldOverride {
 }
 
 /**
- * Matches the paths of objects that lose all their default fields once the environment file sets the object
- * (environments/with-defaults.ts).
+ * Matches the paths of settings objects that are not merged with their defaults: setting one field in the environment
+ * file drops the defaults of the others (environments/with-defaults.ts).
  */
 const GROUP_WITHOUT_MERGED_DEFAULTS = /^(resources\.\w+|legacy\.commands)$/;
 

@@ -37,7 +37,7 @@ export class InitQuestionnaire {
     return this.prompt !== undefined;
   }
 
-  /** @throws UserError if there is no terminal and any of these questions has no flag; it lists all of them */
+  /** Checks that a flag or a terminal prompt can answer each question. @throws UserError listing the missing flags */
   requireAnswerable(questions: readonly TextQuestion[]): void {
     const open = questions.filter((question) => !this.flags[question]?.trim());
     if (!this.prompt && open.length > 0) throw missingAnswersError(open);
@@ -64,7 +64,7 @@ export class InitQuestionnaire {
 
   /**
    * Asks a yes/no question. Only "y" or "yes" confirms.
-   * @param answer the flags that are equivalent to confirming, recorded for `typedFlags`
+   * @param answer the command-line flags that give the same confirmation, so that a rerun needs no prompt
    */
   async confirm(text: string, answer: InitAnswers): Promise<boolean> {
     const confirmed = isYes(await this.prompt?.(`${text} [y/N] `));
@@ -86,5 +86,7 @@ export class InitQuestionnaire {
 
 function missingAnswersError(questions: readonly InitQuestionName[]): UserError {
   const lines = questions.map((question) => `  ${INIT_QUESTIONS[question].join("  ")}`);
-  return new UserError(`Answers are missing, so nothing was written.\nFix: add\n${lines.join("\n")}`);
+  return new UserError(
+    `Required options are missing, so no environment file was written.\nFix: add\n${lines.join("\n")}`,
+  );
 }

@@ -5,7 +5,7 @@ import type { EnvironmentFile } from "../../../environments/schema";
 
 const WIDTH = 120;
 
-/** @param schemaModule the module from which the generated file imports its `EnvironmentFile` type */
+/** Renders an environment file as TypeScript. @param schemaModule import path of the `EnvironmentFile` type */
 export function renderEnvironmentFileCode(file: EnvironmentFile, schemaModule: string): string {
   return [
     "/**",

@@ -95,7 +95,7 @@ export async function readTailnet(cli: TailscaleCli): Promise<DiscoveredTailnet>
   const devices = [self, ...Object.values(status.Peer ?? {})].flatMap((peer): TailscaleStatusDevice[] => {
     const address = peer.TailscaleIPs?.find(isTailnetAddress);
     const tailnetName = peer.DNSName.replace(/\.$/, "") || peer.HostName;
-    // Like tailscale status, omit Mullvad's exit nodes and the devices of users that a machine is shared with.
+    // Like `tailscale status`, omit Mullvad VPN exit nodes, and other users' devices that appear only through sharing.
     if (!address || peer.ShareeNode || tailnetName.endsWith(".mullvad.ts.net")) return [];
     return [
       {

@@ -45,7 +45,7 @@ export function previewCommand(environment: () => Environment, io: PreviewComman
 }
 
 async function runPreview(task: CommandContext, terminal: TerminalTextOptions, all: boolean): Promise<void> {
-  // An invalid environment throws here, before anything is written.
+  // Load the environment first, so that an invalid one fails before any file is written.
   const environment = task.env;
   // Check the installed programs concurrently with synthesis.
   const pendingReport = checkPrerequisites(environment, task.variables);

@@ -71,7 +71,7 @@ function imagesText(unpinned: PlatformModel["images"], all: number, required: bo
 }
 
 interface MergedCrossStackReference extends CrossStackReference {
-  /** The stacks that read this output in the same way. */
+  /** The stacks that have this same reference to another stack's output. */
   readonly to: readonly string[];
 }
 
@@ -99,7 +99,7 @@ export function formatResourceTypes(types: readonly { readonly type: string; rea
 interface SharedJobSettings {
   readonly checkedEvery: string;
   readonly updateLimit: string;
-  /** A sentence that states the shared settings. Empty if there are none. */
+  /** A sentence that states the health check and update settings common to all service jobs. Empty if none are. */
   readonly sentence: string;
 }
 

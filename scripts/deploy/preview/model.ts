@@ -21,7 +21,7 @@ export interface PlatformModel {
   readonly stacks: readonly StackModel[];
   readonly nodes: readonly NodeModel[];
   readonly jobs: readonly JobModel[];
-  /** Every caller and callee in the topology: jobs, people and external systems. */
+  /** The endpoints of the network flows in the topology diagram: jobs, people and external systems. */
   readonly parties: readonly FlowParticipant[];
   readonly flows: readonly NetworkFlow[];
   readonly access: TailnetAccessModel;
@@ -35,7 +35,7 @@ export interface PlatformModel {
   readonly rules: readonly { readonly id: string; readonly rule: string }[];
 }
 
-/** @param stacks the synthesized stacks, by stack id */
+/** Builds the preview's model of what would be deployed. @param stacks the synthesized stacks, by stack id */
 export function buildPlatformModel(
   environment: Environment,
   lock: ImageLock,

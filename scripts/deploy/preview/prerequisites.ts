@@ -208,7 +208,7 @@ function createProgramRunner(variables: Readonly<Record<string, string | undefin
           env: { ...variables, CHECKPOINT_DISABLE: "1" },
         },
         (error, stdout) => {
-          // If this process was busy, the timeout discards the output of a program that has succeeded, without an error.
+          // Check `killed` first: under load, the timeout can discard a successful program's output without an error.
           if (child.killed)
             resolve({ stdout, timedOut: true, failure: `no response within ${PROGRAM_TIMEOUT_MS / 1_000} s` });
           else if (!error) resolve({ stdout, failure: undefined });

@@ -143,7 +143,7 @@ interface Comment {
   readonly isEmpty: boolean;
 }
 
-/** Returns the comment for live plans, or the separate comment for an offline diff. */
+/** Returns the pull request comment for Terraform plans, or the separate one for a diff of synthesized stacks. */
 function composeComment(
   diffs: readonly ParsedDiff[],
   { revision, ...options }: DiffMergeOptions & Pick<CommentFlags, "revision">,

@@ -21,9 +21,9 @@ import { omitCdktfMetadata, type ChangedStack } from "./changed-stacks";
 
 /** Lines shown per change, so that one rewritten script leaves room for the other changes. */
 const MAX_LINES_PER_CHANGE = 15;
-/** Part of the name of the locals that list a job's unpinned images. They only repeat the job's image change. */
+/** Name fragment of the Terraform locals that list unpinned images. The diff omits them: they repeat image changes. */
 const UNPINNED_IMAGES_LOCAL = "unpinned-images";
-/** Arguments whose change replaces no resource. */
+/** Terraform arguments that can change without forcing the resource to be replaced. */
 const IN_PLACE_ARGUMENTS: ReadonlySet<string> = new Set(["lifecycle", "depends_on", "provisioner", "description"]);
 
 interface ResourceVersions {
@@ -93,7 +93,7 @@ function limitLines(lines: readonly string[]): readonly string[] {
 /** Returns the names of the locals that change, directly or through another local. */
 function findChangedLocals(before: JsonObject, after: JsonObject): ReadonlySet<string> {
   const changed = new Set(listChangedKeys(before, after));
-  // Iterating over a Set also visits the items added meanwhile.
+  // Add the locals that depend on a changed local, transitively: the loop also visits the names that it adds.
   for (const name of changed)
     for (const [other, value] of Object.entries(after)) if (listLocalsIn(value).includes(name)) changed.add(other);
   return changed;
@@ -224,7 +224,7 @@ function parseJob(jobspec: unknown): JsonObject | undefined {
   return isRecord(job) ? job : undefined;
 }
 
-/** Returns the name, danger and rollout effect that `gvfx diff` gives to the same change in a live plan. */
+/** Describes a configuration change as `gvfx diff` would describe it in a Terraform plan, including any warnings. */
 function describeAsPlanned(
   change: Pick<PlannedChange, "address" | "type" | "action" | "before" | "after">,
   path: string,
@@ -280,7 +280,7 @@ function describeOtherBlocks(before: TerraformJson, after: TerraformJson): Descr
   }));
 }
 
-/** Matches blocks whose values may be secret: an import's ID can be a key, and a local has no argument name. */
+/** Matches Terraform blocks whose values the diff hides: imports, variables, and locals named like a secret. */
 const SENSITIVE_BLOCK = /^(import|variable)$|^local\..*(secret|token|password|key)/i;
 
 function indexOtherBlocks({

@@ -8,7 +8,7 @@ import { diffSchema, type EnvironmentDiff, type StackPlanOutcome } from "../diff
 import { parseJson } from "../../command/json";
 import { offlineDiffSchema, type OfflineDiff } from "./offline-report";
 
-/** A live plan, or an offline diff if `offline` is set. */
+/** A diff from a Terraform plan or, if `offline` is set, from comparing the synthesized stacks of two revisions. */
 export type ParsedDiff = EnvironmentDiff & Partial<Pick<OfflineDiff, "offline">>;
 
 /**
@@ -29,7 +29,10 @@ export interface DiffMergeOptions {
   readonly absent: string;
 }
 
-/** @throws Error if a diff belongs to another environment, or an offline diff is not the only one */
+/**
+ * Merges the diffs from several CI jobs into one.
+ * @throws Error if a diff belongs to another environment, or an offline diff (made without a plan) is mixed with others
+ */
 export function mergeDiffs(
   diffs: readonly ParsedDiff[],
   { environment, expected, absent }: DiffMergeOptions,

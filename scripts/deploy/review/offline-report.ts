@@ -1,4 +1,4 @@
-/** Formats the offline diff of two revisions as terminal text or as Markdown. Has no side effects. */
+/** Formats the offline diff, which compares two revisions' synthesized stacks without a plan, as text or Markdown. */
 import { z } from "zod";
 import { escapeMarkdown } from "../diff/markdown";
 import {
@@ -24,7 +24,7 @@ const LIMITS =
   "It cannot show drift, undeployed earlier changes, or every replacement that a provider forces.";
 const NO_CHANGES = "No stack changes.";
 
-/** Returns the marker of the offline diff's comment. It differs from the live plan's, so neither overwrites the other. */
+/** Returns the hidden marker that identifies the offline diff's pull request comment, as distinct from the plan's. */
 export function offlineCommentMarker(environment: string): string {
   return `<!-- gvfx review diff ${environment} -->`;
 }
@@ -46,7 +46,7 @@ export function formatOfflineText(diff: OfflineDiff): string {
   ].join("\n");
 }
 
-/** Formats the diff for a pull request comment or a job summary. Of the two, the comment has the lower size limit. */
+/** Formats the diff as Markdown within a pull request comment's size limit, which also fits a CI job summary. */
 export function formatOfflineComment(diff: OfflineDiff, revision?: string): string {
   const { environment, stacks } = diff;
   const title = [

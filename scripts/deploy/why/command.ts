@@ -44,7 +44,7 @@ export function explainFailedDeploymentCommand(environment: () => Environment, i
         const dead = deaths.flat();
         for (const failure of failures) write(formatFailedDeployment(failure, createCommandHints(env).allocation));
         for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
-        // Compare only the id's first segment, to include the runs of a periodic job (<job>/periodic-<time>).
+        // Compare only the job id's first segment, to include the runs of a periodic job (<job>/periodic-<time>).
         const ownAllocations = allocations.filter(({ jobId }) => requestedJobs.includes(jobId.split("/")[0]));
         const runs = ownAllocations
           .filter(({ status }) => ["pending", "running"].includes(status))

@@ -12,7 +12,7 @@ const MAX_LINES = { stdout: 3, stderr: 8 } as const;
 const MAX_LINE_LENGTH = 400;
 /** Minimum length of a secret to redact. Shorter values would match parts of ordinary words. */
 const MIN_SECRET_LENGTH = 4;
-/** Matches Consul tokens (UUIDs) and workload identities (JWTs), which Nomad issues and the secret store lacks. */
+/** Matches Consul tokens (UUIDs) and workload identities (JWTs), which can be redacted only by their format. */
 const ISSUED_TOKEN = /\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]+/g;
 
 /** Returns a crashed task's last log lines, redacted. @throws Error if the log or the job's secrets cannot be read */

@@ -11,7 +11,7 @@ import { readCrashOutput } from "./crash-output";
 interface JobProblem {
   /** Identifies the problem across polls, so that it is reported only once. */
   readonly id: string;
-  /** Returns the text for the operator. For a crash, it reads the task's output. */
+  /** Describes the job's problem for the operator. For a crash, reads the task's last log lines. */
   describe(): Promise<string>;
 }
 

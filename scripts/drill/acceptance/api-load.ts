@@ -8,7 +8,7 @@ import type { ProbeTarget } from "./availability-probes";
 
 /**
  * API route that always queries Convex, whatever the app's Timescale settings are, and fails when Convex is down.
- * `/health` queries no database, and several `/ops` routes return 200 even when theirs is down.
+ * `/health` queries no database, and several `/ops` routes return 200 even when their database is down.
  */
 const CONVEX_ROUTE = "/sync/runs";
 /** Timeout for an API request. A slower response counts as a failure. */

@@ -22,7 +22,7 @@ export interface DrillCluster {
   readonly dataNode: string;
   /** The endpoints that users reach, through each gateway. */
   readonly targets: readonly ProbeTarget[];
-  /** Returns API requests that only Convex can answer, through each gateway. */
+  /** Returns one load test target per gateway: an API request that succeeds only while Convex is up. */
   apiLoad(): Promise<readonly ProbeTarget[]>;
   healthyAllocations(): Promise<readonly HealthyAllocation[]>;
   /** Returns the node of the worker that holds the lease, or undefined while the lease is free. */

@@ -14,7 +14,7 @@ import { runDataPlaneDrill } from "./data-plane";
 import { runFailoverDrill, type DrillOutcome } from "./failover";
 import { runInferenceDrill, type InferenceDrillCluster } from "./inference";
 
-/** Size of the test artifact: that of a small model, and still quick to read back. */
+/** Size of the test file that the data plane drill stores: like a small trained model, and quick to read back. */
 const ARTEFACT_BYTES = 256 * 1_024;
 
 interface AcceptanceDrillDependencies extends AcceptanceDependencies {

@@ -108,7 +108,7 @@ export async function runDataPlaneDrill(
       faults.push({ from, to: elapsed(), kind: "fault", what: `${job} restarted` });
       if (job === JOBS.convex) apiOutcome = judgeApiLoad(watch.histories.slice(0, apiLoad.length), from, restartedAt);
       await held?.endDowntime();
-      // Restart nothing else while the platform has not recovered.
+      // Skip the remaining restarts if the platform did not recover from this one.
       if (outcome.verdict !== "pass") break;
     }
   } finally {
@@ -144,7 +144,7 @@ export async function runDataPlaneDrill(
   };
 }
 
-/** Describes each target whose latest probes, all sent after `since`, have not succeeded for `STEADY_STATE_MS`. */
+/** Describes each probe target that has not yet responded without a failure for `STEADY_STATE_MS` after `since`. */
 function describeUnsteadyTargets(histories: readonly ProbeHistory[], since: number): string[] {
   return histories.flatMap(({ label, samples }) => {
     const sent = samples.filter(({ at }) => at >= since);
@@ -174,7 +174,7 @@ function judgeApiLoad(histories: readonly ProbeHistory[], from: number, restarte
       );
 }
 
-/** Reads back every acknowledged file. A file that cannot be read is neither lost nor intact. */
+/** Reads back every test file whose write was acknowledged. A read error makes the check inconclusive. */
 async function verifyFiles(
   { clock, files }: DrillCluster,
   stored: ReadonlyMap<string, string>,

@@ -31,7 +31,7 @@ export interface InferenceDrillOptions {
    * @default the drill kills and starts the node itself
    */
   readonly instruct?: (line: string) => void;
-  /** Runs `work` while holding the drill's claim (a lock in Consul). @default without a claim */
+  /** Runs `work` while holding the drill's lock (claim) in Consul. @default runs it without a lock */
   readonly underClaim?: <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
 }
 
@@ -47,7 +47,7 @@ const MAX_OUTAGE_MS = 10_000;
 const CALLERS = 3;
 const POLL_INTERVAL_MS = 500;
 const PROGRESS_INTERVAL_MS = 15_000;
-/** Time for a training request to reach its replica and be counted by the gateway. */
+/** Delay between starting two training runs, so that the gateway counts the first before it routes the second. */
 const TRAINING_STAGGER_MS = 500;
 /** Time under load before the node is killed, to show that requests succeed. */
 const BASELINE_MS = 3_000;
@@ -60,7 +60,7 @@ const MISSES_UNTIL_LOST = 3;
 const LOSS_TIMEOUT_MS = 300_000;
 /** Time for the operator to switch the node on, and for it to boot. */
 const BOOT_TIMEOUT_MS = 600_000;
-/** Time for the guardian to move a replica back, and for that replica to load PyTorch. */
+/** Time allowed for the guardian (watchdog job) to move a replica to the restarted node, and for PyTorch to load. */
 const RECOVERY_TIMEOUT_MS = 360_000;
 
 interface Training {
@@ -77,7 +77,7 @@ interface Run {
   readonly lost: string;
 }
 
-/** Runs the inference drill. It takes down the backup node, and sends requests through the data node's gateway. */
+/** Runs the inference drill. Sends requests through the data node's gateway, and takes down the other app node. */
 export async function runInferenceDrill(
   cluster: InferenceDrillCluster,
   say: (line: string) => void,
@@ -102,7 +102,7 @@ export async function runInferenceDrill(
       });
     });
     if (!watch) return loss;
-    // Wait for recovery after releasing the drill's claim, because the guardian moves no replica while it is held.
+    // Wait for recovery only after releasing the drill's lock, which keeps the guardian from rebalancing replicas.
     const back = await waitForRecovery(run, before, listReplicas);
     watch.stop();
     const watched = await watch.done;
@@ -149,8 +149,8 @@ async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): 
     );
   const durations: number[] = [];
   const warmUp = async (): Promise<void> => {
-    // Warm up the RL service, whose replicas load libraries on their first calls. Three calls of each kind reach both
-    // replicas, and include one training run on a warm replica.
+    // Warm up the RL service, whose replicas load libraries on their first calls. Three inferences and three training
+    // runs reach both replicas, and one of the training runs lands on a warm replica.
     for (let n = 0; n < 3; n++) await cluster.infer(dataNode);
     for (let n = 0; n < 3; n++) {
       const began = clock.now();
@@ -272,7 +272,7 @@ function judgeTrainings(trainings: readonly Training[], lostAt: number): CheckOu
   if (early) return fail(`a training failed before the node was lost: ${early.failure}`, seeLogs);
   if (ends.some(({ at }) => at < lostAt))
     return inconclusive(
-      "a training had finished before the node was lost, so both were not running",
+      "a training had finished before the node was lost, so the node's loss may not have interrupted one",
       "run the drill again, and cut the power as soon as it asks",
     );
   if (ends.length < trainings.length || failed.some(({ isOwnTimeout }) => isOwnTimeout))
@@ -331,7 +331,7 @@ async function waitForRecovery(
   return isBack ? pass(took) : fail(`after ${took}: ${problems.join("; ")}`, "see why: gvfx why");
 }
 
-/** Compares the replicas with those before the fault. Replicas that share one node would not survive its loss. */
+/** Describes how the replicas' placement falls short of that before the fault, such as a node left without one. */
 function findRecoveryProblems(before: readonly HealthyAllocation[], now: readonly HealthyAllocation[]): string[] {
   const emptyNodes = [...new Set(before.map(({ node }) => node))].filter(
     (name) => !now.some(({ node }) => node === name),

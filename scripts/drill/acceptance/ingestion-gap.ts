@@ -1,7 +1,7 @@
 /** Measures the longest time in which the worker wrote no order book row. */
 import type { MarketDataReader } from "../../data/backfill/market-data";
 
-/** How far before `since` to search for the row that starts a gap. */
+/** How far before the measured period to look for the last order book row, at which a gap may have begun. */
 const LOOK_BACK_MS = 10_000;
 
 /**
@@ -14,7 +14,7 @@ export async function longestIngestionGap(
   pairs: readonly string[],
   since: number,
 ): Promise<number | undefined> {
-  // Read the time first, so that a slow query does not count as a gap.
+  // Read the current time before the rows, so that a slow query does not count as an ingestion gap.
   const now = await data.now();
   const rows = await Promise.all(pairs.map((pair) => data.times("orderbook", pair, since - LOOK_BACK_MS)));
   const written = rows.flat();

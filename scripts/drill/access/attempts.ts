@@ -54,8 +54,8 @@ export function planConnectionAttempts(
 }
 
 /**
- * Fills in the address and identity of the local probe host (the one without an address) if it is one of the
- * environment's machines, such as the legacy host.
+ * Adds the tailnet address and identity to the probe host that stands for the local machine, if that machine is one of
+ * the environment's, such as the legacy host.
  */
 export function identifyLocalHost<T extends Party>(
   host: T,

@@ -63,8 +63,8 @@ Exit status: 0 access matches the policy, 1 it does not, or no connection succee
           attempts: attempts.filter((it) => it.granted && !first.has(formatConnection(from, it))),
         }));
         const again = await attemptConnections(late, signal);
-        // If a machine reached a target only on the retry, also retry its connections that the policy denies: a
-        // spurious timeout could have hidden an open port.
+        // If an allowed connection from a machine succeeded only on the retry, also retry that machine's denied
+        // connections: a spurious timeout could have hidden an open port.
         const doubtful = plans
           .filter(({ from, attempts }) => attempts.some((it) => again.has(formatConnection(from, it))))
           .map(({ from, attempts }) => ({ from, attempts: attempts.filter(({ granted }) => !granted) }));

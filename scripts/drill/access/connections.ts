@@ -36,7 +36,7 @@ esac`;
   if (answered.length !== targets.length)
     throw new Error(
       `${name} tried ${answered.length} of ${targets.length} connections, ` +
-        `so nothing is known of the others: ${lines.find((line) => !answered.includes(line)) ?? "no output"}`,
+        `so the remaining ones are untested: ${lines.find((line) => !answered.includes(line)) ?? "no output"}`,
     );
   return new Set(lines.flatMap((line) => (line.startsWith("reached ") ? [line.slice("reached ".length)] : [])));
 }

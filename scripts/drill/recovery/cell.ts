@@ -23,7 +23,7 @@ export interface RecoveryLab {
   readonly injectFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
   readonly healFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadTestResult[]>;
-  /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
+  /** Returns the total time with two platform workers running, and the longest with none, in ms after `since`. */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
   /** Probes until `signal` aborts, and returns the longest time in which no gateway served the API, in milliseconds. */
   readonly notServing: (signal: AbortSignal) => Promise<number>;
@@ -56,7 +56,7 @@ export interface RecoveryResult extends AlertDeliveryMeasurements {
 
 /** The recovery time that the platform guarantees. */
 export const RECOVERY_TIME_LIMIT = Duration.minutes(2);
-/** An outage of trading or serving that lasts this long must have triggered a page. */
+/** An outage of the worker or the API that lasts this long must have paged the operator. */
 export const OUTAGE_ALERT_TIME_LIMIT = Duration.seconds(60);
 /**
  * Time to wait for an alert to resolve. The guardian resolves it after a few healthy checks, but may never do so if it
@@ -212,7 +212,7 @@ async function waitUntilHealthy(
 }
 
 /**
- * Returns whether trading or serving stopped for a minute without alerting anyone: no page arrived in time, and the
+ * Returns whether the worker or the API was down for a minute without alerting anyone: no page arrived in time, and the
  * guardian's heartbeat to the dead man's switch did not stop.
  */
 export function isUnalertedOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {

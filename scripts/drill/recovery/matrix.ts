@@ -137,7 +137,7 @@ export interface RecoveryMatrixCell {
 }
 
 const SHORT_FAULT_DURATION = Duration.seconds(20);
-/** Fault duration long enough for both a deployment and its revert to fail. */
+/** Fault duration long enough for both a Nomad deployment and its auto-revert to miss their deadlines. */
 const PAST_DEPLOYMENT_DEADLINE = Duration.seconds(90);
 
 /** The combinations that `--quick` runs: each fault during the operation in which it is known to do the most harm. */

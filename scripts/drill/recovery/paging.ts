@@ -13,7 +13,7 @@ const alertSchema = z
 /** The response to GET /lab/alerts, with times in milliseconds since 1970. */
 export const receivedAlertsSchema = z.object({
   alerts: z.array(z.object({ at: epochMsSchema, body: alertSchema.catch({}) })),
-  // Drop the backup's heartbeats, which name their sender. They would mask missing heartbeats from the guardian.
+  // Drop the backup job's heartbeats (those with a sender in `of`), which would mask gaps in the guardian's.
   heartbeats: z
     .array(z.object({ at: epochMsSchema, of: z.string().optional() }))
     .transform((beats) => beats.filter(({ of }) => of === undefined)),

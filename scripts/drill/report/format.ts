@@ -2,7 +2,7 @@
 import { formatDuration, pluralize } from "../../command/format";
 import type { CarriedOverRuns, WorkerJobPolicy } from "../result";
 
-/** One-line description of each worker policy that the drill compares. */
+/** One-line description of the two worker jobs that the drill compares: with and without a lease. */
 export const WORKER_POLICY_DESCRIPTIONS: Readonly<Record<WorkerJobPolicy, string>> = {
   lease: "the platform's worker, which runs only while it holds the lease",
   plain:

@@ -14,7 +14,7 @@ interface PlacedLabel {
   /** The full text, if `text` was truncated. */
   readonly whole?: string;
   readonly anchor: SvgTextAnchor;
-  /** Label row, where 0 is nearest to the lanes. */
+  /** The row above the timeline in which the label is drawn. Row 0 is the lowest. */
   readonly row: number;
 }
 
@@ -94,10 +94,7 @@ function lineCrossesLabel(one: LabelBox, other: LabelBox): boolean {
 }
 
 interface DurationMarker {
-  /**
-   * Start of the marker that spans a worker overlap or gap. Like `to`, it is a fraction of the drawing's
-   * width.
-   */
+  /** Start of the timeline marker for a period with two workers or none. Like `to`, a fraction of the width. */
   readonly from: number;
   readonly to: number;
   readonly text: string;

@@ -18,7 +18,7 @@ export interface WorkerTimelineLane {
 }
 
 /**
- * Returns the timeline lanes of the leased or the plain workers in one drill run.
+ * Returns the timeline lanes of one worker job (with or without a lease) in one drill run.
  * @param nodes in display order, including nodes without a worker, so that the lanes of both worker jobs match
  */
 export function assignTimelineLanes(
@@ -51,15 +51,15 @@ export function assignTimelineLanes(
   });
 }
 
-/** Returns the nodes on which a leased or plain worker ran or was in standby. */
+/** Returns the nodes on which any worker ran, or waited for the lease, during a drill run. */
 export function workerNodeNames({ stretches, phases }: DrillCaseRun): string[] {
   return [...new Set([...stretches, ...phases].map(({ node }) => node))].sort();
 }
 
 /**
  * Returns the lease phases on a node as intervals. A phase lasts until its allocation's next phase. An active phase
- * also ends when its worker stopped, which a killed or frozen wrapper does not log. A final standby phase lasts until
- * the run ends.
+ * also ends when its worker stopped, because a killed or paused lease wrapper logs no phase change. A final standby
+ * phase lasts until the run ends.
  */
 function phaseIntervalsOnNode(
   node: string,

@@ -1,6 +1,6 @@
 /**
- * Renders the top of the drill report: the verdict, key figures for the leased and the plain worker, and the table of
- * all cases.
+ * Renders the top of the drill report: the verdict, key figures for the workers with and without a lease, and the table
+ * of all cases.
  */
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { pluralize } from "../../command/format";
@@ -32,12 +32,12 @@ export function verdictTitle(report: DrillReport): string {
   return `Held in what was run; ${missing.join(", ")}`;
 }
 
-/** Renders summary cards for the leased and the plain worker side by side. */
+/** Renders summary cards for the worker with a lease and the one without, side by side. */
 export function renderWorkerPolicyComparison(report: DrillReport): Html {
   return html`<div class="policies">${WORKER_JOB_POLICIES.map((policy) => policyCard(policy, report))}</div>`;
 }
 
-/** Maximum number of cases to name on a card. More are shown as a count. */
+/** Maximum number of drill cases to name on a worker's summary card. More are shown as a count. */
 const MAX_NAMED_CASES = 2;
 
 function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
@@ -46,8 +46,8 @@ function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
     return html`<div class="card ${policy}"><h2>${policy}</h2><p>${WORKER_POLICY_DESCRIPTIONS[policy]}</p><p>Nothing was measured.</p></div>`;
   const measures = measured.map((run) => run.measures[policy]);
   const twice = measured.filter((run) => run.measures[policy].overlapMs > 0);
-  // Some drill cases allow two leased workers to overlap briefly. The plain worker has no expectations, so its overlaps
-  // are never marked as allowed.
+  // Some drill cases allow two of the platform's workers to run at once briefly. The lease-less comparison worker has
+  // no expectations, so its overlaps are never marked as allowed.
   const allowed = policy === "lease" && twice.every(hasRunPassed);
   const where = [...new Set(twice.map(({ title }) => title))];
   const down = measures.filter(({ downForMs }) => downForMs === null).length;

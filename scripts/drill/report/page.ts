@@ -1,4 +1,4 @@
-/** The report of a drill as one self-contained page. */
+/** Renders a drill's report as one self-contained HTML page. */
 import { renderHtmlDocument, type HtmlPageSection } from "../../deploy/preview/page/document";
 import { html } from "../../deploy/preview/page/html";
 import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";

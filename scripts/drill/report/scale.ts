@@ -1,9 +1,7 @@
 /** The timeline's time axis. Positions are fractions of the drawing's width, so that it fits any window. */
 import type { TimeInterval } from "../analysis-intervals";
 
-/**
- * Minimum width of the drawing, in pixels. Labels keep their size, so those that do not overlap at this width never do.
- */
+/** Minimum width of the timeline, in pixels. Labels that do not overlap at this width do not at any larger one. */
 export const MIN_TIMELINE_WIDTH_PX = 500;
 
 /** Candidate intervals between axis marks, in milliseconds. */
@@ -14,7 +12,7 @@ const AXIS_STEPS_MS = [
 const AXIS_LABEL_WIDTH_PX = 46;
 
 export class TimeScale {
-  /** @param zero the time that the axis labels as 0 s: the first fault or action */
+  /** @param zero the time shown as 0 s on the timeline's axis: that of the first fault or operator action */
   constructor(
     private readonly window: TimeInterval,
     readonly zero: number,

@@ -1,4 +1,4 @@
-/** Renders the timeline of one drill run as responsive inline SVG, showing when each leased and plain worker ran. */
+/** Renders the timeline of one drill run as responsive inline SVG, showing when each worker process ran. */
 import { truncateToWidth } from "./text-width";
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { firstDisruptionTime, findWorkerOverlaps, findWorkerGaps } from "../analysis";

@@ -1,6 +1,6 @@
 /**
- * `gvfx smoke`, `sections` and `perf`: check that a side (legacy or Nomad) works, that the app's Gold and Crypto
- * sections are open or closed as configured, and how fast a side responds.
+ * `gvfx smoke`, `sections` and `perf`: check that the app works on the legacy host or on Nomad, that its Gold and
+ * Crypto sections are open or closed as configured, and how fast it responds.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";

@@ -1,4 +1,4 @@
-/** Evaluates the worker's market data report, for a release and for the cutover's watch step. Performs no I/O. */
+/** Evaluates the worker's market data report, to verify a release or the cutover to Nomad. Performs no I/O. */
 import { pluralize } from "../../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import { listExchangeFaults, type MarketDataReportOrError } from "../../data/backfill/worker-report";
@@ -8,7 +8,7 @@ import { formatTruncatedList } from "./result";
 export const WORKER_LOG_HINT = "gvfx logs gvfx-worker --since 15m";
 export const CANDLE_FEED_PAUSED_FIX = "resume the candle feed in the app";
 
-/** Returns a failed check that lists the functions that the worker's preload needs and the app does not export. */
+/** Returns a failed check listing the functions that the worker's preload script needs but the app does not export. */
 export function createMissingAppExportsFailure(missing: readonly string[]): CheckOutcome {
   return fail(
     `the app lacks ${missing.join(", ")}, which the worker's preload needs`,
@@ -27,7 +27,7 @@ export function checkMarketDataMatchesExchange(report: MarketDataReportOrError, 
   const { comparison, comparisonError, isPaused, isRepairOff } = report;
   const current = comparison && comparison.validUntil >= now ? comparison : undefined;
   if (current && current.differing.length > 0)
-    // With market data repair disabled, an earlier worker may have written the differing rows: only inconclusive.
+    // With market data repair off, differing rows may be an earlier worker's, so the check is only inconclusive.
     return (isRepairOff ? inconclusive : fail)(
       `the worker's rows differ from the exchange's in ${formatTruncatedList(current.differing)}` +
         (current.example ? ` (${current.example})` : ""),

@@ -22,8 +22,8 @@ import type { SmokeOptions } from "./smoke";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
 /**
- * Time to wait for a new row. The worker flushes its stream every second (BINGX_WS_FLUSH_INTERVAL_MS in the contract),
- * and polls other feeds once a minute.
+ * Time to wait for a new market data row. The worker writes streamed data every second (the app's
+ * BINGX_WS_FLUSH_INTERVAL_MS), and polls other feeds once a minute.
  */
 const NEW_ROW_WAIT = Duration.seconds(15);
 
@@ -57,8 +57,8 @@ export async function resolveSmokeOptions(
     apart: NEW_ROW_WAIT,
     workerRuns: async () => {
       const { verdict } = await lease();
-      // The legacy worker, which holds no lease, counts too if it writes to the Convex being checked, as it does after
-      // the data move.
+      // The legacy worker holds no lease, but counts as running if it writes to the Convex database being checked, as
+      // it does once the data has been migrated.
       return (
         verdict === "held" || (verdict === "unleased" && (await resolveConvexSide(connection, "legacy")) === convex)
       );
@@ -92,7 +92,7 @@ export async function resolveSmokeOptions(
 
 /**
  * Describes the running workers if there are two.
- * @throws Error if the legacy host could not be checked, because its worker holds no lease that would show it
+ * @throws Error if the legacy host could not be checked, because its worker takes no lease and so could run undetected
  */
 export function describeDuplicateWorkers({ verdict, runs, seen: { unleased } }: LeaseStatus): string | undefined {
   if (unleased && "problem" in unleased) throw new Error(`the legacy host could not be checked: ${unleased.problem}`);
@@ -100,8 +100,8 @@ export function describeDuplicateWorkers({ verdict, runs, seen: { unleased } }: 
 }
 
 /**
- * Returns which deployment's Convex (legacy's or Nomad's) the given side writes to. Legacy uses Nomad's once Consul
- * records a successful data move, and is assumed to use its own if that record cannot be read.
+ * Returns which Convex database (legacy's or Nomad's) the legacy or the Nomad deployment writes to. Legacy uses Nomad's
+ * once Consul records a successful data migration, and is assumed to use its own if that record cannot be read.
  */
 async function resolveConvexSide(connection: Connection, side: CutoverSide): Promise<CutoverSide> {
   if (side === "nomad") return side;

@@ -79,7 +79,7 @@ async function runCheckSafely(run: AcceptanceCheck["run"], signal: AbortSignal):
 const MAX_LISTED_ITEMS = 6;
 
 /**
- * Combines check results into one outcome for a gate: the worst verdict, the checks with that verdict, and their fixes.
+ * Combines check results into one outcome: the worst verdict, the checks with that verdict, and their fixes.
  * @param again the command that shows every check
  */
 export function combineCheckResults(checks: readonly CheckResult[], again: string): CheckOutcome {

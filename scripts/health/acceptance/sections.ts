@@ -60,8 +60,8 @@ export function marketSectionChecks(options: MarketSectionCheckOptions): Accepta
           ),
         ),
     },
-    // Check candles only for a Gold or Crypto section that is open. Both stay closed until the data move has finished.
-    // A section without an ingested pair has no candles to check.
+    // Check candles only for a Gold or Crypto section that is open. Both stay closed until the data is migrated. A
+    // section without an ingested pair has no candles to check.
     ...(expected === "open" && catalog[section].some((pair) => hasPair(ingested, pair))
       ? [candlesCheck(section, options)]
       : []),
@@ -154,7 +154,7 @@ async function checkSectionRoute(
 ): Promise<CheckOutcome> {
   const { status, headers, text } = await requestNomadSide(url, undefined, signal);
   if (expected === "closed") {
-    // An app without this page also returns 404, so check that the gateway sent it.
+    // An app without this page also returns 404, so check that the 404 is the gateway's "section closed" response.
     if (status === 404 && !SECTION_CLOSED_PATTERN.test(text))
       return fail(
         `/${section} answered 404 from the app, not the gateway: the app has no such page`,
@@ -191,10 +191,17 @@ async function checkSectionRoute(
 }
 
 function checkPairList(answer: HttpResponse, section: Section, wanted: readonly string[]): CheckOutcome {
-  if (answer.status !== 200) return fail(`the list of ${section} answered ${answer.status}`, "see the log of the API");
+  if (answer.status !== 200)
+    return fail(
+      `the API's list of trading pairs for ${section} returned status ${answer.status}`,
+      "see the log of the API",
+    );
   const read = pairsSchema.safeParse(parseJsonBody(answer, "the list of pairs"));
   if (!read.success)
-    return fail(`the list of ${section} has an unexpected format`, "compare the app's version with contracts/");
+    return fail(
+      `the API's list of trading pairs for ${section} has an unexpected format`,
+      "compare the app's version with contracts/",
+    );
   const found = read.data.data.filter((row) => row.section === section).map(({ pair }) => pair);
   const missing = wanted.filter((pair) => !found.includes(pair));
   const surplus = [

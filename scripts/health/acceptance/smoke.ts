@@ -26,8 +26,9 @@ import { sendAppRequest } from "../../systems/app/request";
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 /**
- * Time allowed for a new worker to write rows for the feeds that it polls. Its first poll is due a minute after the
- * previous worker's last, and takes 85 s at 300 ms per request. The rest allows for one poll that skips trades.
+ * Time allowed for a new worker to write rows for the feeds that it polls. Its first poll starts a minute after the
+ * previous worker's last poll, and takes 85 s at 300 ms per request. The remaining time allows for a second poll, in
+ * case the first skips the trades feed.
  */
 export const POLLED_FEED_WRITE_TIMEOUT = Duration.minutes(5);
 
@@ -56,8 +57,8 @@ export interface SmokeOptions {
   /** Returns whether a worker is known to be running, which decides whether missing rows are a failure. */
   readonly workerRuns: () => Promise<boolean>;
   /**
-   * Describes the running workers if there are two, or if one runs on a side (legacy or Nomad) that does not own the
-   * worker. Omitted if this cannot be determined.
+   * Describes the running workers if there are two, or if one runs on legacy while Nomad should run it, or the reverse.
+   * Omitted if this cannot be determined.
    */
   readonly twoWorkers?: () => Promise<string | undefined>;
   /**
@@ -240,7 +241,10 @@ function publicAddressCheck(
       const found = await query().catch((error: Error) => error);
       if (found instanceof Error) return inconclusive(found.message, see);
       if (!found?.address)
-        return inconclusive(found ? "the address is not reported" : "the worker has no allocation on Nomad", see);
+        return inconclusive(
+          found ? "the worker does not report its public IP address" : "the worker has no allocation on Nomad",
+          see,
+        );
       return found.expected
         ? pass(found.address)
         : fail(`orders come from ${found.address}, which is not in egress.addresses: they are refused`, see);
@@ -321,7 +325,7 @@ function checkResponseSchema(
   const [issue] = read.error.issues;
   return fail(
     `${path} answered 200 in an unexpected format: ${issue.path.join(".") || "the body"}: ${issue.message}`,
-    "compare the app's version with contracts/: its callers would treat this response as valid",
+    "compare the app's version with contracts/: the API's clients would take status 200 for success",
   );
 }
 
@@ -356,7 +360,7 @@ async function newestRowTime(
   return (await data.times(feed, pair, from)).at(-1);
 }
 
-/** Returns `newestRowTime` for each feed, in one query if the store can. A query to Postgres opens an SSH connection. */
+/** Returns the time of each feed's newest row, in one query if possible: each Postgres query opens an SSH session. */
 export async function readNewestRowTimes(
   options: Pick<SmokeOptions, "data" | "maxSilence" | "interval">,
   pair: string,
@@ -370,7 +374,7 @@ export async function readNewestRowTimes(
   return Promise.all(feeds.map((feed) => newestRowTime(options, pair, feed, now)));
 }
 
-/** Returns the age up to which a row counts as fresh. */
+/** Returns the age up to which a feed's newest market data row counts as fresh. */
 function maxRowAgeMs(maxSilence: SmokeOptions["maxSilence"], feed: Feed): number {
   // A candle is written while it is open but carries its opening time, so look back one more minute.
   return maxSilence[feed].milliseconds + (feed === "candles" ? Duration.minutes(1).milliseconds : 0);

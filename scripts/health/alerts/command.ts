@@ -1,6 +1,6 @@
 /**
- * `gvfx alerts`. The subcommand `test` makes the running guardian send a test alert, which exercises the guardian's
- * real secrets, queue and network path.
+ * `gvfx alerts`. The subcommand `test` makes the running guardian (the alerting job) send a test alert, which exercises
+ * that job's real secrets, queue and network path.
  */
 import { Command } from "commander";
 import { z } from "zod";

@@ -1,4 +1,4 @@
-/** `gvfx alerts silence`: silences a page for a time, ends a silence, or lists them. */
+/** `gvfx alerts silence`: silences an alert for a time, ends a silence, or lists the silences. */
 import { Command, Option } from "commander";
 import { outageSettings } from "../../../constructs/jobs/guardian-outages";
 import { quoted } from "../../../contracts/shell";
@@ -20,11 +20,11 @@ import { readOpenPagesAndSilences, readSilences, updateSilences } from "../../sy
 
 /** Maximum duration of an alert silence, so that a silenced alert is not forgotten. */
 const LONGEST_SILENCE = Duration.days(7);
-/** Time allowed for the guardian to confirm a changed silence. It reads the silences every four seconds. */
+/** Time allowed for the guardian (the alerting job) to confirm a changed silence. It reads the silences every 4 s. */
 const CONFIRM_WITHIN = Duration.seconds(15);
 
 export interface SilenceDependencies extends CommandIo {
-  /** Reads the guardian's open pages (alerts) and silences. @default queries the running guardian */
+  /** Reads the firing alerts and the silences. @default queries the running guardian */
   readonly readPages?: (connection: Connection) => Promise<OpenPagesResponse>;
   /** Access to the Nomad cluster that stores the silences. @default the environment's cluster */
   readonly store?: Pick<Connection, "nomad">;

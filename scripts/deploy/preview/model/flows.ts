@@ -41,7 +41,7 @@ const NON_JOB_PARTICIPANT_IDS = {
 /** Returns the callers and callees that are not jobs, in drawing order. */
 export function listNonJobFlowParticipants(env: Environment): FlowParticipant[] {
   const { tailnet, legacy } = env;
-  // The Nomad voters are the app nodes and the witness.
+  // Count Nomad's Raft voters: the app nodes, plus the witness (a server that runs no jobs).
   const voters = env.nodes.length + 1;
   const consulOnNodes = env.consul.servers.every((server) =>
     [...env.nodes, env.witness].some(({ tailnetAddress }) => tailnetAddress === server),
@@ -186,8 +186,8 @@ function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Netw
 }
 
 /**
- * Returns the flows that the tailnet policy grants to users and operators, by matching each granted port to its
- * listener.
+ * Returns the flows that the tailnet policy grants to users and operators, by matching each granted port to the service
+ * that listens on it.
  */
 function userAndOperatorFlows(env: Environment, specs: readonly JobSpec[]): NetworkFlow[] {
   if (!hasTailnet(env)) return [];

@@ -8,7 +8,7 @@ import { missingSecretsByJob, computeSecretsState } from "../../../keys/secrets/
 export interface SecretPathModel {
   /** The secret's path, in the form that `vault kv get` or `nomad var get` accepts. */
   readonly path: string;
-  /** True if a job waits for this path to exist, even if it has no fields. */
+  /** True if a job cannot start until this path exists in the secret store, even if the path holds no fields. */
   readonly mustExist: boolean;
   /** Jobs that may read this path. Empty if only operators may. */
   readonly readers: readonly string[];

@@ -2,6 +2,7 @@
 import { html, type Html } from "./html";
 
 /**
+ * Renders a responsive HTML table.
  * @param name the table's CSS class
  * @param head the column titles. The first column contains the row headers.
  */
