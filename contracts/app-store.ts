@@ -29,12 +29,12 @@ export const inPostgres = (tuning: Readonly<Record<string, string>>, key: StoreS
   isOn(tuning[key] ?? "true");
 
 /**
- * The Convex tables that the app stops reading when each of STORE_SWITCHES is on. The data move does not copy them to
- * Postgres.
+ * The Convex tables that the app stops reading when each of STORE_SWITCHES is on. The migration from the legacy host
+ * (`gvfx data move`) does not copy their rows to Postgres.
  */
 export const TABLES_REPLACED_BY: Readonly<Record<StoreSwitch, readonly string[]>> = {
   [STORE_SWITCHES.marketData]: Object.values(FEEDS),
-  // Only the frontend's statistics still read Convex's `trades`.
+  // With trading data in Postgres, only the frontend's statistics still read the Convex table `trades`.
   [STORE_SWITCHES.trading]: [
     "account_risk_policies",
     "account_risk_state",

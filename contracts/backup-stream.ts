@@ -112,8 +112,8 @@ export const TAG_PREFIXES = {
   /** Tag prefix for a stream snapshot's newest recovery point. */
   until: "until:",
   /**
-   * Tag prefix for the mark's `step`, if it has one, on both base backups and stream snapshots. Within a stream, the
-   * snapshot whose step has the higher LSN is the newer one, whatever their times.
+   * Tag prefix for the data node's latest backward clock step (`StreamMark.step`), on base backups and stream
+   * snapshots. Within a stream, the snapshot whose tag has the higher LSN is newer, whatever their timestamps.
    */
   step: "step:",
 } as const;
@@ -138,8 +138,8 @@ export interface StreamStatus {
   readonly brokenAt?: string;
   readonly broken?: string;
   /**
-   * Set if the stream lags beyond its limit, and neither a Convex import nor a stopped data plane is the cause. The
-   * guardian pages with this description.
+   * Alert text that the guardian sends. Set if the backup stream lags beyond its limit, unless the cause is a Convex
+   * import or a stopped data plane.
    */
   readonly late?: string;
 }

@@ -30,13 +30,13 @@ export const BASE_TAG_PREFIXES = {
 
 /** Prefixes of the restic tags that later backup runs read to apply retention. Earlier releases set none of them. */
 export const RETENTION_TAG_PREFIXES = {
-  /** A number that grows with each snapshot of a stream, even if the clock steps back. */
+  /** Tag prefix for a backup stream snapshot's sequence number, which grows even if the clock steps back. */
   order: "order:",
-  /** Hash of a stream's files. An unchanged stream is not stored again. */
+  /** Tag prefix for the hash of a backup stream's files. An unchanged stream is not stored again. */
   content: "content:",
-  /** Run id of the last base backup that had passed a rehearsal from the local repository. */
+  /** Tag prefix for the run id of the last base backup that passed a test restore from the local repository. */
   verifiedLocal: "verified-local:",
-  /** Run id of the last base backup that had passed a rehearsal from the off-site repository. */
+  /** Tag prefix for the run id of the last base backup that passed a test restore from the off-site repository. */
   verifiedS3: "verified-s3:",
   /** Name of the data node, if the base backup was stored on it because the backup node was down. */
   fallback: "fallback:",
@@ -143,7 +143,7 @@ export const backupManifestSchema = z.object({
     manifestSha256: sha256,
     /** Reference of the Postgres image, with its digest if pinned. Absent in backups of earlier releases. */
     image: z.string().min(1).optional(),
-    /** Version of that image's text sort order (COLLATION_VERSION_COMMAND). Absent in backups of earlier releases. */
+    /** Collation version of the Postgres image (COLLATION_VERSION_COMMAND). Absent in backups of earlier releases. */
     collation: z.string().min(1).optional(),
   }),
   /** Summary of the backed-up objects, keyed by bucket name. */
@@ -213,11 +213,11 @@ export interface BackupStatus {
   readonly repositories?: string;
   /** Time of the newest base backup. */
   readonly base?: string;
-  /** Start of the newest unbroken range of recovery points. Absent without a stream. */
+  /** Earliest time of the newest gap-free point-in-time recovery window. Absent without a continuous backup. */
   readonly recoverableFrom?: string;
-  /** Id of the stream that extends the range starting at `recoverableFrom`. */
+  /** Id of the continuous backup stream whose recovery window starts at `recoverableFrom`. */
   readonly stream?: string;
-  /** Time of the last repository integrity check that passed while neither repository was known to be damaged. */
+  /** Time of the last successful restic integrity check while no damage was known, locally or in S3. */
   readonly checked?: string;
   /**
    * Time of the first successful backup run, or of the first since an upgrade added this field. A rehearsal of the

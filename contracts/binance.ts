@@ -6,5 +6,5 @@
  */
 export const BINANCE_BACKFILLS = ["candles", "agg-trades", "funding-rates", "special-klines", "sentiment"] as const;
 
-/** @deprecated Import from the module that defines it. */
+/** @deprecated Import BACKEND_JOB_POOL from postgres.ts. */
 export { BACKEND_JOB_POOL as BINANCE_POOL } from "./postgres";

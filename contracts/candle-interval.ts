@@ -27,7 +27,7 @@ export function intervalMs(interval: string): number {
 /** Returns when a candle closes. A month is a calendar month, in whichever time zone the candle opens. */
 export function candleCloseTime(openMs: number, interval: string): number {
   if (!interval.endsWith("M")) return openMs + intervalMs(interval);
-  // East of UTC, a month opens on the previous month's last day.
+  // Add the largest UTC offset: east of UTC, a monthly candle opens on what is still the previous month in UTC.
   const local = new Date(openMs + 14 * 3_600_000);
   const [year, month] = [local.getUTCFullYear(), local.getUTCMonth()];
   return openMs + Date.UTC(year, month + Number.parseInt(interval, 10)) - Date.UTC(year, month);

@@ -21,7 +21,7 @@ export const MIN_CONVEX_MEMORY = Size.mebibytes(1_536);
 const WRITE_LIMIT = Size.mebibytes(32);
 
 /**
- * Memory that does not depend on the limit: an allowance of 384 MiB for the process, its write log and open
+ * Convex's fixed memory use, whatever the task's memory limit: 384 MiB for the process, its write log and open
  * transactions, 128 MiB that an import reads ahead, and 32 MiB of stored files that an export reads ahead.
  */
 const FIXED_MEMORY = Size.mebibytes(384 + 128 + 32);
@@ -44,7 +44,7 @@ const SLOT_WAIT = Duration.seconds(10);
  */
 const ISOLATE_WAIT = Duration.seconds(5);
 
-/** Each cache's share of the memory limit. Together they take an eighth. */
+/** Each Convex cache's share of the task's memory limit. Together they take an eighth. */
 const CACHE_SHARES = {
   UDF_CACHE_MAX_SIZE: 1 / 32,
   INDEX_CACHE_SIZE: 1 / 32,
@@ -70,7 +70,7 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
   const limitGib = limit / Size.gibibytes(1).bytes;
   const caches = Object.entries(CACHE_SHARES).map(([name, share]) => [name, Math.floor(limit * share)] as const);
   const cacheBytes = caches.reduce((sum, [, bytes]) => sum + bytes, 0);
-  // Reserve export memory for the unrounded part size, so that a higher limit never yields fewer isolates.
+  // Size the export's upload buffers without rounding, so that a higher memory limit never yields fewer V8 isolates.
   const exportBytes = BUFFERED_PARTS * PART_SIZE_PER_GIB.bytes * limitGib;
   const isolates = Math.floor((limit - FIXED_MEMORY.bytes - cacheBytes - exportBytes) / ISOLATE_MEMORY.bytes);
   const settings = {
@@ -82,7 +82,7 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
     APPLICATION_FUNCTION_RUNNER_SEMAPHORE_TIMEOUT: SLOT_WAIT.milliseconds,
     ISOLATE_QUEUE_IDLE_TIMEOUT_MS: ISOLATE_WAIT.milliseconds,
     ISOLATE_QUEUE_CONGESTED_TIMEOUT_MS: ISOLATE_WAIT.milliseconds,
-    // Fix both thread counts. They default to the host's core count, whatever the task's memory limit.
+    // Set Convex's thread counts explicitly. They default to the host's core count, whatever the task's memory limit.
     RUNTIME_WORKER_THREADS: 4,
     V8_THREADS: 2,
   };

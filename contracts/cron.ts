@@ -80,7 +80,7 @@ export function restrictsBothDays(expression: string): boolean {
 export function isTimeZone(name: string): boolean {
   try {
     const { timeZone } = new Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions();
-    // An alias, such as Asia/Kolkata in some versions of Node, resolves to another name.
+    // Intl may resolve a time zone alias (Asia/Kolkata) to another name, so compute the alias's correct capitalization.
     const spelled = name.toLowerCase().replace(/[a-z0-9]+/g, (word) => {
       const capitalized = word[0].toUpperCase() + word.slice(1);
       return IRREGULAR_ZONE_WORDS.find((known) => known.toLowerCase() === word) ?? capitalized;

@@ -3,14 +3,14 @@ import { Duration, Size } from "./units";
 import { BACKUP_DISK_RESERVE } from "./volumes";
 
 export interface WriteRates {
-  /** Growth of the database, indexes included, before any trimming. */
+  /** Daily growth of the database, indexes included, before old market data is deleted. */
   readonly growthPerDay: Size;
   readonly walPerDay: Size;
   /** Bytes that restic stores per byte of the database, and per byte of WAL. */
   readonly compression: { readonly data: number; readonly wal: number };
 }
 
-/** Rates of the real app with the default pairs and market data in Postgres (docs/reference/measured.md). */
+/** Measured write rates of the app with the default pairs and market data in Postgres (docs/reference/measured.md). */
 export const REFERENCE_RATES: WriteRates = {
   growthPerDay: Size.mebibytes(1_200),
   walPerDay: Size.mebibytes(7_500),
@@ -70,7 +70,7 @@ export function forecastDisk(
 ): DiskForecast {
   const data = dataBytes + growthPerDay.bytes * growthDays;
   const baseDays = settings.baseEvery.seconds / DAY_SECONDS;
-  // Retention keeps whole streams, and the newest fills up before the oldest is pruned.
+  // WAL is pruned one stream (the WAL between two base backups) at a time, so one extra stream exists at the peak.
   const streams = Math.ceil(settings.keepWal.seconds / settings.baseEvery.seconds) + 1;
   const walOf = (days: number): number =>
     walPerDay.bytes * days + Math.ceil(days / 7) * 7 * growthPerDay.bytes * TRIM_WAL_RATIO;

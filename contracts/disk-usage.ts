@@ -6,7 +6,7 @@
 /** Nomad variable with one item per disk: its DiskUsage, as JSON. */
 export const DISK_USAGE_VARIABLE = "gvfx/backup/disks";
 
-/** The measured disks. A node's `volumesRoot` is one file system, so Postgres and the object store share `data`. */
+/** The disks whose use is measured: `data` holds both Postgres and the object store, and `backup` the backups. */
 export const DISKS = ["data", "backup"] as const;
 export type Disk = (typeof DISKS)[number];
 
@@ -20,7 +20,7 @@ export interface DiskUsage extends DiskSpace {
   readonly node: string;
   /** Time of the measurement, in ISO 8601 format. */
   readonly measuredAt: string;
-  /** Highest use in each backup cycle, oldest first. The last cycle is unfinished. */
+  /** Highest disk use in each backup cycle (`baseEvery`, at least a day), oldest first. The last is unfinished. */
   readonly peaks: readonly (readonly [cycleStartMs: number, usedBytes: number])[];
   /** Highest disk use in each recent hour, oldest first. Absent in the records of earlier releases. */
   readonly hourlyPeaks?: DiskUsage["peaks"];

@@ -194,7 +194,7 @@ const VARIABLES = [
   { key: "BINANCE_WS_RECONNECT_MAX_MS", kind: "int", services: ["worker"], default: "30000" },
   { key: "BINANCE_REST_POLL_INTERVAL_MS", kind: "int", services: ["worker"], default: "300000" },
 
-  // Process
+  // General settings of the API and worker processes
   { key: "NODE_ENV", kind: "string", services: ["api", "worker"] },
   { key: "E2E_RUN", kind: "boolean", services: ["api", "worker"], default: "false" },
   { key: "OPS_READ_TIMEOUT_MS", kind: "int", services: ["api"], default: "4000" },

@@ -10,7 +10,7 @@ export interface Write {
    * timeout. Omitted if the handler makes only a few database reads and writes.
    */
   readonly long?: string;
-  /** Set if the handler can send an order without `reduceOnly`. A trading halt blocks these, and unlisted routes. */
+  /** Set if the route can open a position. A trading halt blocks such routes, and any write route not listed here. */
   readonly opensPosition?: true;
 }
 
@@ -36,8 +36,8 @@ export const API_WRITES: readonly Write[] = [
     long: `features, inference and ${WAITS_FOR_EXCHANGE}`,
     opensPosition: true,
   },
-  // Not a long call: this route only records the caller's metrics, and promotes or rolls back a version. It does no
-  // training.
+  // This route needs no long timeout: it only records the caller's metrics, and promotes or rolls back a model version.
+  // It does no training.
   { method: "POST", path: "/agents/:agentId/learning-updates" },
   { method: "POST", path: "/agents/:agentId/versions/:versionId/promote" },
   { method: "POST", path: "/agents/:agentId/versions/:versionId/rollback" },
@@ -91,7 +91,7 @@ export const API_WRITES: readonly Write[] = [
 export const FRONTEND_WRITES: readonly Write[] = [];
 
 export const RL_SERVICE_WRITES: readonly Write[] = [
-  // Not a long call: the app requests inference with a 15 s timeout (RL_SERVICE_TIMEOUT_MS).
+  // Inference needs no long gateway timeout: the app gives up on it after 15 s (RL_SERVICE_TIMEOUT_MS).
   { method: "POST", path: "/inference" },
   { method: "POST", path: "/evaluations", long: WAITS_FOR_LEARNING },
   { method: "POST", path: "/datasets/preview", long: "a full dataset build" },

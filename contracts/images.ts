@@ -83,7 +83,7 @@ export function parseImageLock(input: unknown): ImageLock {
       `images.lock.json has ${errors.length} error${errors.length === 1 ? "" : "s"}\n${errors.map((e) => `  ${e}`).join("\n")}`,
     );
   const lock = { ...OPTIONAL_LOCK_ENTRIES, ...given } as ImageLock;
-  // In a lock file of an earlier release, the guardian and the backup run in the backend image.
+  // Lock files of earlier releases have no `runtime` entry (the guardian's and backup's image): use the backend image.
   return Object.hasOwn(given, "runtime") ? lock : { ...lock, runtime: selectRuntimeImage(lock) };
 }
 
@@ -92,7 +92,7 @@ export function parseImageLock(input: unknown): ImageLock {
  * backend image, which contains Bun, is already on the nodes, and needs no other registry.
  */
 export function selectRuntimeImage({ runtime, backend }: ImageLock): LockedImage {
-  // `runtime` is absent in a lock that an earlier release's main.ts builds itself.
+  // `runtime` may be undefined: the main.ts of an earlier release constructs its ImageLock without that entry.
   if (runtime?.digest) return runtime;
   return backend.digest === null ? (runtime ?? UNPINNED_IMAGES.runtime) : { ...backend, from: "backend" };
 }

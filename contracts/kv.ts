@@ -14,19 +14,19 @@ export interface KvPaths {
    * change it.
    */
   readonly tradingHalt: string;
-  /** Consul KV folder with the latest verdict of each cutover gate, one key per gate. */
+  /** Consul KV folder with the latest result of each check that gates the cutover, one key per check. */
   readonly evidence: string;
-  /** Key of the data move's verdict. It is "pass" while the platform's database holds the data. */
+  /** Consul key of the data migration's result. It is "pass" while the platform's database holds the app's data. */
   readonly dataMove: string;
   /**
-   * Consul key of the claims: records of running procedures, which block conflicting commands
-   * (docs/decisions/0016-claims.md). The key's name dates from a release in which only a data move took a claim. It is
-   * kept so that current claims also block that release's commands.
+   * Consul key of the locks (claims) with which running procedures block conflicting commands
+   * (docs/decisions/0016-claims.md). The key keeps its name from a release in which only `gvfx data move` took a lock,
+   * so that current locks also block that release's commands.
    */
   readonly claims: string;
   /**
-   * Consul key of the app's release history. It is in the evidence folder, because the cutover operator's token may
-   * write there in every version of the platform.
+   * Consul key of the app's release history. It is in the folder of cutover check results (`evidence`), because the
+   * cutover operator's token may write there in every version of the platform.
    */
   readonly releases: string;
 }

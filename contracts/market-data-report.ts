@@ -1,10 +1,10 @@
 /** The worker's report on its stored market data: differences from the exchange's data, and the repair's progress. */
 
-/** Environment variable that disables the preload's market data corrections when it is "off". */
+/** Environment variable that, when "off", disables the market data corrections of runtime/app-preload. */
 export const CORRECTIONS_VARIABLE = "GVFX_MARKET_CORRECTIONS";
 /**
- * Environment variable that passes the app's BINGX_WS_FLUSH_INTERVAL_MS to the preload. It has its own name, because
- * only the worker's job may mention the app's variable, and other jobs embed the preload too.
+ * Environment variable that passes the app's BINGX_WS_FLUSH_INTERVAL_MS to runtime/app-preload. It has its own name,
+ * because only the worker's job may contain the app's variable, and other jobs embed that module too.
  */
 export const FLUSH_VARIABLE = "GVFX_FLUSH_MS";
 
@@ -12,7 +12,7 @@ export const FLUSH_VARIABLE = "GVFX_FLUSH_MS";
 export interface ExchangeComparison {
   /** When the comparison ended, in epoch milliseconds. */
   readonly at: number;
-  /** When the next comparison should have ended, in epoch milliseconds. After that, this result is stale. */
+  /** Deadline for the next comparison with the exchange, in epoch milliseconds. After it, this result is stale. */
   readonly validUntil: number;
   /** Number of rows that were compared. Always above 0. */
   readonly rows: number;
@@ -21,7 +21,7 @@ export interface ExchangeComparison {
    * earlier worker left wrong are repaired first, so they are never listed.
    */
   readonly differing: readonly string[];
-  /** One differing row with both values, for the operator. */
+  /** Description of one row that differs from the exchange's, with the stored value and the exchange's value. */
   readonly example?: string;
 }
 
@@ -47,16 +47,16 @@ export interface HistoryRepairProgress {
 export interface MarketDataReport {
   /** When the worker's process started, in epoch milliseconds. */
   readonly startedAt: number;
-  /** The functions that the preload needs and the app lacks, such as "listBingxCandles in src/db/repositories/…". */
+  /** App functions that runtime/app-preload needs but cannot import, such as "listBingxCandles in src/db/…". */
   readonly missing: readonly string[];
   /** Whether the operator has paused candle ingestion in the app. Nothing is then compared or repaired. */
   readonly isPaused: boolean;
-  /** The newest finished comparison. The first takes about half a minute, or a minute and a half if rows differ. */
+  /** The latest finished comparison with the exchange. The first takes about 30 s, or 90 s if rows differ. */
   readonly comparison?: ExchangeComparison;
   /** Why the latest comparison with the exchange gave no result. */
   readonly comparisonError?: string;
   readonly repair?: HistoryRepairProgress;
-  /** Whether `marketDataRepair` is false. Differing rows may then have been written by an earlier worker. */
+  /** Whether `marketDataRepair` is false. Rows that differ from the exchange may then date from an earlier worker. */
   readonly isRepairOff?: boolean;
   /** The span of the app's unresolved data gaps, for each series that has any. Gaps block the trading agent. */
   readonly openGaps?: readonly CandleSpan[];

@@ -3,7 +3,7 @@
 export const SECTIONS = ["gold", "crypto"] as const;
 export type Section = (typeof SECTIONS)[number];
 
-/** Trading pairs of each section, in display and ingestion order. */
+/** Trading pairs of the app's gold and crypto sections, in display and ingestion order. */
 export interface MarketCatalog {
   readonly gold: readonly string[];
   readonly crypto: readonly string[];
@@ -29,7 +29,7 @@ export interface FeedRecord {
   readonly past: boolean;
   /**
    * Default for the longest allowed time between two rows of the feed. For a feed that cannot be backfilled, it must be
-   * shorter than the window that is checked, every environment's `coverage.live`.
+   * shorter than every environment's `coverage.live`, the period in which live data is checked for gaps.
    */
   readonly silence: string;
 }

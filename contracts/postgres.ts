@@ -4,8 +4,8 @@
 export const MAJOR_VERSION_COMMAND = String.raw`postgres --version | sed 's/^[^0-9]*\([0-9]*\).*/\1/'`;
 
 /**
- * File in the data folder that holds the output of COLLATION_VERSION_COMMAND for the image that wrote the data.
- * Postgres records that version too, but reveals it only once it runs, and then only warns.
+ * File in Postgres's data folder that holds the collation version of the image that wrote the data. Postgres records
+ * that version too, but reports a mismatch only after it has started, and only as a warning.
  */
 export const COLLATION_FILE = "gvfx-collation";
 

@@ -16,7 +16,7 @@ export type SharedKey = (typeof SHARED_KEYS)[number];
 export interface Generations {
   /** Generations of the key that the nodes accept: one, or two consecutive ones during a rotation. */
   readonly accepted: readonly number[];
-  /** The generation that signs certificates, or encrypts gossip. */
+  /** Generation number of the key in active use: the CA that signs certificates, or the key that encrypts gossip. */
   readonly used: number;
 }
 
@@ -72,7 +72,7 @@ export function parseRotation(text: string, file: string): Rotation {
   const parsed = rotationSchema.safeParse(tryParseJson(text));
   if (!parsed.success)
     throw new Error(
-      `${file} is invalid, so the keys in use are unknown; nothing was done. gvfx rotate writes it; restore it from git, or correct it:\n${z.prettifyError(parsed.error)}`,
+      `${file} is invalid, so the current generations of the cluster keys are unknown; nothing was done. gvfx rotate writes this file; restore it from git, or correct it:\n${z.prettifyError(parsed.error)}`,
     );
   return parsed.data;
 }
@@ -101,7 +101,7 @@ export function parseCaFile(saved: string, file: string): string {
     throw new ProblemError(
       "no-certificates",
       { file },
-      `${file} must contain only PEM certificates, or no provider can verify Nomad; regenerate it: gvfx ca`,
+      `${file} must contain only PEM certificates, or Terraform cannot verify Nomad's TLS certificate; regenerate it: gvfx ca`,
     );
   return text;
 }

@@ -55,8 +55,8 @@ interface ServiceRecord {
    */
   readonly writes: "stores" | "app-data" | "nothing";
   /**
-   * The severity of the alert for a failed run. With `recovery`, the guardian retries a service and alerts if that
-   * fails. With `next-run`, a failure is harmless and is not reported.
+   * How a failure of the job is handled. `critical`, `warning`: an alert of that severity. `recovery`: the guardian
+   * retries the service, and alerts if that fails. `next-run`: no alert, because the next run makes up for it.
    */
   readonly onFailure: "critical" | "warning" | "recovery" | "next-run";
   /** Environment section that must be present for the job to be deployed. */
@@ -262,10 +262,10 @@ export type JobRecord = ServiceRecord & { readonly job: JobName };
 /** Returns the Nomad job ID for a key of the environment's `app.jobs`. */
 export const declaredJobId = (name: string): JobName => `${DECLARED_JOB_PREFIX}${name}`;
 
-/** The records of the platform's own jobs, including the optional ones. */
+/** The declarations of all built-in Nomad jobs, including the optional ones. */
 export const JOB_RECORDS: readonly JobRecord[] = Object.values(SERVICES);
 
-/** Returns the records of the environment's `app.jobs`. */
+/** Returns a JobRecord for each operator-defined job in the environment's `app.jobs`. */
 export function listDeclaredJobs({ app }: OptionalSections): JobRecord[] {
   return Object.entries(app?.jobs ?? {}).map(([name, { onFailure = "warning" }]) => ({
     job: declaredJobId(name),
@@ -278,13 +278,13 @@ export function listDeclaredJobs({ app }: OptionalSections): JobRecord[] {
   }));
 }
 
-/** Returns the records of the jobs that an environment deploys. */
+/** Returns the declarations of the Nomad jobs that an environment deploys, both built-in and from `app.jobs`. */
 export function listJobRecords(environment: OptionalSections): JobRecord[] {
   const enabled = JOB_RECORDS.filter(({ onlyWith }) => onlyWith === undefined || environment[onlyWith] !== undefined);
   return [...enabled, ...listDeclaredJobs(environment)];
 }
 
-/** Returns the jobs that an environment deploys, or those of them whose record matches. */
+/** Returns the names of the Nomad jobs that an environment deploys, optionally filtered by `matches`. */
 export function jobsOf(
   environment: OptionalSections,
   matches: (record: JobRecord) => boolean = () => true,

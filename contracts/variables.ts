@@ -4,18 +4,18 @@ import { APP_SERVICES, type AppService } from "./services";
 /** Path of the Nomad variable that holds the market catalog. */
 export const MARKET_VARIABLE = "gvfx/market";
 
-/** Returns the path of the Nomad variable that holds a service's tuning. */
+/** Returns the path of the Nomad variable that holds a service's settings from the environment's `tuning` section. */
 export function tuningVariable(service: AppService): string {
   return `gvfx/tuning/${service}`;
 }
 
-/** Path prefix of the cutover ledger, which has one Nomad variable per entry. */
+/** Path prefix of the cutover ledger (the log of cutover events), which has one Nomad variable per entry. */
 export const CUTOVER_VARIABLES = "gvfx/cutover";
 
-/** Path prefix of the ledger entries that the guardian writes. The operator writes all other entries. */
+/** Path prefix of the Nomad variables in which the guardian writes its entries of the cutover log (ledger). */
 export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
 
-/** Path of the Nomad variable that holds the guardian's state: open pages, undelivered alerts and its checkpoint. */
+/** Path of the Nomad variable with the guardian's state: open and undelivered alerts, and when it last ran. */
 export const INCIDENTS_VARIABLE = "gvfx/guardian/incidents";
 
 /** Services that read the market catalog. */

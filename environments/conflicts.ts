@@ -90,10 +90,7 @@ export function findSharedValueConflicts(
   );
 }
 
-/**
- * Returns the path of an environment's usage record, which is stored with its journals and names the file that last
- * defined it.
- */
+/** Returns the path of the JSON file that records which source file last defined the named environment. */
 const usageRecordPath = (name: string): string => join(".gvfx", name, "environment.json");
 
 /**
@@ -109,7 +106,7 @@ export function readPreviouslyUsedEnvironments(): EnvironmentIdentity[] {
       ) as EnvironmentIdentity;
       return existsSync(used.label) ? [used] : [];
     } catch {
-      // A truncated record must not block every command. The next use of its environment rewrites it.
+      // Ignore a truncated environment.json, which would block every command. The environment's next use rewrites it.
       return [];
     }
   });

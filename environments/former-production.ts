@@ -1,6 +1,6 @@
 /**
- * The earlier content of production.ts, with Vault. Environment files of existing deployments spread it, so its
- * structure must not change.
+ * The production example of earlier releases, which uses Vault. Environment files of existing deployments extend it
+ * with an object spread, so its structure must not change.
  */
 import { production as example, type InputWithVault } from "./example";
 

@@ -1,4 +1,4 @@
-/** The lab with a browser. It is a separate file, because an operator's edited lab.ts may lack this export. */
+/** Lab variant that scrapes TradingView with Chromium. It is not in lab.ts, which an operator may have edited. */
 import { lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 

@@ -1,7 +1,7 @@
 /**
- * The lab before the platform: three machines with their own Consul and Nomad, no Vault, an exit node, and a laptop as
- * the legacy host.
- * `gvfx lab up` creates only these. The operator's environment file comes from `gvfx init`.
+ * Lab variant that simulates an operator's machines before the first deploy: three with their own Consul and Nomad, no
+ * Vault, an exit node, and a laptop as the legacy host. `gvfx lab up` creates only these machines. The operator's
+ * environment file comes from `gvfx init`.
  */
 import { labWithEgress as lab } from "./lab";
 import type { EnvironmentInput } from "./schema";

@@ -5,7 +5,7 @@ import { STORE_SWITCHES } from "../contracts/app-store";
 import { lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
-/** The lab with the platform's market data in Convex. Legacy keeps its own in Postgres, so a data move is refused. */
+/** Lab variant that stores market data in Convex. The legacy host uses Postgres, so `gvfx data move` refuses to run. */
 export const labWithMarketDataInConvex: EnvironmentInput = {
   ...lab,
   tuning: {

@@ -10,7 +10,7 @@ import { OUTSIDE_NAME } from "./schema/lab";
 
 const REGISTRY = "100.127.0.41:5000";
 const EXCHANGE = "100.127.0.51";
-/** Address of the exchange outside the tailnet. */
+/** Public (non-tailnet) IP address of the lab's simulated exchange. */
 const EXCHANGE_PUBLIC_ADDRESS = "203.0.113.51";
 /** Returns the lab's download URL for a program. The lab's machines have the host's CPU architecture. */
 const archiveUrl = (program: string): string =>
@@ -97,9 +97,9 @@ export const labWithoutTailnet: EnvironmentInput = {
     postgresExporter: `${REGISTRY}/postgres-exporter`,
     ...byContainer((_, key) => `${REGISTRY}/${String(key).toLowerCase()}`),
   },
-  // The deadline is shorter than production's, because the images are already on the nodes. On the first deploy, all
-  // jobs start during the first backup and its rehearsal, which takes about 30 s on two fast cores, and over 90 s on
-  // slow ones.
+  // The health deadline is shorter than production's, because the images are already on the nodes. It must still cover
+  // the first deploy, when all jobs start during the first backup and its test restore. Those take about 30 s on two
+  // fast cores, and over 90 s on slow ones.
   rollout: { healthyDeadline: "3m" },
   // memoryMax leaves room to run the real app (GVFX_APP_SOURCE) in place of its test doubles.
   resources: {
@@ -137,12 +137,12 @@ export const labWithoutTailnet: EnvironmentInput = {
     // The lab's test doubles ingest only one-minute candles.
     intervals: ["1m"],
     live: "3m",
-    // The worker's test double writes every pair and feed within 7 to 25 s. The allowed gaps are twice that, plus the
-    // 10 s for which a data move stops writes.
+    // The worker's test double writes every pair and feed within 7 to 25 s. The allowed gaps between rows are twice
+    // that, plus the 10 s for which `gvfx data move` stops writes.
     maxSilence: {
       candles: "2m",
       orderbook: "1m",
-      // The real worker only polls trades, about every 80 s.
+      // The app's real worker gets trades only by polling, about every 80 s, so they need a longer allowed gap.
       trades: "2m30s",
       funding: "8h30m",
       // The real worker polls open interest every two minutes, because the stream does not carry it.
@@ -204,7 +204,7 @@ export const labWithoutTailnet: EnvironmentInput = {
   },
   dataMove: {
     ...production.dataMove,
-    // The Convex double does not run the app's functions. Set GVFX_APP_SOURCE or --app-source to use the real ones.
+    // Convex's test double does not run the app's functions. Set GVFX_APP_SOURCE or --app-source for the real ones.
     app: { from: "folder", folder: "lab/convex-app" },
     // Use an IP address, because the legacy host's container cannot resolve Consul DNS names.
     convexUrl: "http://100.127.0.11:3210",
@@ -221,11 +221,11 @@ export const labWithoutTailnet: EnvironmentInput = {
 
   cutover: {
     ...production.cutover,
-    // The watch period after the cutover is short enough to wait for in a rehearsal.
+    // Monitor for only a minute after the cutover, so that a practice run in the lab ends quickly.
     watch: "1m",
     trafficRequests: 80,
-    // The latency limit is generous, because legacy, the platform, the load generator and all other programs share the
-    // host's cores.
+    // The latency limit is generous, because the legacy host, the platform and the load generator all share one
+    // machine's cores.
     perfAtMostRatio: 5,
   },
 
@@ -336,7 +336,7 @@ export const labWithEgress: EnvironmentInput = {
     addressServices: [`http://${EXCHANGE_PUBLIC_ADDRESS}:8080/ip`],
   },
   tailnet: { ...(lab.tailnet as Extract<EnvironmentInput["tailnet"], { enabled: true }>), exitNodeTag: "tag:exit" },
-  // Legacy reaches the same exchange by its tailnet address, so its exchange URLs may differ from the platform's.
+  // The legacy host reaches the exchange by its tailnet address, so its exchange URLs may differ from the platform's.
   legacy: {
     ...lab.legacy,
     acceptedDifferences: [...lab.legacy.acceptedDifferences!, "BINGX_BASE_URL", "BINGX_WS_URL"],
@@ -352,10 +352,10 @@ export const labWithEgress: EnvironmentInput = {
   },
 };
 
-/** Legacy's ports when it runs on server-1, where the gateway and the data plane already use the default ports. */
+/** The legacy app's ports when it runs on server-1, where the gateway and the data plane use the default ports. */
 const MOVED_PORTS = { ssh: 2222, frontend: 13_000, api: 18_787, rlService: 19_101, convex: 13_210 } as const;
 
-/** The lab with legacy running on server-1, as for an operator who has no separate legacy host. */
+/** Lab variant in which the legacy app runs on server-1, as for an operator who has no separate legacy host. */
 export const labLegacyOnServer1: EnvironmentInput = {
   ...labWithoutTailnet,
   name: "lab-legacy-on-server-1",

@@ -110,9 +110,9 @@ export function localEnvironmentFileName(name: string): string {
 }
 
 /**
- * Checks that `gvfx.<name>.ts` would not shadow a registered environment, other than an example: one whose machines
- * have not been filled in, so that it cannot have been deployed.
- * @throws ProblemError if it would
+ * Checks that `gvfx.<name>.ts` would not shadow a registered environment. Shadowing an example is allowed: its nodes
+ * are still placeholders, so it cannot have been deployed.
+ * @throws ProblemError if the name is in use
  */
 export function requireUnusedEnvironmentName(name: string): void {
   const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
@@ -175,7 +175,7 @@ function loadRegistered(name: string, parse: EnvironmentParser): Environment {
     throw new EnvironmentError(name, [
       {
         path: "name",
-        message: `is "${environment.name}", and environments/load.ts registers it as "${name}": it would overwrite the files of "${environment.name}"`,
+        message: `is "${environment.name}", but environments/load.ts registers this environment as "${name}": using it would overwrite the files of "${environment.name}"`,
         example: name,
       },
     ]);

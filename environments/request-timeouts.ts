@@ -12,9 +12,7 @@ export interface RequestTimeouts {
   readonly drain: Duration;
 }
 
-/**
- * Added to the frontend proxy's timeout, so that it expires before the gateway's. The proxy's error names the request.
- */
+/** Margin by which the gateway's timeout exceeds the frontend proxy's. The proxy's error is the more useful one. */
 const PROXY_MARGIN_MS = 5_000;
 /** Longest connection drain: Nomad's maximum kill timeout, less a minute for the gateway to exit. */
 const MAX_DRAIN_MS = MAX_KILL_TIMEOUT.milliseconds - 60_000;

@@ -12,12 +12,12 @@ export const LOCAL = {
   liveTests: "tailnet_live_tests",
   grants: "tailnet_grants",
   tests: "tailnet_tests",
-  /** Owners whose devices are approved as exit nodes automatically. */
+  /** Users, groups and tags whose devices Tailscale approves as exit nodes automatically (`autoApprovers.exitNode`). */
   exitNodes: "tailnet_exit_nodes",
   merged: "tailnet_merged",
   /** The policy text that is sent to Tailscale. */
   policy: "tailnet_policy",
-  /** The three nodes, with the current addresses, tags and owner of their tailnet devices. */
+  /** The two app nodes and the witness, with the current addresses, tags and owner of their tailnet devices. */
   nodes: "tailnet_nodes",
   /** IPv4 addresses of the tagged devices, by tag, for the tags that the platform does not use. */
   carriers: "tailnet_carriers",
@@ -38,7 +38,7 @@ export type Locals = Partial<Record<keyof typeof LOCAL, unknown>>;
 export const expression = (text: string): string => "${" + text.replaceAll(/\s*\n\s*/g, " ").trim() + "}";
 /** Returns the HCL reference to one of the locals in {@link LOCAL}. */
 export const local = (name: keyof typeof LOCAL): string => `local.${LOCAL[name]}`;
-/** Returns the HCL reference to a field of the platform's part of the policy (`MergeSubject`). */
+/** Returns the HCL reference to a field of the Terraform local that holds the platform's tailnet policy entries. */
 export const ours = (field: string): string => `${local("ours")}.${field}`;
 
 /**

@@ -59,7 +59,7 @@ export class Tailnet extends Construct {
   /** Resources that complete once the nodes, including an existing witness, are tagged and have key expiry disabled. */
   readonly nodes: ITerraformDependable[];
   private readonly key?: TailnetKey;
-  /** Resources that `changeDevicesAfter` delays: all except the policy, which only adds access. */
+  /** The device tag, DNS and auth key resources, which `changeDevicesAfter` makes depend on checks. */
   private readonly deviceChanges: TerraformResource[] = [];
 
   constructor(
@@ -129,7 +129,7 @@ export class Tailnet extends Construct {
   private requireKey(): TailnetKey {
     if (this.key) return this.key;
     throw new Error(
-      "witness.tailnetName says that the witness is on the tailnet already, so there is no auth key for it to join with. " +
+      "witness.tailnetName marks the witness as an existing tailnet device, so no auth key exists for a new Vultr machine. " +
         "Fix: remove witness.tailnetName, or set vultr.enabled to false.",
     );
   }
@@ -181,8 +181,9 @@ export class Tailnet extends Construct {
     policy: Acl,
   ): DeviceKey {
     const name = deviceName(environment, node);
-    // Read the device at plan time. If the read depended on the policy, the device would be unknown, and its tags would
-    // be removed and reapplied. The provider applies the prefix filter itself; headscale cannot filter by name.
+    // Read the device at plan time. If this data source depended on the policy, the device id would be unknown, and
+    // Terraform would remove and reapply its tags. Use `namePrefix`, which the provider applies itself, because
+    // headscale's API cannot filter by name.
     const devices = new DataTailscaleDevices(this, `device-${node.name}`, {
       namePrefix: name,
       lifecycle: {

@@ -36,7 +36,10 @@ export function portOf(target: string): number {
   return Number(TARGET.exec(target)?.groups?.port);
 }
 
-/** Returns, for each device that has `tag`, its name and every tag or address (`way`) by which a grant can match it. */
+/**
+ * Returns one entry for each tag and address of each device that has `tag`: `way` is that tag or address, which a grant
+ * can match, and `name` is the device's name.
+ */
 export function namesOfDevices(
   { devices }: Pick<TailnetPolicy, "devices">,
   tag: string,

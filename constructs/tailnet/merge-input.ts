@@ -1,4 +1,4 @@
-/** The input of `mergeLocals`, for stacks that merge a policy of their own without the `Tailnet` construct. */
+/** The input of `mergeLocals`, for stacks that add entries to the tailnet policy without the `Tailnet` construct. */
 import { expression, hostOf, listSection, local, LOCAL, ours } from "./expressions";
 import type { MergeSubject } from "./merge-subject";
 import type { RenderedPolicy } from "./policy";

@@ -11,8 +11,8 @@ export interface MergeSubject extends RenderedPolicy {
   readonly sharedTags: readonly string[];
   readonly marker: string;
   /**
-   * The users' group, if the environment lists no members for it. Grants refer to it, so it is defined as empty if the
-   * policy lacks it.
+   * The tailnet group of the app's users, if the environment lists no members for it. Grants refer to this group, so
+   * the merge defines it as empty if the live policy lacks it.
    */
   readonly unlistedGroups: readonly string[];
   /**

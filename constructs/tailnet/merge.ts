@@ -86,8 +86,8 @@ const classifyEntries = (section: string, isOurs: string): string =>
   );
 
 /**
- * Returns HCL for a merged section: unchanged if the platform's entries are up to date, otherwise the operator's
- * entries followed by the platform's.
+ * Returns HCL for the tailnet policy's merged `grants` or `tests`: the live list if the platform's entries in it are up
+ * to date, otherwise the operator's entries followed by the platform's.
  */
 const mergedSection = (live: string, entries: string): string => {
   const own = `[for own in ${entries} : jsonencode(own)]`;

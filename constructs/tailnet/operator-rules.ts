@@ -125,8 +125,8 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
   });
   return {
     nodes,
-    // Expand only the operator's other tags to device addresses. Tailscale's policy tests already check the tags that
-    // the platform uses, whichever devices have them.
+    // Map only the tags that the platform does not use to their devices' addresses. Tailscale's policy tests already
+    // check the tags that the platform uses, whichever devices have them.
     carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${tagsOf("device")}])) :
       tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
         if contains(${tagsOf("device")}, tag)]

@@ -75,8 +75,8 @@ export interface TailnetPolicy {
    */
   readonly sharedTags: readonly string[];
   /**
-   * A tag that no device has. It is added as a destination to mark an entry as the platform's when the entry's other
-   * selectors do not show that.
+   * A tag that no device has. The platform adds it to the destinations of its own grants and tests that name an address
+   * or a shared tag, so that the policy merge can tell them from the operator's.
    */
   readonly marker: string;
   /** The devices and their tags. A device's inbound and outbound access is the union over its tags. */

@@ -107,8 +107,8 @@ export function renderedPolicy(policy: TailnetPolicy): RenderedPolicy {
 }
 
 /**
- * Returns whether an entry with these selectors could be mistaken for one of the operator's, and so needs the marker
- * tag.
+ * Returns whether a tailnet policy entry names an address or a shared tag. Such an entry looks like one of the
+ * operator's, so it needs the tag that marks it as the platform's (`TailnetPolicy.marker`).
  */
 export function needsMarker({ sharedTags }: Pick<TailnetPolicy, "sharedTags">, names: readonly string[]): boolean {
   return names.some((name) => isAddress(name) || sharedTags.includes(name));

@@ -47,8 +47,8 @@ export function overlaps(a: PortRange, b: PortRange): boolean {
 }
 
 /**
- * Returns the ports of all grants to the platform's tags. The legacy processes' ports are included even after they are
- * retired.
+ * Returns the ports of all tailnet grants to the platform's tags. The app's ports on the legacy host are included even
+ * after that host is retired.
  */
 export function platformPorts(environment: TailnetEnvironment, { grants }: TailnetPolicy): PortRange[] {
   const entries = grants.filter(({ via }) => !via).flatMap(({ ip }) => ip);

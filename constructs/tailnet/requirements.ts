@@ -7,7 +7,7 @@ export interface DeviceTagging {
   readonly name: string;
   readonly address: string;
   readonly tags: readonly string[];
-  /** Who applies the tags: foundation during the deploy, or the operator before it. */
+  /** Who applies the tags: the foundation stack during the deploy, or the operator before it. */
   readonly taggedBy: "foundation" | "operator";
 }
 
@@ -49,14 +49,12 @@ export function requiredTags(environment: TailnetEnvironment): DeviceTagging[] {
   ];
 }
 
-/**
- * Returns whether foundation creates an auth key for the witness. A witness that is already on the tailnet needs none.
- */
+/** Returns whether the foundation stack creates a Tailscale auth key: only if the witness has yet to join. */
 export function createsWitnessKey({ witness }: Pick<TailnetEnvironment, "witness">): boolean {
   return witness.tailnetName === undefined;
 }
 
-/** Write scopes that an OAuth client needs to deploy foundation. */
+/** Returns the write scopes that a Tailscale OAuth client needs to deploy the foundation stack. */
 export function requiredScopes(environment: TailnetEnvironment): string[] {
   return [
     "policy_file",

@@ -17,9 +17,7 @@ export function nodeAddresses({ nodes, witness }: TailnetEnvironment): string[] 
   return [...nodes, witness].flatMap(({ tailnetAddress }) => tailnetAddress ?? []);
 }
 
-/**
- * Returns the nodes' addresses if the nodes are in use before the first deploy, or an empty list for blank machines.
- */
+/** Returns the nodes' addresses if they already run services before the first deploy, otherwise an empty list. */
 function nodesInUse(environment: TailnetEnvironment): string[] {
   const { nodes, nomad, witness } = environment;
   const inUse =
@@ -34,7 +32,7 @@ export function nomadServers(environment: TailnetEnvironment): string[] {
   return [tailnetTags(environment).server, ...nodesInUse(environment)];
 }
 
-/** Returns the addresses of the adopted cluster's clients other than the three nodes. */
+/** Returns the addresses of a pre-existing Nomad cluster's other clients, which are not nodes of the platform. */
 export function adoptedClients({ nomad }: TailnetEnvironment): string[] {
   return unique(nomad.adopt?.clients ?? []);
 }
@@ -68,8 +66,8 @@ export function consulServers(environment: TailnetEnvironment): string[] {
 }
 
 /**
- * Returns the selectors of the hosts on which operators and the legacy worker's lease use Consul's HTTP API: the
- * servers, and the node in `consul.address`.
+ * Returns the policy selectors of the hosts whose Consul HTTP API is called by operators and by the legacy host's
+ * worker lease: the Consul servers, and the node in `consul.address`.
  */
 export function consulApiHosts(environment: TailnetEnvironment): string[] {
   const { hostname } = new URL(environment.consul.address);

@@ -49,7 +49,7 @@ export class WitnessName extends Construct {
   }
 }
 
-/** Returns the constant auth key description for a witness whose hostname is `witness.name`, without a timestamp. */
+/** Returns the description of the witness's Tailscale auth key for when its hostname is fixed (`witness.name`). */
 export function lastingKeyDescription({ name }: Pick<Environment, "name">): string {
   return `${name} witness`.slice(0, 50);
 }

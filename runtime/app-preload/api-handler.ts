@@ -1,6 +1,6 @@
 /**
- * Tells drain.sh whether the API is handling a write. An open connection does not show that: the work continues after
- * its caller has gone, or after Bun has closed the connection as idle.
+ * Tells drain.sh, which delays the API's shutdown, whether a state-changing request is in progress. An open connection
+ * does not show that: the handler keeps running after the client disconnects, or after Bun closes an idle connection.
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,10 @@ import { readWorkReport, WORK_REPORT_PATH } from "../shared/work-report";
 
 export type RequestHandler = (request: Request, server: unknown) => Response | Promise<Response>;
 
-/** Wraps the API's handler. The file `busy` exists in `folder` while a write runs. Also serves the work report. */
+/**
+ * Wraps the API's request handler, so that the file `busy` exists in `folder` during any state-changing request. Also
+ * serves the task's ingest locks and problems at WORK_REPORT_PATH.
+ */
 export function wrapApiHandler(handle: RequestHandler, folder: string): RequestHandler {
   const marker = join(folder, "busy");
   const writes = new Set<Request>();
@@ -24,8 +27,8 @@ export function wrapApiHandler(handle: RequestHandler, folder: string): RequestH
     const finish = (): void => {
       if (writes.delete(request) && writes.size === 0) rmSync(marker, { force: true });
     };
-    // A write that outlasts the ordinary timeout is hung, for example on an unreachable database. Stop counting it as
-    // busy, so that it does not delay a restore.
+    // A request that outlasts the gateway's ordinary timeout is hung, for example on an unreachable database. Stop
+    // counting it as in progress, so that it does not delay stopping the API for a restore.
     const timer = isLong(request) ? undefined : setTimeout(finish, ORDINARY_TIMEOUT.milliseconds);
     try {
       return await handle(request, server);

@@ -13,7 +13,7 @@ declare const Bun: { SQL: new (url: string, options: object) => SqlClient };
 
 const TIMEOUT_MS = 5_000;
 
-/** Uses a connection of its own, so that it neither waits for the app's pool nor keeps a connection open. */
+/** Queries Postgres on a short-lived connection of its own, so that it never waits for the app's connection pool. */
 export async function readAppPositionsAndOrders(url: string): Promise<AppBooks> {
   // Set statement_timeout, because Postgres does not notice a closed connection while its query waits for a lock.
   const sql = new Bun.SQL(url, { max: 1, prepare: false, connection: { statement_timeout: TIMEOUT_MS } });

@@ -53,14 +53,14 @@ export interface AppFunctions {
     sourceId: null,
     feed: string,
   ): Promise<{ enabled: boolean; refresh_interval_seconds?: number | null } | null>;
-  /** Tells whether a feed is due. Unlike a poll, it takes no lock. */
+  /** Returns whether a market data feed is due for a poll, without taking the feed's ingest lock. */
   shouldRunIngestion(feed: {
     sourceType: string;
     sourceId: null;
     feed: string;
     trigger: string;
   }): Promise<{ allowed: boolean; reason?: string; nextRunAt?: string | null }>;
-  /** Polls the due feeds. Returns an empty list if none is due, or another ingest holds the lock. */
+  /** Polls the market data feeds that are due. Returns [] if none is, or if another ingest holds the ingest lock. */
   runBingxMarketDataIngest(options: { trigger: string }): Promise<unknown[]>;
   /** Stores the candles that `fetcher` returns, with the source "bingx_rest". */
   backfillBingxCandleWindow(

@@ -7,14 +7,14 @@ import type { Fetch } from "./lock-tracker";
 
 const FEED_PATH = /\/openApi\/swap\/v\d\/quote\/(klines|depth|trades|fundingRate|openInterest|premiumIndex|ticker)\?/;
 const STREAM_PATH = "/swap-market";
-/** The app's client tries a request four times, at most 1.5 s apart. More attempts mean an endless retry loop. */
+/** The app's exchange client tries a request four times, at most 1.5 s apart. More attempts mean an endless loop. */
 const [APP_ATTEMPTS, MAX_ATTEMPT_GAP_MS] = [4, 3_000];
-/** Ends the app's endless retry loop, which stops only for an error that contains "not exist". */
+/** Error text that ends the app's endless retry loop, which stops only for an error that contains "not exist". */
 const LOOP_ERROR = "gvfx: this request keeps failing, so its result does not exist yet";
 
 /**
- * Returns a `fetch` that passes market data requests through the gate.
- * @param isCorrecting If false, the gate records the exchange's replies, but blocks no request.
+ * Returns a `fetch` that passes market data requests through the circuit breaker `gate`.
+ * @param isCorrecting If false, the circuit breaker records the exchange's replies, but blocks no request.
  */
 export function wrapFetchWithCircuitBreaker(send: Fetch, gate: ExchangeCircuitBreaker, isCorrecting: boolean): Fetch {
   /** URL, count and time of the latest consecutive failures of one request. */

@@ -5,7 +5,7 @@ import type { ExchangeCandle } from "./exchange-client";
 import { toIso } from "./time";
 
 const VALUES = ["open", "high", "low", "close", "volume"] as const;
-/** Candles per repair batch ("page"). With its margins, a page fits into one request to the exchange. */
+/** Candles per repair batch ("page"). It is below the exchange's limit of 500 per request, to allow some overlap. */
 export const CANDLES_PER_PAGE = 480;
 const WRITE_TIMES_SQL = `SELECT open_time, updated_at FROM bingx_candles
   WHERE pair = $1 AND interval = $2 AND open_time BETWEEN $3 AND $4`;
@@ -70,7 +70,7 @@ export async function storeCandles(app: AppFunctions, series: CandleSeries, data
   });
 }
 
-/** Returns the parts of `span` in which a candle should open, but none of `openTimes` does. */
+/** Returns the time ranges within `span` that have missing candles, given the open times of the existing ones. */
 export function findCandleGaps(openTimes: Iterable<number>, interval: string, span: OpenTimeRange): OpenTimeRange[] {
   const length = intervalMs(interval);
   const gaps: OpenTimeRange[] = [];

@@ -14,27 +14,27 @@ import { sleepUnref, toIso } from "./time";
 const FUNDING = "funding";
 /** Number of a series' newest closed candles that are compared. */
 const CANDLES_PER_SERIES = 2;
-/** A difference is persistent once it has recurred after this many repairs. One recurrence can be a delayed write. */
+/** Times that a repaired row must differ from the exchange again to be reported. Once may be just a delayed write. */
 const LASTING_RETURNS = 2;
-/** One more attempt than it takes to confirm a difference, because a candle may close between two attempts. */
+/** Limit of compare-and-repair passes per series. It includes a spare, because a candle may close between passes. */
 const MAX_ATTEMPTS = LASTING_RETURNS + 2;
 
 interface Reading {
   rows: number;
-  /** Describes each row that differs, by its time. */
+  /** A description of each stored row that differs from the exchange's, keyed by the row's timestamp. */
   wrong: Map<number, string>;
 }
 
 interface SampledSeries {
   series: CandleSeries;
-  /** The rows that differed in the previous attempt. */
+  /** The rows that differed from the exchange's in the previous compare-and-repair pass, by timestamp. */
   repaired: Map<number, string>;
   returns: number;
 }
 
 export class MarketDataSampleComparer {
   private round = 0;
-  /** The series that differed last time. They stay in the sample until they are equal. */
+  /** The series that differed from the exchange in the last comparison. They are sampled again until they match. */
   private differing: CandleSeries[] = [];
 
   /**
@@ -85,7 +85,7 @@ export class MarketDataSampleComparer {
     return { rows, differing: this.differing.map(nameOf), ...(example && { example }) };
   }
 
-  /** Compares and repairs one series. If the exchange refuses its pair, adds that to `refused` and tries another. */
+  /** Compares and repairs one series. If the exchange rejects the pair, adds it to `refused` and tries another pair. */
   private async compareAndRepair(item: SampledSeries, refused: Set<string>): Promise<Reading> {
     for (;;) {
       if (refused.has(item.series.pair)) {
@@ -120,7 +120,7 @@ export class MarketDataSampleComparer {
     return { rows: served.length, wrong: new Map(entries) };
   }
 
-  /** Compares only the stored funding rates. The stale-feed alert covers missing ones. */
+  /** Compares a pair's stored funding rates with the exchange's. Missing rates are left to the stale-feed alert. */
   private async compareFunding(pair: string): Promise<Reading> {
     const { app, exchange } = this;
     const from = Date.now() - DAY_MS;

@@ -8,7 +8,7 @@ import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
 import { MINUTE_MS, sleepUnref } from "./time";
 
-/** Delay before the next attempt while another ingest holds the lock. */
+/** Delay before retrying a poll, for example while another ingestion run holds the feed's lock. */
 const RETRY_MS = 15_000;
 /** Feeds that become due within this time of each other share one poll. */
 const TOGETHER_MS = 10_000;

@@ -6,7 +6,7 @@ const POSITIONS_PATH = "/openApi/swap/v2/user/positions";
 const MODE_PATH = "/openApi/swap/v1/positionSide/dual";
 
 export class ExchangeAccountReader {
-  /** @param recvWindow the app's allowed clock skew, so that the exchange rejects a read whenever it would an order */
+  /** @param recvWindow the clock skew allowed for the app's orders, so that a wrong clock fails these reads too */
   constructor(
     private readonly client: Pick<ExchangeClient, "get">,
     private readonly key: ExchangeApiCredentials,

@@ -68,7 +68,7 @@ export class ExchangeClient {
   /** Returns the closed candles that open in [from, to), oldest first. The range may hold at most 495 candles. */
   async listClosedCandles(symbol: string, interval: string, from: number, to: number): Promise<ExchangeCandle[]> {
     const closedBy = Date.now() - CANDLE_FINALIZATION_DELAY_MS;
-    // Request a wider range, because descriptions of BingX's API disagree on whether the bounds are inclusive.
+    // Start one candle early, because descriptions of BingX's API disagree on whether time bounds are inclusive.
     const range = { startTime: Math.floor(from - intervalMs(interval)), endTime: Math.ceil(Math.min(to, Date.now())) };
     const rows = await this.list<ExchangeCandle>(KLINES_PATH, { symbol, interval, ...range, limit: 500 });
     if (rows.some(({ time, close }) => !Number.isInteger(time) || Number.isNaN(Number(close))))
@@ -112,7 +112,7 @@ export class ExchangeClient {
       const response = await this.send(url, { ...init, signal: AbortSignal.timeout(this.timeoutMs) });
       return { status: response.status, text: await response.text() };
     };
-    // Check the gate again, because the exchange may have banned this address during the rate-limit pause.
+    // Check the circuit breaker again: the exchange may have banned this IP address during the rate-limit pause.
     return (
       this.gate.withhold(url) ??
       this.gate.observe(url, send).catch((cause: unknown) => {

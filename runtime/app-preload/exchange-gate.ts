@@ -9,11 +9,11 @@ import { MINUTE_MS, toIso } from "./time";
 /** BingX bans an endpoint, for all symbols, after as few as five errors in 15 minutes. */
 const ERROR_WINDOW_MS = 15 * MINUTE_MS;
 const MAX_ERRORS = 4;
-/** Error count at which refused requests are no longer retried. Below MAX_ERRORS, to leave room for new errors. */
+/** Recent errors of an endpoint at which rejected requests are no longer retried, to stay clear of a ban. */
 const MAX_ERRORS_FOR_RETRY = 2;
-/** Backoff after each consecutive refusal. The first is short, because stale data pauses the trading agent. */
+/** Backoff after each consecutive rejection by the exchange. The first is short: stale data pauses trading. */
 const HOLD_MINUTES = [1, 15, 30, 60];
-/** How long `listFaults` still reports a ban or an outage after its end. By then, the next poll has caught up. */
+/** How long `listFaults` still reports an exchange ban or outage after it ends, so that polling can catch up. */
 const AFTERMATH_MS = 3 * MINUTE_MS;
 const MAX_MESSAGE_LENGTH = 200;
 const ALL_ENDPOINTS = "*";
@@ -73,7 +73,7 @@ export class ExchangeCircuitBreaker {
       const scope = refusal.kind === "symbol" ? symbolScope : series;
       const failures = (this.holds.get(scope)?.failures ?? 0) + 1;
       const until = now + MINUTE_MS * HOLD_MINUTES[Math.min(failures, HOLD_MINUTES.length) - 1];
-      // Do not block account requests, which name no symbol, so that a corrected API key shows at once.
+      // Never block account requests (those without a symbol), so that a corrected API key takes effect at once.
       if (symbol) this.holds.set(scope, { reply, until, failures, symbol });
     }
     return reply;

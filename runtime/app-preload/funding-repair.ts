@@ -80,7 +80,7 @@ export async function refreshFunding(
   for (; ; await sleepUnref(MINUTE_MS))
     for (const pair of pairs)
       await refresh(pair).catch((error: unknown) => {
-        // Do not log exchange errors, which the worker's report already lists. A stale feed pages in any case.
+        // Do not log exchange errors: the market data report lists them, and stale funding data raises its own alert.
         if (!(error instanceof ExchangeError))
           console.error(`gvfx: funding was not refreshed: ${describeError(error)}`);
       });

@@ -8,8 +8,9 @@ import type { AppFunctions } from "./app-functions";
 import { CANDLES_PER_PAGE, findCandleGaps, readCandles } from "./candle-rows";
 
 /**
+ * Marks the app's data gap events as resolved if their missing candles are now stored.
  * @param isRepairing If false, no event is resolved.
- * @returns for each series, the span of the events that stay open
+ * @returns for each candle series, the time span of the events that stay open
  */
 export async function resolveFilledGapEvents(
   app: AppFunctions,

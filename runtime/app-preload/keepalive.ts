@@ -19,12 +19,12 @@ const OPTIONS = [
   [TCP_KEEPCNT, KEEPALIVE.probes],
   [TCP_KEEPIDLE, KEEPALIVE.idleSeconds],
 ];
-/** Connections to the exchange keep their settings, so that an order is never cut short. */
+/** Connections to this port (the exchange's) keep their default TCP keepalive, so that no order is cut short. */
 const HTTPS_PORT = 443;
-/** The kernel counts idle time from the last packet, so a socket that is found within the idle time loses nothing. */
+/** Interval between scans for new sockets. It is below the keepalive idle time, so that no first probe is late. */
 const SWEEP_INTERVAL_MS = (KEEPALIVE.idleSeconds * 1_000) / 2;
 
-/** Applies the settings to the process's sockets until it exits. They affect only sockets that enable keepalive. */
+/** Periodically shortens the TCP keepalive timers of this process's sockets. Does not turn keepalive on for any. */
 export function startKeepaliveSweep(): void {
   let libc: Libc | undefined;
   const timer = setInterval(() => {
@@ -46,7 +46,7 @@ function loadLibc(): Libc {
   }).symbols;
 }
 
-/** Returns none while the process is out of descriptors, which must not crash it. */
+/** Returns the open file descriptors, or an empty list if they cannot be read, as when the process has run out. */
 function listDescriptors(): number[] {
   try {
     return readdirSync("/proc/self/fd").map(Number);
@@ -55,16 +55,16 @@ function listDescriptors(): number[] {
   }
 }
 
-/** The calls fail without effect on a descriptor that is not a connected TCP socket. */
+/** Shortens a socket's TCP keepalive timers. Does nothing if the descriptor is not a connected TCP socket. */
 function shortenKeepalive(libc: Libc, descriptor: number): void {
   const peer = Buffer.alloc(128);
   if (libc.getpeername(descriptor, peer, Uint32Array.of(peer.length)) !== 0) return;
-  // The port has the same offset in IPv4 and IPv6 addresses.
+  // Read the peer's port, which is at byte 2 of both sockaddr_in and sockaddr_in6.
   if (peer.readUInt16BE(2) === HTTPS_PORT) return;
   for (const [option, value] of OPTIONS) {
     const current = Int32Array.of(0);
     libc.getsockopt(descriptor, IPPROTO_TCP, option, current, Uint32Array.of(4));
-    // Setting the idle time again would send an extra probe, and so use the probes up sooner.
+    // Skip options that are already set: setting TCP_KEEPIDLE again would send, and so use up, a keepalive probe.
     if (current[0] !== value) libc.setsockopt(descriptor, IPPROTO_TCP, option, Int32Array.of(value), 4);
   }
 }

@@ -20,14 +20,15 @@ const MAX_CLOCK_ERROR_MS = 2 * MINUTE_MS;
 
 export class KlineCorrection {
   /**
-   * Whether frames are corrected. While "undecided", they are dropped, which loses nothing, because each frame holds
-   * its whole candle. During the "trial" (see `decide`), only the frames of `trialInterval` reach the app.
+   * Whether the times in candle frames are corrected. "undecided": frames are dropped, which loses nothing, because
+   * each holds its whole candle. "trial": only corrected frames of `trialInterval` reach the app, to see how it stores
+   * them.
    */
   private state: "undecided" | "trial" | "on" | "off" = "undecided";
-  /** The newest open time that was forwarded to the app during the trial, by symbol. */
+  /** The newest candle open time sent to the app while testing whether it needs the time correction, by symbol. */
   private readonly tried = new Map<string, number>();
 
-  /** @param trialInterval The shortest candle interval, in which the stream soon overwrites a misplaced trial row. */
+  /** @param trialInterval Candle interval to test the correction on: the shortest, so a wrong row is soon replaced. */
   constructor(private readonly trialInterval: string) {}
 
   /** Returns a WebSocket class whose listeners receive the corrected frames. */
@@ -55,7 +56,7 @@ export class KlineCorrection {
     };
   }
 
-  /** Returns the text that the app receives, or undefined to withhold the frame. */
+  /** Returns a WebSocket frame's text with its candle times corrected if needed, or undefined to drop the frame. */
   private correct(text: string): string | undefined {
     const frame = tryParseJson<KlineFrame>(text);
     const [, symbol, interval] = /^(.+)@kline_([1-9]\d?[mhdwM])$/.exec(frame?.dataType ?? "") ?? [];
@@ -71,16 +72,16 @@ export class KlineCorrection {
   }
 
   /**
-   * Decides whether the app needs the correction. First tests whether the app's parser is fixed. If not, runs a trial
-   * with corrected frames: an app that is fixed elsewhere stores them one candle late.
-   * @param flushMs Time within which the app stores a frame.
+   * Decides whether the app needs its candle times corrected. It does not if its parser reads `T` as the open time, or
+   * if it stores corrected test frames one candle late, which shows that it already corrects the times elsewhere.
+   * @param flushMs Time within which the app stores a WebSocket frame.
    */
   async decide(load: ExportLoader, app: AppFunctions, pairs: readonly string[], flushMs: number): Promise<void> {
     const parser = await load("src/services/bingx_market_data_ws", "parseBingxWsMessage");
     if (this.readsOpenTime(parser as FrameParser, app, pairs[0]))
       return this.settle("off", "the app's parser is fixed");
     if (this.state === "undecided") this.state = "trial";
-    // Require two confirmations, because a previous worker's row can look like the trial's result.
+    // Require two matching reads, because a candle stored by a previous worker could be mistaken for the test candle.
     for (let confirmations = 0; confirmations < 2;) {
       await sleepUnref(flushMs);
       if (this.state === "off") return;
@@ -102,7 +103,7 @@ export class KlineCorrection {
     }
   }
 
-  /** Returns the open time of the newest streamed row, minus that of the newest frame forwarded in the trial. */
+  /** Returns how far the app shifted the newest test candle: its stored open time minus the open time sent, in ms. */
   private async readTrialOffset(app: AppFunctions, pairs: readonly string[]): Promise<number | undefined> {
     const pair = pairs.find((it) => this.tried.has(app.toBingxSymbol(it)));
     if (!pair) return undefined;

@@ -15,11 +15,11 @@ interface Mutation {
 const LOCK_MUTATION = /^\{"path":"ingestion_runs:(startIfIdle|create|complete)"/;
 
 export class IngestLockTracker {
-  /** The newest run that this process started, by source and feed. */
+  /** The newest ingestion run that this process started, by source and feed, and whether it still holds its lock. */
   private readonly runs = new Map<string, { id: string; ingest: string; isHeld: boolean }>();
   private readonly requests = new Set<IngestLock>();
 
-  /** @param save Called after each change. If it throws, no lock is requested. */
+  /** @param save Persists this process's ingest locks after each change. If it throws, no lock is requested. */
   constructor(
     private readonly isWorker: boolean,
     private readonly save: (locks: Locks) => void,
@@ -31,8 +31,8 @@ export class IngestLockTracker {
       const mutation: Mutation = JSON.parse(init.body);
       const [args] = [mutation.args].flat();
       if (mutation.path.endsWith(":complete")) return this.release(args.id, () => send(input, init));
-      // Mark other processes' ingests as manual. Several API routes record theirs as scheduled, and a worker handover
-      // releases the locks of scheduled ingests.
+      // Record ingests outside the worker as manual, although several API routes label them as scheduled. Otherwise a
+      // change of worker, which releases the locks of scheduled ingests, would release theirs too.
       if (!this.isWorker) args.trigger = "manual";
       return this.acquire(args, () => send(input, { ...init, body: JSON.stringify(mutation) }));
     };

@@ -8,7 +8,7 @@ import type { MarketDataRepair } from "./market-data-repair";
 import { MINUTE_MS, sleepUnref } from "./time";
 
 const ROUND_MS = 5 * MINUTE_MS;
-/** A round may be this late before its comparison expires and the operator is alerted. */
+/** How overdue a periodic comparison with the exchange may be before the last result expires and an alert is sent. */
 const GRACE_MS = 10 * MINUTE_MS;
 /** How often a long repair checks whether the operator has paused the feeds, and reports its progress. */
 const REFRESH_MS = 15_000;
@@ -16,14 +16,14 @@ const REFRESH_MS = 15_000;
 export interface MarketDataCheckCallbacks {
   /** Receives the changed fields of the market data report. */
   report(change: Partial<MarketDataReport>): void;
-  /** Receives a message for the operator, or undefined once a round succeeds. */
+  /** Receives an alert message when the market data checks are overdue, or undefined to clear the alert. */
   problem(text: string | undefined): void;
 }
 
 export class MarketDataChecks {
   private failure = "it has not finished";
   private alertTimer: NodeJS.Timeout | undefined;
-  /** Whether the last comparison had a result. */
+  /** Whether the last comparison of stored market data with the exchange's produced a result. */
   private hasCompared = false;
   private isPaused = false;
   private refreshedAt = 0;
@@ -31,9 +31,9 @@ export class MarketDataChecks {
   private fundingCheckedAt = -Infinity;
 
   /**
-   * @param repair undefined if the operator has turned it off
-   * @param pollIntervalMs The app's interval for a feed that has none of its own.
-   * @param reviewGapEvents Resolves the app's gap events that are filled, and returns the others.
+   * @param repair Repairs stored market data. Undefined if the operator has turned repairs off.
+   * @param pollIntervalMs The app's poll interval for a feed that has none of its own.
+   * @param reviewGapEvents Resolves the app's data gap events whose candles are now stored, and returns the others.
    */
   constructor(
     private readonly app: Pick<AppFunctions, "getIngestionConfig">,
@@ -50,7 +50,7 @@ export class MarketDataChecks {
     for (; ; await sleepUnref(REFRESH_MS)) {
       try {
         await this.refresh();
-        // A failed comparison is repeated sooner, because `status` and a release wait for its result.
+        // Retry a failed comparison with the exchange sooner, because `gvfx status` and releases wait for its result.
         const waitMs = this.hasCompared ? this.roundMs : this.roundMs / 5;
         if (this.isPaused) this.postponeAlert();
         else if (Math.abs(Date.now() - began) >= waitMs) await this.runRound((began = Date.now()));
@@ -105,7 +105,7 @@ export class MarketDataChecks {
     this.results.report({ isPaused: this.isPaused, repair: this.repair?.describeProgress() });
   }
 
-  /** The alert has its own timer, so that a round that hangs raises it too. */
+  /** Restarts the timer that alerts on overdue market data checks. A separate timer also catches a check that hangs. */
   private postponeAlert(): void {
     const limitMs = this.roundMs + GRACE_MS;
     this.failure = "it has not finished";

@@ -1,4 +1,4 @@
-/** Orders the repair's work: recent candles, then funding, then missing candles, then the rest of the history. */
+/** Repairs stored market data, in this order: recent candles, funding rates, missing candles, older history. */
 import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan, HistoryRepairProgress } from "../../contracts/market-data-report";
 import type { AppFunctions } from "./app-functions";
@@ -11,11 +11,11 @@ import { HOUR_MS } from "./time";
 const MAX_REPORTED_HOLES = 500;
 
 export class MarketDataRepair {
-  /** One repair per series, longest interval first: those have the fewest pages, and the model trains on them. */
+  /** One repairer per candle series, longest interval first: those have the fewest rows, and models train on them. */
   private readonly series: CandleSeriesRepairer[];
   private readonly fundingDueAt = new Map<string, number>();
   private addedRates = 0;
-  /** The series whose recent candles have not been checked, or not in the latest attempt. */
+  /** The candle series whose recent candles are unchecked: their check has not run yet, or the latest one failed. */
   private readonly unread: Set<CandleSeriesRepairer>;
 
   constructor(

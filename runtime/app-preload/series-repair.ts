@@ -1,6 +1,6 @@
 /**
- * Repairs one series of candles, a page (CANDLES_PER_PAGE) at a time. It stores no progress. Instead, a row is final if
- * it was polled well after its close, so a new worker rereads repaired pages, but does not fetch them again.
+ * Repairs one series of candles from the exchange, in batches ("pages") of CANDLES_PER_PAGE. A row that was polled well
+ * after its candle closed counts as final and is not fetched again, so no progress needs to be saved across restarts.
  */
 import { candleCloseTime, DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { AppFunctions, CandleSeries } from "./app-functions";
@@ -18,22 +18,22 @@ import {
 import { CANDLE_FINALIZATION_DELAY_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
 import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "./time";
 
-/** How long after its close a candle is still refetched. A write that hung in an outage may overwrite it that late. */
+/** How long a candle is refetched after its close, because a write delayed by an outage may still overwrite it. */
 const OVERLAP_MS = 30 * MINUTE_MS;
 /** How far back the hourly search for missing candles reaches. It covers the default `coverage.history`. */
 const GAP_SEARCH_MS = 35 * DAY_MS;
-/** The pause after reading a page, which leaves the app's two database connections to its own work. */
+/** Pause between two batches of candles, so that the repair does not monopolize the app's two database connections. */
 const READ_PAUSE_MS = 20;
 
 /** The parts of a page of candles that cannot be repaired, because the exchange has no data for them. */
 export interface UnrepairableCandleRanges {
   holes: OpenTimeRange[];
-  /** Range and number of the stored rows that are not final, and that the exchange does not return. */
+  /** Time range and count of the stored candles that may be wrong, but that the exchange does not return. */
   unserved?: OpenTimeRange & { rows: number };
 }
 
 export class CandleSeriesRepairer {
-  /** The unrepairable parts, by page number. Pages without any are omitted. */
+  /** The candle ranges that the exchange has no data to repair, by batch (page) number. Other batches are omitted. */
   readonly findings = new Map<number, UnrepairableCandleRanges>();
   repairedRows = 0;
   private readonly length: number;
@@ -43,7 +43,7 @@ export class CandleSeriesRepairer {
   /** The close time of the newest candle that was fetched. */
   private newestClose = 0;
   private readonly firstPage: number;
-  /** Next page number of the gap search and of the full history scan. Both move backwards in time. */
+  /** Next batch (page) of candles for the gap search and for the full history scan. Both move backwards in time. */
   private readonly next: { gaps: number; history: number };
   private gapSearchAt = 0;
 
@@ -57,13 +57,13 @@ export class CandleSeriesRepairer {
     this.next = { gaps: this.firstPage, history: this.firstPage };
   }
 
-  /** Returns the number of pages of the stored history, and how many of them are left to check. */
+  /** Returns the number of batches (pages) in the stored candle history, and how many of them are left to check. */
   countPages(): { total: number; left: number } {
     const last = this.oldest === undefined ? Infinity : this.findPage(this.oldest);
     return { total: Math.max(0, this.firstPage - last + 1), left: Math.max(0, this.next.history - last + 1) };
   }
 
-  /** Fetches the candles that have closed since the last call. The app stores one as it forms, and never rereads it. */
+  /** Fetches the candles that closed since the last call, because the app stores open candles and never rereads one. */
   async repairRecent(): Promise<void> {
     const now = Date.now();
     await this.trackOldest(now);
@@ -72,14 +72,15 @@ export class CandleSeriesRepairer {
     const isIdle = this.newestClose < closedAfter && now < candleCloseTime(this.newestClose, this.series.interval);
     if (!isIdle)
       for (let page = this.findPage(closedAfter - 1.1 * this.length); page <= this.findPage(now); page++)
-        // A new worker fetches whole pages, because it does not know when its predecessor stopped.
+        // On the first call, refetch every candle of the batch: it is unknown when the previous worker stopped.
         await this.repairPage(page, { closedAfter: this.fetchedAt === undefined ? 0 : closedAfter });
     this.fetchedAt = now;
   }
 
   /**
-   * Repairs the next page of a search: "gaps" finds missing candles, and "history" also rows that are not final.
-   * @returns false if no page is left
+   * Repairs the next batch of candles. `search` is "gaps" to fetch missing ones, or "history" to recheck stored ones
+   * too.
+   * @returns false if no batch is left
    */
   async repairNextPage(search: "gaps" | "history"): Promise<boolean> {
     if (this.oldest === undefined) return false;
@@ -91,7 +92,7 @@ export class CandleSeriesRepairer {
     return true;
   }
 
-  /** Extends both searches to older candles that a backfill has added, and restarts the gap search every hour. */
+  /** Extends the gap search and the history scan to newly backfilled candles, and restarts the gap search hourly. */
   private async trackOldest(now: number): Promise<void> {
     const previous = this.oldest;
     this.oldest = await readOldestOpenTime(this.app, this.series);
@@ -108,7 +109,7 @@ export class CandleSeriesRepairer {
     return Math.floor(time / (CANDLES_PER_PAGE * this.length));
   }
 
-  /** @param options `closedAfter` also fetches the candles that closed after that time, whatever their source. */
+  /** Repairs one batch of candles. @param options `closedAfter` forces a refetch of all that closed after that time. */
   private async repairPage(page: number, { closedAfter = Infinity, onlyIfGap = false }): Promise<void> {
     const { app, series, length } = this;
     const closeOf = (open: number): number => candleCloseTime(open, series.interval);
@@ -125,7 +126,7 @@ export class CandleSeriesRepairer {
     const writeTimes = await readWriteTimes(app, series, stored);
     const isFinal = (time: number): boolean =>
       !wasWrittenByStream(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
-    // A polled row is due again only OVERLAP_MS after its close. Until then, `repairRecent` refetches it anyway.
+    // A polled candle needs rechecking only OVERLAP_MS after its close. Until then, `repairRecent` refetches it anyway.
     const isDue = (time: number): boolean =>
       wasWrittenByStream(stored.get(time)) ||
       (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + CANDLE_FINALIZATION_DELAY_MS);
@@ -137,7 +138,7 @@ export class CandleSeriesRepairer {
         ? []
         : await this.exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, span.to);
     const wrong = served.filter((candle) => !matchesStoredCandle(candle, stored));
-    // An equal row is written again only to record that it was checked.
+    // Also rewrite rechecked candles that match the exchange's, so that their write time marks them as verified.
     const rewritten = served.filter((candle) => wrong.includes(candle) || isDue(candle.time));
     await storeCandles(app, series, rewritten);
     await this.verify(wrong);
@@ -152,8 +153,8 @@ export class CandleSeriesRepairer {
   }
 
   /**
-   * Checks that the app stored the repaired candles, and counts them. Tolerates a mismatch in the newest, which a
-   * faulty stream overwrites: MarketDataSampleComparer reports that.
+   * Checks that the app stored the repaired candles, and counts them. Tolerates a mismatch in the newest candles, which
+   * the app's WebSocket handler may overwrite with wrong values. MarketDataSampleComparer reports that case.
    */
   private async verify(candles: ExchangeCandle[]): Promise<void> {
     if (candles.length === 0) return;

@@ -1,4 +1,4 @@
-/** Keeps a declared job from becoming a second worker, whether through a package script, a shell or an import. */
+/** Stops a job in `app.jobs` from starting a second worker, whether through a package script, a shell or an import. */
 
 interface PluginBuilder {
   onLoad(options: { filter: RegExp }, load: () => never): void;

@@ -33,7 +33,7 @@ interface UpkeepOptions {
   /** The original `fetch`, which bypasses ExchangeCircuitBreaker. */
   send: Fetch;
   gate: ExchangeCircuitBreaker;
-  /** Called after each change. `problem` is a message for the operator. */
+  /** Persists the market data report after each change. `problem` is an alert message for the operator. */
   save(report: MarketDataReport, problem: string | undefined): void;
 }
 
@@ -75,7 +75,7 @@ export async function runWorkerMarketDataTasks({
   update({ missing });
   const createClient = (): ExchangeClient => new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, gate);
   if (isCorrecting) void klines.decide(load, app, pairs, flushMs);
-  // Keep polling during a ban only if corrections are on: the gate then blocks just the banned endpoint's requests.
+  // Poll during an exchange ban only if `isCorrecting`: the circuit breaker then blocks just the banned endpoint.
   void pollFeedsWhenDue(app, () => isCorrecting || !gate.isBanned());
   setInterval(() => {
     const exchangeFaults = gate.listFaults().map((fault) => ({ ...fault, pair: findPair(app, pairs, fault.symbol) }));
@@ -92,7 +92,7 @@ export async function runWorkerMarketDataTasks({
     Number(env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * MINUTE_MS,
     {
       report: update,
-      // Suppress the problem if the app lacks a function, which has its own alert.
+      // Suppress the overdue-check alert if a required app function is missing, because that has its own alert.
       problem: (text) => save(report, (problem = missing.length > 0 ? undefined : text)),
     },
     // The app keeps gap events only in Postgres.

@@ -148,7 +148,7 @@ function requestSnapshot(source: SnapshotEndpoint, redirects = MAX_REDIRECTS): P
       },
     );
     clientRequest.once("timeout", () =>
-      clientRequest.destroy(new Error(`${title} was silent for ${IDLE_TIMEOUT_MS / 1000} s`)),
+      clientRequest.destroy(new Error(`${title} sent no snapshot data for ${IDLE_TIMEOUT_MS / 1000} s`)),
     );
     clientRequest.once("error", reject);
     clientRequest.end();

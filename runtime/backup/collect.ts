@@ -24,7 +24,7 @@ interface CollectTaskCredentials {
   run: string;
 }
 
-/** Keys that the `database` task must write to the step file `dumped`. */
+/** Metadata that the `database` task must write to the file `steps/dumped` when its Postgres dump is finished. */
 const DUMP_METADATA_KEYS = [
   "version",
   "systemIdentifier",
@@ -37,7 +37,7 @@ const DUMP_METADATA_KEYS = [
   "bytes",
   "manifestSha256",
 ];
-/** Keys of `dumped` that the manifest may lack. */
+/** Postgres dump metadata that is copied to the backup manifest only if the `database` task reports it. */
 const OPTIONAL_METADATA_KEYS = ["image", "collation"];
 
 export async function runCollectStep(
@@ -122,7 +122,7 @@ async function waitForDump(
       const absent = DUMP_METADATA_KEYS.filter((name) => !facts[name]);
       if (absent.length > 0)
         throw new Error(
-          `the dump does not report its ${absent.join(", ")}: the task database and this program are of different versions; deploy data-plane`,
+          `the metadata of the Postgres dump lacks ${absent.join(", ")}: the backup job's database and collect tasks are from different releases; deploy the data-plane stack`,
         );
       const present = [...DUMP_METADATA_KEYS, ...OPTIONAL_METADATA_KEYS].filter((name) => facts[name]);
       return Object.fromEntries(present.map((name) => [name, facts[name]]));

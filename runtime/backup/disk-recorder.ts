@@ -14,11 +14,11 @@ import type { BackupStepContext } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
 
 /**
- * Interval between measurements, short enough to see a temporary copy, which exists for a minute or more. Also the
- * timeout of a request to MinIO.
+ * Interval between disk measurements. It is short enough to catch the peak from a backup's temporary files, which exist
+ * for a minute or more. Also the timeout of a request to MinIO.
  */
 const SAMPLE_INTERVAL_MS = 10_000;
-/** Interval between updates of the Nomad variable. Each is a Raft write, and a forecast in days needs few. */
+/** Interval between writes of the disk usage to Nomad. It is long, because each is a Raft write. */
 const PUBLISH_INTERVAL_MS = 300_000;
 
 export interface DiskRecorderSettings {
@@ -28,7 +28,7 @@ export interface DiskRecorderSettings {
   disks: {
     backupFolder: string;
     nodes: Record<Disk, string>;
-    /** Length of a backup cycle, within which disk use rises and falls. */
+    /** Period over which each peak of disk use is recorded: the base backup interval, but at least a day. */
     cycleMs: number;
   };
 }
@@ -49,7 +49,7 @@ export class DiskUsageRecorder {
     return repeatForever("disk use cannot be recorded", recordAndPause, this.runtime.log);
   }
 
-  /** Measures both disks, and publishes them if that is due. If one fails, it records the other and then throws. */
+  /** Measures the data and backup disks, and periodically writes both to Nomad. Throws afterwards if either failed. */
   async record(): Promise<void> {
     const { namespace, disks } = this.settings;
     const nomad = new NomadClient(this.nomad, namespace);
@@ -92,7 +92,7 @@ export class DiskUsageRecorder {
       for await (const chunk of await minio.get("/minio/admin/v3/storageinfo")) text += chunk;
       const drive = tryParseJson<{ Disks?: { totalspace?: number; availspace?: number }[] }>(text)?.Disks?.[0];
       if (!drive?.totalspace) throw new Error("MinIO reports no size for its drive");
-      // MinIO omits a value of zero.
+      // MinIO omits `availspace` when it is zero.
       return { totalBytes: drive.totalspace, freeBytes: drive.availspace ?? 0 };
     } finally {
       clearTimeout(timeout);

@@ -66,7 +66,7 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
     const rehearsals = new RehearsalTrigger(settings, nomad, log);
     const retries = new FailedBackupRunRetrier(settings, nomad, () => supervisor.status(), log);
     const disks = new DiskUsageRecorder(settings, readNomadConnection(), readObjectstoreKey(), { now: Date.now, log });
-    // Retries and rehearsals share a loop, so that each sees the job run that the other has started.
+    // Start backup retries and restore rehearsals from one loop, so that each sees a run that the other just started.
     const startDueRuns = (): Promise<void> => retries.retryIfDue().finally(() => rehearsals.startIfDue());
     await Promise.all([
       objects.run(),

@@ -45,9 +45,9 @@ interface S3Event {
 
 /** The object versions created between two consecutive marker objects. */
 interface EventBatch {
-  /** Time of the marker that ended the batch, on the data node's clock, in epoch milliseconds. */
+  /** Write time of the marker object that ended this batch of events, in epoch ms on the data node's clock. */
   until: number;
-  /** Object versions whose events arrived since the previous marker. */
+  /** Object versions whose MinIO events arrived since that of the previous marker object (the batch delimiter). */
   versions: ObjectVersion[];
   /** False if an event may have been dropped. */
   complete: boolean;
@@ -72,7 +72,7 @@ export class EventBatcher {
    * events. Includes the offset between the data node's clock and the local clock.
    */
   #minWindowGap = Infinity;
-  /** Upper bound of `data node's clock - local clock` at the previous marker. */
+  /** Upper bound of `data node's clock - local clock`, measured when the previous batch of events ended. */
   #clockOffset = -Infinity;
   #marker: { eTag: string; sentAt: number } | undefined;
 
@@ -140,7 +140,8 @@ export async function subscribeToObjectEvents(
   const batcher = new EventBatcher(settings);
   let waiting: { resolve: (batch: EventBatch) => void; reject: (reason: unknown) => void } | undefined;
   const idleTimer = setTimeout(
-    () => connection.abort(new Error(`MinIO at ${s3.endpoint} was silent for ${IDLE_TIMEOUT_MS / 1000} s`)),
+    () =>
+      connection.abort(new Error(`MinIO at ${s3.endpoint} sent no events or pings for ${IDLE_TIMEOUT_MS / 1000} s`)),
     IDLE_TIMEOUT_MS,
   );
   signal.addEventListener("abort", () => {
@@ -171,7 +172,10 @@ export async function subscribeToObjectEvents(
     const body = randomUUID();
     const arrived = new Promise<EventBatch>((resolve, reject) => (waiting = { resolve, reject }));
     const timer = setTimeout(
-      () => connection.abort(new Error(`the marker's event did not arrive within ${MARKER_TIMEOUT_MS / 1000} s`)),
+      () =>
+        connection.abort(
+          new Error(`MinIO sent no event for the mirror's marker object within ${MARKER_TIMEOUT_MS / 1000} s`),
+        ),
       MARKER_TIMEOUT_MS,
     );
     try {

@@ -42,7 +42,8 @@ export class MirrorFolder {
     const until = Date.parse(readTrimmedFile(this.folder, "objects-until") ?? "");
     // If `objects-until` is missing or invalid, use the stream's start time. The base backup holds all older objects.
     const fileAge = Date.now() - statSync(join(this.folder, until ? "objects-until" : "stream.json")).mtimeMs;
-    // If the clock has stepped back, missing objects carry times before `until`. So also count back from now.
+    // After a backward clock step, unmirrored objects can be dated before `until`. So take the earlier of `until` and
+    // now minus the time without progress.
     return Math.min(until || now, now - Math.max(fileAge, elapsedMs));
   }
 
@@ -97,7 +98,9 @@ export class MirrorFolder {
           yield chunk;
         }
         if (size !== version.size)
-          throw new Error(`MinIO announced ${version.size} bytes of ${bucket}/${key} and sent ${size}`);
+          throw new Error(
+            `MinIO reported a size of ${version.size} bytes for ${bucket}/${key}, but sent ${size} bytes`,
+          );
       }
       this.#unsynced = true;
       await replaceFileAtomically(file, verifiedChunks(), this.#newTemporaryPath());

@@ -80,7 +80,7 @@ export class ObjectMirror {
     // Check for the stream's end on a timer, so that a long download does not delay the switch to the next stream.
     const watch = setInterval(() => {
       try {
-        if (this.#activeStreamId() !== id) throw new Error(`the stream ${id} has ended`);
+        if (this.#activeStreamId() !== id) throw new Error(`the continuous backup stream ${id} has ended`);
       } catch (error) {
         connection.abort(error);
       }

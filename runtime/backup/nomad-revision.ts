@@ -8,10 +8,10 @@ import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { decodeMultiStream } from "@msgpack/msgpack";
 
-/** Age at which a snapshot is replaced anyway, for the state that the revision ignores. */
+/** Age at which a Nomad snapshot is stored again even if its revision (a hash of only part of the state) is equal. */
 export const NOMAD_SNAPSHOT_MAX_AGE_MS = 8 * 3_600_000;
 const TAR_BLOCK_BYTES = 512;
-/** Variables that the platform's jobs keep rewriting, and write again after a restore. */
+/** Nomad status variables that the revision hash ignores: jobs rewrite them constantly, and also after a restore. */
 const STATUS_VARIABLES = /^gvfx\/(backup|guardian|cutover\/guardian)\//;
 /** Nomad state tables in which any change alters the revision. */
 const WATCHED_TABLES = /^(acl_|root_key|namespaces$|node_pools$|scheduler_config$|host_volumes$|csi_volumes$)/;
@@ -28,7 +28,8 @@ export async function readNomadRevision(file: string, now: number): Promise<stri
   });
   const sorted = [...lines].sort();
   const missing = RECORD_KINDS.filter((kind) => !sorted.some((line) => line.startsWith(kind)));
-  if (missing.length > 0) throw new Error(`the snapshot has no record of a ${missing.join(", ")}`);
+  if (missing.length > 0)
+    throw new Error(`the Nomad snapshot has an unknown format: it contains no records of type ${missing.join(", ")}`);
   const period = Math.floor(now / NOMAD_SNAPSHOT_MAX_AGE_MS);
   return createHash("sha256")
     .update(JSON.stringify([period, sorted]))

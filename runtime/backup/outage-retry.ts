@@ -21,7 +21,7 @@ export function recordRunOutcome(volume: string, subject: "backup" | `rehearsal-
 }
 
 export class FailedBackupRunRetrier {
-  /** The jobs whose last run has not been checked since the stream recovered. */
+  /** The jobs (backup, rehearsal) still to be checked for a failed run since the continuous backup recovered. */
   #unchecked = [...SUBJECTS];
 
   constructor(
@@ -34,7 +34,7 @@ export class FailedBackupRunRetrier {
   async retryIfDue(): Promise<void> {
     const { backupJob, streamsFolder } = this.settings;
     const { problem, base } = this.readStream();
-    // Without a base backup, no retry is needed: a backup and a rehearsal are started for the stream anyway.
+    // If the continuous backup has no base backup yet, skip the retry: a new backup and rehearsal start anyway.
     if (problem !== undefined || base === undefined) {
       this.#unchecked = problem === undefined ? [] : [...SUBJECTS];
       return;

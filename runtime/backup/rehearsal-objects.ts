@@ -1,4 +1,4 @@
-/** Verifies the objects that a rehearsal has restored, and that every row's object is among them. */
+/** Verifies the MinIO objects of a test restore (rehearsal), and that every object that Convex references exists. */
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ function readJsonLines<T>(file: string): T[] {
   return lines.filter(Boolean).map((line) => JSON.parse(line));
 }
 
-/** @param restored the folder that the tasks `fetch` and `database` have filled */
+/** @param restored the folder into which the rehearsal job's `fetch` and `database` tasks restored the backup */
 export async function verifyRestoredObjects(restored: string): Promise<ObjectVerification> {
   const objects = listRestoredObjects(restored);
   const convex = readJsonLines<RawObjectReference & { kind: string }>(join(restored, "convex.jsonl"));

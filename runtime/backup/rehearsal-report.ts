@@ -1,4 +1,4 @@
-/** The rehearsal's `report` task: verifies the objects, and publishes the outcome. */
+/** The `report` task of a test restore (rehearsal): verifies the restored MinIO objects, and publishes the outcome. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
@@ -19,9 +19,9 @@ const POLL_INTERVAL_MS = 500;
 
 export type RehearsalSettings = Pick<BackupSettings, "environment" | "namespace" | "alerts" | "volume">;
 
-/** A rehearsal's result. `started` means that it was killed, and the next run repeats it. */
+/** Result of a test restore. `started` means that it was killed before finishing, so the next run repeats it. */
 type Verdict = { state: "passed"; recoveryPoint: string } | { state: "failed" | "started"; reason: string };
-/** An `empty` backup neither passes nor fails. */
+/** Outcome of a test restore. `empty` (the backup predates Convex's first start) is neither a pass nor a failure. */
 type Outcome = Verdict | { state: "empty" };
 
 export async function reportRehearsal(
@@ -42,11 +42,11 @@ export async function reportRehearsal(
     replaceFileAtomically(join(settings.volume, prefix + plan.repository), [Buffer.from(`${line}\n`)]);
   if (outcome.state === "passed") await record(VERIFIED_FILE_PREFIX, plan.run);
   if (outcome.state !== "empty") await publishVerdict(outcome, plan, settings, access, context);
-  // Mark the backup as rehearsed last, so that a rehearsal whose verdict was not published is repeated.
+  // Record the rehearsal as done only after publishing its result, so that it is repeated if publishing fails.
   await record(REHEARSED_FILE_PREFIX, `${plan.began} ${plan.run} ${outcome.state}`);
 }
 
-/** Waits until the `database` task has checked Postgres. That task then waits for the step file `outcome`. */
+/** Waits for the restored Postgres, verifies the objects, and writes the result for the waiting `database` task. */
 async function verifyOnceRecovered(run: BackupRunFolder, log: BackupStepContext["log"]): Promise<Outcome> {
   while (run.read("recovered") === undefined) await sleep(POLL_INTERVAL_MS);
   const outcome = await verifyObjects(run, log);

@@ -6,7 +6,7 @@ import type { MirrorSettings } from "./mirror-settings";
 import type { NomadClient } from "../shared/nomad";
 import { readCurrentStream, readTrimmedFile } from "./stream-files";
 
-/** Rehearsal runs to force per base backup or request: one for each restic repository, local and off-site. */
+/** Test restores to start per new base backup or operator request: one per restic repository, local and off-site. */
 const RUNS_PER_CAUSE = 2;
 
 export class RehearsalTrigger {
@@ -24,8 +24,8 @@ export class RehearsalTrigger {
   async startIfDue(): Promise<void> {
     this.#updatePendingRuns();
     if (this.#runsForBase <= 0 && this.#runsForRequest <= 0) return;
-    // The backup job's id is a prefix of the rehearsal's, so this lists the runs of both. Nomad ignores
-    // prohibit_overlap for a forced run, and a backup run may be pruning.
+    // List the runs of both the backup and the rehearsal job, whose ids share a prefix, and wait for them to end: Nomad
+    // ignores prohibit_overlap for a forced run, and a backup run may be pruning the repository.
     const jobs = await this.nomad.listJobs(this.settings.backupJob);
     if (jobs.some(({ ParentID, Status }) => ParentID && Status !== "dead")) return;
     if (!jobs.some(({ ID, Stop }) => ID === REHEARSAL_JOB && !Stop)) return;

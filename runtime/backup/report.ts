@@ -128,8 +128,8 @@ function joinWarnings(texts: readonly (string | undefined)[]): string | undefine
 }
 
 /**
- * Corrects a status that was written before the clock stepped back. Its events move to just before this run. Its future
- * recovery points are removed, because they would look fresh while backups fail.
+ * Corrects a backup status written before the clock stepped back. Future run and check times are set to just before
+ * `now`. Future recovery points are removed, because they would look fresh while backups fail.
  */
 function withoutFutureTimes(status: BackupStatusItems, now: number): BackupStatusItems {
   const items = { ...status };
@@ -185,8 +185,8 @@ function failureReason(run: BackupRunFolder): string {
 }
 
 /**
- * Waits for the run's end, then updates the backup status and sends the heartbeat.
- * @throws Error if the status was lost, so that the guardian reports the run
+ * Waits for the backup run to end, then updates the backup status and sends the heartbeat.
+ * @throws Error if Nomad did not store the status, so that the guardian reports the run as failed
  */
 export async function runReportStep(
   run: BackupRunFolder,

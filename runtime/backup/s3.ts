@@ -162,7 +162,7 @@ export class S3Client {
       this.#cancels.add(cancel);
       clientRequest.once("close", () => this.#cancels.delete(cancel));
       clientRequest.once("timeout", () =>
-        cancel(new Error(`MinIO at ${this.endpoint} was silent for ${IDLE_TIMEOUT_MS / 1000} s`)),
+        cancel(new Error(`MinIO at ${this.endpoint} sent no data for ${IDLE_TIMEOUT_MS / 1000} s`)),
       );
       clientRequest.on("error", reject);
       clientRequest.end(body);

@@ -19,7 +19,7 @@ interface RecoverableRange {
   until: string;
 }
 
-/** @param horizon epoch ms. Later times were left by a clock step, and are omitted. */
+/** @param horizon latest valid time, in epoch ms. Later times date from before a clock reset, and are omitted. */
 export function parseSnapshotTable(table = "", horizon = Infinity): SnapshotRow[] {
   const past = (time: string | undefined) => (Date.parse(time ?? "") > horizon ? undefined : time);
   return table

@@ -8,7 +8,7 @@ import { repeatForever } from "./repeat";
 import { NomadClient, type NomadConnection } from "../shared/nomad";
 import { readCurrentStream, readTrimmedFile } from "./stream-files";
 
-/** Shorter than STREAM_STATUS_INTERVAL_MS, so that a lost request skips only one status update. */
+/** Timeout of Nomad requests. Below STREAM_STATUS_INTERVAL_MS, so that a lost request skips only one status update. */
 const NOMAD_TIMEOUT_MS = 5_000;
 /** Interval between status updates. Must match STREAM_REPORT_SECONDS in contracts/backup-stream.ts. */
 export const STREAM_STATUS_INTERVAL_MS = 10_000;
@@ -181,7 +181,7 @@ export class StreamSupervisor {
     return (await Promise.all(this.settings.dataJobs.map((id) => down(id).catch(() => false)))).includes(true);
   }
 
-  /** Returns whether a data import explains the lag. It does not if the WAL receiver or the mirror has failed. */
+  /** Returns whether a Convex import explains the backup lag. False if the WAL receiver or object mirror has failed. */
   #isImporting(): boolean {
     const read = (name: string): string | undefined => readTrimmedFile(this.settings.streamsFolder, name);
     return (
