@@ -12,7 +12,7 @@ export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** Keys that were renamed after their release: the current key, a sibling that identifies the object, and the former key. */
+/** Renamed keys of the `--json` output: [current key, a sibling key that identifies the object, former key]. */
 const RENAMED_KEYS: readonly (readonly [key: string, sibling: string, former: string])[] = [
   ["fix", "detail", "mend"],
   ["unchecked", "error", "unasked"],

@@ -1,4 +1,4 @@
-/** Refuses a command line that would not do what the operator meant, and names the right one. */
+/** Rejects a mistyped subcommand or a flag that npm consumed, and suggests the corrected command line. */
 import type { Command, Option } from "commander";
 import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { UserError } from "./errors";
@@ -14,7 +14,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   ["list", "ls", "history"],
 ];
 
-/** @throws UserError if npm swallowed a flag, or a word is a near miss of a command */
+/** @throws UserError if npm consumed a flag meant for the CLI, or an argument looks like a mistyped subcommand */
 export function refuseMistypedCommandLine(
   program: Command,
   args: readonly string[],
@@ -34,7 +34,7 @@ export function refuseMistypedCommandLine(
 
 export function createSwallowedFlagError(invocation: string, typed: readonly string[]): UserError {
   return new UserError(
-    'npm kept a flag for itself, because no "--" preceded it.\n' +
+    'npm consumed a flag instead of passing it on, because no "--" preceded it.\n' +
       "The command would have run without that flag, so nothing was done.\n" +
       `Fix: ${invocation} ${typed.map(quoteIfNeeded).join(" ")}`,
   );

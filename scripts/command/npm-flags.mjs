@@ -18,7 +18,7 @@ const EXPANSIONS = [
 const NPM_FLAGS = / "--(?:loglevel|prefix)" "[^"]*"| "--(?:if-present|(?:no-)?(?:color|progress))"/g;
 
 /**
- * Returns a program's arguments as they were typed, or undefined if npm swallowed none.
+ * Returns a program's arguments as they were typed, or undefined if npm consumed none of its flags.
  * @param {string} program its file name, without the extension
  * @param {readonly string[]} args the arguments that it received
  * @param {readonly string[]} flags the long flags that it accepts
@@ -26,7 +26,7 @@ const NPM_FLAGS = / "--(?:loglevel|prefix)" "[^"]*"| "--(?:if-present|(?:no-)?(?
  * @returns {string[] | undefined}
  */
 export function recoverSwallowedFlags(program, args, flags, variables) {
-  // Any other npm script that starts the program passes arguments of its own.
+  // Match only an npm script that ends with the program's name and subcommands. Other scripts add their own arguments.
   const script = new RegExp(`(?:^|[ /"'])${program}(?:\\.\\w+)?["']?((?: [\\w-]+)*)$`).exec(
     variables.npm_lifecycle_script ?? "",
   );
@@ -83,7 +83,7 @@ function tryRead(read) {
   try {
     return read();
   } catch {
-    // Logging may be off, and npm deletes old logs at any time.
+    // npm's debug log may be missing: logging can be off, and npm deletes old logs at any time.
     return undefined;
   }
 }

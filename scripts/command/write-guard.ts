@@ -1,19 +1,20 @@
 /**
- * Keeps a procedure from changing anything once its claim is revoked. The guard follows the procedure's asynchronous
- * calls, and each transport checks it, so that no step or cleanup can omit the check.
+ * Keeps a procedure from changing anything once its claim (its lock in Consul) is revoked. The write guard follows the
+ * procedure's asynchronous calls, and each client that sends changes checks it, so that no step or cleanup can omit the
+ * check.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { UserError } from "./errors";
 
-/** Thrown when a procedure tries to change something after its claim was revoked. */
+/** Thrown when a procedure tries to change something after its claim (its lock in Consul) was revoked. */
 export class ClaimRevokedError extends UserError {}
 
 export interface WriteGuard {
-  /** Aborted with a ClaimRevokedError error when the claim is revoked. */
+  /** Aborted with a ClaimRevokedError when the procedure's claim (its lock in Consul) is revoked. */
   readonly revoked: AbortSignal;
-  /** Renews the claim unless that was done recently. @throws ClaimRevokedError */
+  /** Renews the procedure's claim (its lock in Consul), unless that was done recently. @throws ClaimRevokedError */
   check(): Promise<void>;
-  /** Renews the claim, and returns how often this process has been suspended or unable to reach Consul. */
+  /** Renews the claim (lock), and returns how many times this process was suspended or could not reach Consul. */
   countLapses(): Promise<number>;
 }
 
@@ -22,7 +23,7 @@ const storage = new AsyncLocalStorage<() => WriteGuard | undefined>();
 export const currentWriteGuard = (): WriteGuard | undefined => storage.getStore()?.();
 
 /**
- * Runs `work` under a write guard.
+ * Runs `work` under a write guard, which blocks its changes once the procedure's claim (lock in Consul) is revoked.
  * @param find returns the guard, or undefined while there is no claim; an outer procedure's guard then applies
  */
 export function withWriteGuard<T>(find: () => WriteGuard | undefined, work: () => T): T {
@@ -30,15 +31,15 @@ export function withWriteGuard<T>(find: () => WriteGuard | undefined, work: () =
   return storage.run(() => find() ?? findOuter?.(), work);
 }
 
-/** Runs `work` without a write guard, for the requests that maintain the claim itself. */
+/** Runs `work` without checking the procedure's claim (lock in Consul). For requests that maintain that lock. */
 export const withoutWriteGuard = <T>(work: () => T): T => storage.run(() => undefined, work);
 
-/** Calls `change` once the write guard has confirmed the claim, or synchronously if there is no guard. */
+/** Calls `change` after checking that the procedure still holds its claim (lock), or at once if it has none. */
 export function runGuardedWrite<T>(change: () => Promise<T>): Promise<T> {
   return currentWriteGuard()?.check().then(change) ?? change();
 }
 
-/** Returns a signal that is also aborted when the claim is revoked. */
+/** Returns a signal that aborts when `signal` does, or when the procedure's claim (lock in Consul) is revoked. */
 export function withClaimRevokedSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
   const revoked = currentWriteGuard()?.revoked;
   return revoked && signal ? AbortSignal.any([signal, revoked]) : (revoked ?? signal);

@@ -154,8 +154,8 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
   await refuseVaultConflicts(connection);
   await approveNodeSshLogins(connection.env, connection.variables, signal);
   return reviewAdoption(connection, signal).catch((error: unknown) => {
-    // Tolerate an SSH failure once foundation is fully deployed (only then does Nomad's CA file exist), so that a CI
-    // pipeline without SSH access can deploy.
+    // Tolerate an SSH failure once the foundation stack is fully deployed (only then does Nomad's CA file exist), so
+    // that a CI pipeline without SSH access can deploy.
     if (error instanceof SshFailure && existsSync(connection.env.nomad.caFile))
       return `the nodes were not checked for an adoption: ${error.message}`;
     throw error;
@@ -163,8 +163,8 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
 }
 
 /**
- * Permits the initialization of empty data volumes. Throws only if a volume's data was lost, so that deploying
- * data-plane alone needs no SSH access. This is safe: without a permit file, a job refuses to start on an empty volume.
+ * Writes the permit files that let jobs initialize empty data volumes. Throws if a volume has lost its data. Other
+ * errors, such as no SSH access, are only printed: without the file, a job refuses to start on an empty volume.
  */
 async function tryPermitFirstBoot(
   env: Environment,

@@ -25,7 +25,7 @@ interface DeployOptions {
   readonly underClaim?: LockedApplyRunner;
   /** Receives progress. Terraform's full output goes to a log file. */
   readonly say: (line: string) => void;
-  /** Receives Terraform's warnings and the log's path, for a display on which progress is transient. @default `say` */
+  /** Receives messages that must stay on screen: Terraform's warnings and the log's path. @default `say` */
   readonly notify?: (line: string) => void;
   /** Receives the reason why a job is stuck, which must be shown immediately. @default `say` */
   readonly warn?: (text: string) => void;
@@ -48,7 +48,7 @@ export async function deployStack(
   options: DeployOptions,
 ): Promise<DeployOutcome> {
   const outcome = await planAndApply(env, stack, options);
-  // Refresh the saved copy of `gvfx trading`. Only these two stacks deploy what a trading halt depends on.
+  // Rebuild the standalone emergency copy of `gvfx trading`, which depends on the app and cutover stacks.
   if (outcome !== "declined" && ["app", "cutover"].includes(stack))
     saveTradingCommand(env, options.notify ?? options.say);
   return outcome;

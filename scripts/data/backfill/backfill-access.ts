@@ -31,7 +31,7 @@ export interface BackfillConnections {
   readonly data: MarketDataReader;
   /**
    * Reads the Nomad worker's market data report, which lists the periods for which the exchange has no candles.
-   * Undefined for legacy, whose worker has no report.
+   * Undefined for the legacy host, whose worker has no report.
    */
   readonly readWorkerReport?: () => Promise<MarketDataReportOrError>;
 }
@@ -106,18 +106,18 @@ async function findHealthyAddress(
     "no-api-answers",
     { failures },
     `the app's API is unreachable, so nothing was ingested: ${failures.join("; ")}. ` +
-      `Start it (for Nomad: deploy app, and look at the gateway of each node), or choose the other side with --side`,
+      `Start it (for Nomad: deploy the app stack, and check each node's gateway), or switch between legacy and nomad with --side`,
   );
 }
 
-/** Returns the app's API_TOKEN. Legacy may run without one, in which case it accepts every request. */
+/** Returns the app's API_TOKEN. The legacy host may run without one, and then accepts every request. */
 export async function readApiToken(connection: Connection, side: CutoverSide): Promise<string | undefined> {
   return side === "legacy"
     ? connection.variables[API_TOKEN_VARIABLE]?.trim() || undefined
     : readSecretValue(connection, API_TOKEN_VARIABLE);
 }
 
-/** Returns the age at which the app treats an ingestion run as dead: the deployed setting, or the app's default. */
+/** Returns the app's timeout for an unfinished ingestion run: the deployed setting, or the app's default. */
 export function ingestionRunTimeout(env: Environment): Duration {
   const key = "INGESTION_RUN_TIMEOUT_MIN";
   const minutes = Number(env.tuning.api[key] ?? entriesFor("api").find((entry) => entry.key === key)?.default ?? "30");

@@ -98,7 +98,7 @@ async function backfillPair(
     ...(note ? { note } : {}),
   });
   let edges = await readCandleEdges(data, pair, settings);
-  // Candle intervals for which the exchange has no more history. They must not limit the other intervals' batch count.
+  // Candle intervals for which the exchange has no more history. Later ingest calls omit them.
   const exhausted = new Set<string>();
   // Make one ingest call even if the stored candles already span the requested time window: the call also fetches the
   // newest rows, and the feeds that have no history.
@@ -136,8 +136,8 @@ async function backfillPair(
     const after = await readCandleEdges(data, pair, settings);
     for (const [interval, { isFresh }] of needed) {
       const [was, is] = [edges.get(interval), after.get(interval)];
-      // The worker adds new candles to an up-to-date series, so only older candles count as the backfill's progress
-      // there.
+      // An interval has no more history if the call added no candles. If its series was already up to date, ignore new
+      // candles at the end: the app's worker adds those.
       if (was?.oldest === is?.oldest && (isFresh || was?.newest === is?.newest)) exhausted.add(interval);
     }
     edges = after;

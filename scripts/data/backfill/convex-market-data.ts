@@ -118,7 +118,7 @@ export function createConvexMarketDataReader(
     byPair.catch(() => tails.delete(feed));
     return byPair;
   };
-  /** Tables that are too large for `data:query`. */
+  /** The feeds whose tables are too large for the app's Convex function `data:query`, with the error of each. */
   const large = new Map<TimedFeed, Error>();
 
   return {

@@ -49,7 +49,7 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
   ].join("\n");
 }
 
-/** Returns one line for each gap in the stored candles for which the exchange has no candles either. */
+/** Returns one line for each gap in the stored candles that cannot be filled, because the exchange lacks them too. */
 export function describeExchangeCandleGaps({ cells }: CoverageReport): string[] {
   return cells.flatMap(({ pair, series }) =>
     series.flatMap(({ interval, holes = [] }) =>
@@ -92,8 +92,8 @@ function formatCellStatistics({ series }: PairFeedCoverage): string[] {
     formatTimestamp(times("oldest")[0]),
     formatTimestamp(times("newest").at(-1)),
     gaps === 0 ? "none" : missing === undefined ? String(gaps) : `${gaps} (${missing} missing)`,
-    // For candles, show the longest gap of the shortest candle interval. In a long interval, such as 1d, the longest
-    // gap is merely the time between two candles.
+    // For candles, show the longest gap of the shortest candle interval. In a long interval, such as 1d, even
+    // consecutive candles are far apart.
     formatDuration(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
   ];
 }

@@ -54,8 +54,8 @@ type IngestCallResult = { readonly rows: number; readonly writtenAs?: string } |
 /**
  * Makes one ingest call as soon as the app's ingest lock is free, and waits for its outcome.
  *
- * The worker is never paused. It takes the lock before it checks for a pause, so a pause would not reserve the lock. A
- * pause also erases the feed's other settings, never expires, and stops the polled feeds that trading needs.
+ * Pausing the app's scheduled ingestion would not free the lock, because the worker takes it before checking for a
+ * pause. A pause also erases the feed's configuration, never expires, and stops market data that trading needs.
  * @param number position of this call among the pair's calls, starting at 1
  * @throws DatabaseMismatchError, an AbortError, or Error if every further call would fail in the same way
  */
@@ -108,7 +108,7 @@ async function sendIngestCall(
     recordOutcome("not-asked", 0);
     throw error;
   });
-  // An interrupt may have cut off the response. The next run determines this call's outcome.
+  // After an interrupt, leave the ingest call unresolved in the journal: the next backfill looks up its outcome.
   signal?.throwIfAborted();
   // These statuses mean a wrong token, a wrong role or a missing route, so every further call would be refused too.
   if (answer.outcome === "refused" && [401, 403, 404, 501].includes(answer.status)) {

@@ -12,8 +12,8 @@ import type { StateBeforeIngestCall } from "./run-polling";
 
 const PAIR_BACKFILL_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
 /**
- * Result of backfilling one pair. `covered`: the data reaches both ends of the window. `exhausted`: the exchange has no
- * more data. Any other outcome leaves the pair incomplete.
+ * Result of backfilling one trading pair. `covered`: the data spans the requested time range. `exhausted`: the exchange
+ * has no more data. Any other outcome leaves the pair incomplete.
  */
 export type PairBackfillOutcome = (typeof PAIR_BACKFILL_OUTCOMES)[number];
 
@@ -56,7 +56,7 @@ export interface BackfillProgress {
   readonly done: readonly PairBackfillResult[];
   /** Backfill requests sent and rows written so far, for each trading pair that is not complete. */
   readonly begun: ReadonlyMap<string, { readonly calls: number; readonly rows: number }>;
-  /** The call that was sent but has no recorded outcome, if any. */
+  /** The ingest API call that was sent but has no recorded outcome, if any. */
   readonly open: (StateBeforeIngestCall & { readonly pair: string }) | undefined;
 }
 
@@ -120,7 +120,7 @@ function openJournalFile(path: string): JsonLinesFile<JournalEvent> {
   return new JsonLinesFile(path, (value) => eventSchema.safeParse(value).data);
 }
 
-/** Replays a journal's events to compute the backfill's progress. */
+/** Computes a backfill's progress from the events in its journal. */
 export function replayJournal(events: readonly JournalEvent[]): BackfillProgress {
   const done = new Map<string, PairBackfillResult>();
   const begun = new Map<string, { calls: number; rows: number }>();

@@ -2,14 +2,14 @@
 import { resolvePair, type Feed } from "../../../contracts/markets";
 
 /**
- * Pseudo-feed that the app uses as its ingest lock. While one of its runs is active, another ingest does nothing and
- * returns an empty list.
+ * Pseudo-feed that the app uses as its ingest lock. While an ingestion run of this feed is active, any other ingest
+ * call does nothing and returns an empty list.
  */
 export const INGEST_LOCK_FEED = "__bingx_cycle_lock__";
 
 export interface IngestionRun {
   readonly id: string;
-  /** "manual" if a request started the run, "schedule" if the worker did. */
+  /** "manual" if an API request started the ingestion run, "schedule" if the worker's scheduler did. */
   readonly trigger: string;
   readonly status: string;
   /** Start time, in epoch milliseconds. */
@@ -26,7 +26,7 @@ export interface CandleTimeRange {
   readonly newest: number | undefined;
 }
 
-/** The rows of a feed that are at most `maxAgeMs` old, by the database's clock. */
+/** A market data feed and a time window: the last `maxAgeMs` milliseconds, by the database's clock. */
 interface FeedWindow {
   readonly feed: Feed;
   readonly maxAgeMs: number;
@@ -43,15 +43,15 @@ export interface MarketDataReader {
   /** Returns the timestamps of a feed's rows since `from`, in ascending order. */
   times(feed: Exclude<Feed, "candles">, pair: string, from: number): Promise<readonly number[]>;
   /**
-   * Returns the time of each window's newest row in one query, for a store whose queries are expensive. Returns
-   * undefined if the feeds must be read separately.
+   * Returns the newest row's timestamp for each feed in `windows`, in one query. Optional: for stores with slow
+   * queries. Returns undefined if the feeds must be read separately.
    */
   newestTimes?(
     pair: string,
     interval: string,
     windows: readonly FeedWindow[],
   ): Promise<(number | undefined)[] | undefined>;
-  /** Returns the recent runs that took the app's ingest lock, newest first. */
+  /** Returns the recent ingestion runs that took the app's ingest lock, newest first. */
   lockRuns(): Promise<readonly IngestionRun[]>;
 }
 

@@ -30,7 +30,7 @@ interface MeasureCoverageOptions {
   readonly side: CutoverSide;
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
-  /** Spans in which the exchange has no candles, from the worker's report. @default every missing candle fails */
+  /** Periods for which the exchange has no candles. They do not count as gaps. @default none */
   readonly holes?: readonly CandleSpan[];
   readonly progress?: ProgressReporter;
   /** Aborts the measurement with an error. */

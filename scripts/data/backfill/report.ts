@@ -7,7 +7,7 @@ import type { CutoverSide } from "../../systems/sides";
  */
 export type CoverageVerdict = "pass" | "fail" | "inconclusive";
 
-/** A period without rows, between two stored rows or at either end of the window. */
+/** A period without rows, between two stored rows or at either end of the checked time window. */
 export interface CoverageGap {
   /** ISO time of the last row before the gap, or the window's start. */
   readonly from: string;
@@ -21,7 +21,7 @@ export interface CoverageGap {
 export interface SeriesCoverage {
   /** Candle interval. Absent for other feeds. */
   readonly interval?: string;
-  /** Number of rows in the window. */
+  /** Number of rows in the checked time window. */
   readonly rows: number;
   /** ISO time of the oldest row in the window; undefined when there is none. */
   readonly oldest: string | undefined;
@@ -32,7 +32,7 @@ export interface SeriesCoverage {
   readonly gapCount: number;
   /** Total number of missing candles. Undefined for other feeds. */
   readonly missing?: number;
-  /** Gaps for which the exchange has no candles either. `gaps` and `missing` omit them. Absent if there are none. */
+  /** Gaps, if any, that cannot be filled because the exchange lacks the candles. Not in `gaps` or `missing`. */
   readonly holes?: readonly CoverageGap[];
   /** Longest period without a row, in milliseconds, including the periods at either end of the window. */
   readonly longestSilenceMs: number;

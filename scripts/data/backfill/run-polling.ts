@@ -16,11 +16,11 @@ const RUN_POLL_INTERVAL = Duration.seconds(2);
 const LOCK_POLL_INTERVAL = Duration.ms(500);
 /** Maximum tolerated clock skew between two machines. */
 const MAX_CLOCK_SKEW = Duration.seconds(60);
-/** Time allowed for a call's run to appear. The app normally starts it within a second, but takes longer under load. */
+/** Timeout for an ingest call's ingestion run to appear in Convex. It takes under a second, except under load. */
 const RUN_START_TIMEOUT = Duration.seconds(30);
 
 export interface IngestionRunPollingOptions {
-  /** Age at which the app treats a run as dead (INGESTION_RUN_TIMEOUT_MIN). */
+  /** Time after which the app treats an unfinished ingestion run as timed out (INGESTION_RUN_TIMEOUT_MIN). */
   readonly runTimeout: Duration;
   /**
    * Interval of the worker's scheduler (BINGX_MARKET_DATA_INTERVAL_MIN).
@@ -44,7 +44,7 @@ type IngestOutcome =
 
 /** State recorded just before an ingest call, used to identify the run that the call starts. */
 export interface StateBeforeIngestCall {
-  /** Time just before the call, in epoch milliseconds by Convex's clock. */
+  /** Time just before the ingest call, in epoch milliseconds by Convex's clock. */
   readonly at: number;
   /** Ids of the ingestion runs that existed before the call. */
   readonly known: readonly string[];
@@ -78,7 +78,7 @@ export async function waitForIngestOutcome(
     if (run?.finished) return { outcome: run.status === "succeeded" ? "succeeded" : "failed", run };
     if (run && clock() - began >= runTimeout.milliseconds) return { outcome: "abandoned", run };
     if (!run && clock() - began >= RUN_START_TIMEOUT.milliseconds) return { outcome: "never-began" };
-    if (run && !announced) say(`its run ${run.id} is still running in the app; waiting for it to finish`);
+    if (run && !announced) say(`ingestion run ${run.id} is still running in the app; waiting for it to finish`);
     announced ||= run !== undefined;
     await wait(RUN_POLL_INTERVAL);
   }

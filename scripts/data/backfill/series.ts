@@ -58,7 +58,7 @@ export function analyzeCandleSeries(
     missing += count;
     if (gaps.length < MAX_LISTED_GAPS) gaps.push({ ...gap, missing: count });
   };
-  /** Lists the open times of the candles after (1) or before (-1) the given one, while `isExpected` holds. */
+  /** Lists the open times of later (direction 1) or earlier (direction -1) candles, while `isExpected` holds. */
   const listOpens = (open: number, direction: 1 | -1, isExpected: (open: number) => boolean): number[] => {
     const found: number[] = [];
     for (let at = open; isExpected((at = shiftOpenTime(interval, at, direction)));) found.push(at);

@@ -24,8 +24,8 @@ export function listExchangeFaults(report: MarketDataReportOrError): readonly Ex
 }
 
 /**
- * Returns the exchange's fault that explains a pair's missing rows. Ignores errors caused by the app's own request, and
- * faults for any symbol other than the exchange's spelling of the pair.
+ * Returns the exchange-side error, if any, that explains a trading pair's missing rows. Ignores errors caused by an
+ * invalid request from the app, and errors for other symbols.
  */
 export function findExchangeFault(faults: readonly ExchangeFault[], pair: string): ExchangeFault | undefined {
   return faults.find(({ kind, symbol }) => kind !== "request" && (!symbol || symbol === toExchangeSymbol(pair)));

@@ -1,15 +1,15 @@
 /**
- * Schedules a backfill's ingest calls so that the worker keeps polling the exchange. The worker skips its poll during
- * any ingest and for one interval afterwards, even after its own. A call is therefore harmless between a poll and the
- * scheduler's next tick. A later call would leave the polled feeds stale, which pauses the trading agent.
+ * Times a backfill's ingest calls so that the app's worker can still poll the exchange. The worker skips polling for
+ * one scheduler interval after any ingest, including its own, so a call made in that idle interval delays nothing. A
+ * later call delays the next poll, and stale market data pauses the trading agent.
  */
 import type { Duration } from "../../../contracts/units";
 import type { IngestionRun } from "./market-data";
 
-/** Safety factor on the previous ingest call's duration, for estimating the next call's. */
+/** The next ingest call is assumed to take up to this many times as long as the previous call. */
 const CALL_MARGIN = 1.5;
 const MIN_CALL_MS = 15_000;
-/** A running worker polls the exchange within this many scheduler intervals of the last ingest. */
+/** The worker counts as stopped if it has not polled the exchange this many scheduler intervals after an ingest. */
 const INTERVALS_UNTIL_POLL = 2.5;
 
 /**

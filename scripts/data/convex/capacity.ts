@@ -14,8 +14,8 @@ import { type ConvexDataSize } from "./size";
 /** WAL that Postgres keeps between checkpoints, in addition to the WAL that the backup's replication slot retains. */
 const CHECKPOINT_WAL_BYTES = IMPORT_MAX_WAL_MIB * 2 ** 20;
 /**
- * Number of Convex snapshots that an import leaves in the object store: the upload, the export that verifies it, and an
- * export of the previous data or for an undo. None is backed up.
+ * Number of Convex snapshots that an import leaves in the object store: the uploaded one, an export to verify the
+ * import, and an export for a rollback. Backups exclude them.
  */
 const STORED_SNAPSHOTS = 3;
 
@@ -46,7 +46,10 @@ export interface ImportCapacity {
   readonly mayBreakWalChain: boolean;
 }
 
-/** @param erasesConvex whether Convex's database is emptied first, which frees its space */
+/**
+ * Computes the disk space that an import needs on each file system, and the WAL that it writes.
+ * @param erasesConvex whether Convex's database is emptied first, which frees its space
+ */
 export function planImportCapacity(whole: ImportSize, usage: StorageUsage, erasesConvex = false): ImportCapacity {
   const size = { ...whole, ...whole.imported };
   const archive = whole.imported ? estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.snapshot, whole) : 0;

@@ -58,7 +58,7 @@ export interface ComparisonReport {
     readonly uncheckable: readonly { readonly place: string; readonly why: string }[];
   };
   /**
-   * Number of sampled ingestion runs that are running in the snapshot and, as expected, were closed after the import.
+   * Number of sampled ingestion runs that differ only because the import changed their "running" status, as intended.
    */
   readonly closedRuns: number;
   /** Empty when every check passed. */

@@ -23,8 +23,8 @@ const MAX_FAILED_ATTEMPTS = 3;
  */
 const MAX_IDLE_POLLS = 900;
 /**
- * Number of consecutive status polls that must show an export before it counts as the one that this command requested.
- * If it were another client's, Convex would have refused this command's request at once.
+ * After this many consecutive status polls, a running export is assumed to be this command's own. Convex runs one
+ * export at a time, so it would have rejected this command by then if another client's export were running.
  */
 const OWNERSHIP_POLLS = 3;
 /** Timeout for canceling an export. A Convex on SQLite answers only after it has loaded the current page of rows. */
@@ -112,7 +112,7 @@ export async function runWatchedExport(
   const finishWithoutCli = async (error: unknown): Promise<void> => {
     if (!(error instanceof CliFailure && STATUS_TIMEOUT_PATTERN.test(error.lines.join(" ")))) throw error;
     const instance = new ConvexInstance(access, { signal });
-    // The newest export is this command's, because the CLI queries the status only after Convex accepted its request.
+    // Treat the newest export as this command's own: the Convex CLI polls only after its export request was accepted.
     ownId ??= (await instance.latestExport())?.id;
     await watching;
     if (failure !== undefined || signal?.aborted) throw error;

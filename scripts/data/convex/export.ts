@@ -71,7 +71,7 @@ export async function exportSnapshot(
   }
 }
 
-/** Flushes a file or folder to disk. A journal may reference the export next, so it must survive a power loss. */
+/** Flushes a file or folder to disk. An export must survive a power loss once a journal lists it as complete. */
 async function flushToDisk(path: string): Promise<void> {
   const handle = await open(path, "r");
   try {

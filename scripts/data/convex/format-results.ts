@@ -14,7 +14,7 @@ export function formatSnapshotProblems(problems: readonly SnapshotProblem[]): st
     .flatMap(({ place, what, fix, more }, index) => [
       `  ${place}: ${what}`,
       ...(more ? [`    and ${formatCount(more)} more of this kind`] : []),
-      // A fix that consecutive problems share is printed once, after the last of them.
+      // If consecutive problems have the same suggested fix, print it only after the last problem.
       ...(problems[index + 1]?.fix === fix ? [] : [`    ${fix}`]),
     ])
     .join("\n");

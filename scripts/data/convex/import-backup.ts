@@ -12,7 +12,7 @@ const BACKUP_OVERHEAD = Duration.minutes(5);
 const CATCH_UP_TIMEOUT = Duration.minutes(1);
 
 export interface ImportBackupResult {
-  /** "intact" means that the backup stream that ran before the import has received all WAL up to the import's end. */
+  /** "intact" if WAL streaming to the backup node continued without a gap from before the import to its end. */
   readonly walChain: "intact" | "broken" | "unknown";
   /** Start time of a stored base backup that began after the import. Null if none could be confirmed. */
   readonly baseBackup: string | null;
@@ -54,7 +54,7 @@ export async function backUpAfterImport(
       async (): Promise<{ readonly baseBackup?: string; readonly reason?: string }> => {
         const { newestBase } = await storage.backupState();
         if (isAfterImport(newestBase)) return { baseBackup: newestBase };
-        // Request the base backup again: one that began during the import clears the request without satisfying it.
+        // Repeat the request: a base backup that began during the import clears it, but lacks the imported data.
         request = await storage.requestBaseBackup();
         if (request === "scheduled")
           return {

@@ -36,7 +36,9 @@ export async function withImportMode<T>(
     storage
       .setImportMode(true)
       .catch((error: unknown) =>
-        say(`Warning: the import may write more WAL, and page for backup lag: ${errorMessage(error)}`),
+        say(
+          `Warning: import mode could not be enabled, so the import may write more WAL and fire the backup lag alert: ${errorMessage(error)}`,
+        ),
       );
   let entered = enter();
   await entered;

@@ -29,7 +29,7 @@ export interface FolderFreeSpace {
 }
 
 export interface StorageUsage {
-  /** `allocations` is Nomad's folder on the backup node, which holds a base backup's temporary copy. */
+  /** Free space by folder. `allocations` is Nomad's folder on the backup node, where base backups are staged. */
   readonly disks: Readonly<Record<"postgres" | "objectstore" | "backup" | "allocations", FolderFreeSpace>>;
   /** Size of all of Postgres's databases. */
   readonly postgresBytes: number;
@@ -58,13 +58,14 @@ export interface PlatformStorage extends ImportModeSwitch {
   usage(): Promise<StorageUsage>;
   backupState(): Promise<BackupState>;
   /**
-   * Makes the next backup run take a base backup, and starts a run unless one is "running".
-   * @returns "scheduled" if no run could be started, which needs the operator's Nomad token
+   * Makes the next backup run take a base backup, and starts the backup job unless it is already running.
+   * @returns "scheduled" if the job could not be started, as without a Nomad token. Its next periodic run takes the
+   * backup
    */
   requestBaseBackup(): Promise<"started" | "running" | "scheduled">;
   /**
    * Irreversibly deletes everything in Convex, including its functions and variables. Convex then restarts, empty.
-   * @returns the reason if the stored files stay in their bucket
+   * @returns why Convex's stored files could not be deleted from the object store, or undefined if they were
    */
   eraseConvex(): Promise<string | undefined>;
 }

@@ -2,8 +2,8 @@
 import type { ConvexInstance } from "../../systems/convex/instance";
 
 /**
- * Largest table to query on SQLite, in rows. A size estimate must not delay the running app, and a verification must
- * stay well within Convex's 15 s query limit.
+ * Maximum rows of a table that may be queried on a SQLite-backed Convex, by purpose. A size estimate must not delay the
+ * running app, and a verification must stay well within Convex's 15 s query limit.
  */
 const MAX_ROWS = { estimate: 10_000, verification: 200_000 } as const;
 

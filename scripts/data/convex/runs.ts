@@ -1,7 +1,7 @@
 /**
  * Closes ingestion runs that an import left marked as "running". Their worker no longer exists, but they block new runs
- * of the same source and feed for INGESTION_RUN_TIMEOUT_MIN (30 minutes). They are closed through the app's own
- * ingestion_runs:complete, with a summary that names the import.
+ * of the same source and feed until INGESTION_RUN_TIMEOUT_MIN (30 minutes) has elapsed. They are closed through the
+ * app's own ingestion_runs:complete, with a summary that names the import.
  */
 import type { Value } from "convex/values";
 import type { ConvexInstance } from "../../systems/convex/instance";
@@ -15,7 +15,7 @@ export const CLOSED_RUN_ERROR_SUMMARY = "closed by data import";
  * five minutes.
  */
 export const ABANDONED_RUN_STATUS = "abandoned";
-/** Fields that change when a run is closed. */
+/** Fields of an ingestion run that change when it is marked as ended after an import. */
 const CLOSED_FIELDS: ReadonlySet<string> = new Set([
   "status",
   "finished_at",

@@ -1,6 +1,6 @@
 /**
- * Predicts what reading a Convex on SQLite costs. For each page of rows, that backend loads the whole rest of the table
- * into memory, and serves no other request meanwhile.
+ * Estimates the memory and time needed to read a SQLite-backed Convex. For each page of rows, that backend loads the
+ * whole rest of the table into memory, and serves no other request meanwhile.
  */
 import { Option } from "commander";
 import { Duration } from "../../../contracts/units";
@@ -11,7 +11,7 @@ import { formatBytes, formatDuration } from "../../command/format";
 import { SQLITE_LOAD_COST_PER_ROW } from "./reference-figures";
 
 /**
- * Maximum time that an export may spend reloading rows for later pages. A page that holds the whole table avoids it.
+ * Maximum time that an export may spend reloading rows. Convex on SQLite reloads the rest of a table for every page.
  */
 const MAX_RELOAD_TIME = Duration.minutes(5);
 /** Assumed number of copies of a loaded table that stay in memory on macOS, which swaps out older ones. */
@@ -20,7 +20,7 @@ const START_MEMORY_NOTE = "The backend's start needs about twice its SQLite file
 
 export interface SqliteExportPlan extends SqliteConvexBackend {
   readonly largestTable: { readonly name: string; readonly rows: number };
-  /** Memory that loading the largest table takes, for all exports together. */
+  /** Memory that Convex needs to load its largest table, in total for all of the command's exports. */
   readonly neededBytes: number;
   /** Number of extra row loads in one export, because each page reloads the rest of its table. */
   readonly reloadedRows: number;
@@ -51,11 +51,14 @@ export async function planSqliteExport(
   return { ...backend, largestTable: { name, rows }, neededBytes, reloadedRows };
 }
 
-/** Returns the memory needed to export a table as one page. @param copies loads whose memory glibc does not reuse */
+/**
+ * Returns the memory that Convex needs to export a table as one page.
+ * @param copies how many copies of the table stay in memory, because glibc does not reuse what earlier exports freed
+ */
 const computeOnePageBytes = (rows: number, { mac }: SqliteConvexBackend, copies: number): number =>
   rows * SQLITE_LOAD_COST_PER_ROW.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
 
-/** Returns the memory that an export can use. With one malloc arena, that includes what the backend already holds. */
+/** Returns the memory that an export can use. With a single malloc arena, Convex also reuses memory it holds. */
 const computeUsableBytes = ({ availableBytes = 0, heldBytes = 0, singleArena }: SqliteConvexBackend): number =>
   availableBytes + (singleArena ? heldBytes : 0);
 
@@ -120,7 +123,7 @@ export async function requireSafeSqliteTableScan(
 ): Promise<void> {
   const plan = await planSqliteExport(instance).catch((error: Error) => {
     say?.(
-      `Warning: if legacy's Convex is on SQLite, this may exhaust its memory. It could not be checked: ${error.message}`,
+      `Warning: if the legacy host's Convex uses SQLite, this command may exhaust its memory. The host could not be inspected: ${error.message}`,
     );
     return undefined;
   });

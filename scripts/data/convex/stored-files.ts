@@ -137,9 +137,8 @@ async function readStorageRows(snapshot: SnapshotReader): Promise<Map<string, Sn
 }
 
 /**
- * Returns the id in a stored file's URL. It comes from the backend's file list if present there; otherwise from the
- * app's storage:getFileUrl, which the app itself relies on; or, if that function is not deployed, from the snapshot,
- * because an import preserves the id.
+ * Returns the id that Convex uses in a stored file's URL. Tries, in order: Convex's file list, the app's function
+ * storage:getFileUrl if it is deployed, and the snapshot's row (an import preserves the id).
  */
 async function resolveInternalId(
   instance: ConvexInstance,

@@ -5,9 +5,9 @@ import type { ConvexInstance } from "../../systems/convex/instance";
 import { STORAGE_TABLE } from "../snapshot/members";
 
 /**
- * Offset of the cursor that is used to find the end of Convex's change log. For a future cursor, Convex returns the end
- * without reading any change. For a past one, a backend on SQLite loads all later changes into memory, so the offset
- * must exceed any clock skew.
+ * How far in the future to set the cursor (a timestamp) when querying the end of Convex's change log. For a future
+ * cursor, Convex returns the end without reading any change. For a past cursor, a backend on SQLite loads all later
+ * changes into memory, so the offset must exceed any clock skew.
  */
 const FUTURE_OFFSET_MS = 365 * 24 * 3_600_000;
 
@@ -31,14 +31,14 @@ export async function createChangeLogCheckpoint(
 ): Promise<ChangeLogCheckpoint> {
   const future = BigInt(Date.now() + FUTURE_OFFSET_MS) * 1_000_000n;
   const { cursor } = await readDocumentChanges(instance.access, String(future), signal);
-  // Reject a cursor that is still in the future: no later write would be detected against it.
+  // Reject a change log position that lies in the future: writes made before that time would go undetected.
   if (BigInt(cursor) >= future)
     throw new Error(`Convex of ${instance.access.side} did not report the end of its change log`);
   return { cursor, files: await hashFileIds(instance) };
 }
 
 /**
- * Returns the names of the tables that were written since the marker was created.
+ * Returns the names of the tables that were written since the checkpoint `marker` was taken.
  * @throws Error if the backend's change log cannot be read
  */
 export async function findTablesWrittenSince(

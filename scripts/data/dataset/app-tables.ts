@@ -12,7 +12,7 @@ type RowGenerator = (
   time: (offsetMs?: number) => string,
 ) => Record<string, DatasetValue>;
 
-/** @param stepMs time between two rows of one pair */
+/** Defines a table of generated market data. @param stepMs time between two rows of one trading pair */
 function defineTable(name: string, number: number, share: number, stepMs: number, row: RowGenerator): DatasetTable {
   return {
     name,

@@ -39,7 +39,7 @@ interface WrittenDatasetSummary {
 /** Approximate size of the chunks passed to the compressor. */
 const CHUNK_BYTES = 128 * 1024;
 const MTIME = new Date("2026-01-01T00:00:00Z");
-/** Fastest compression level, because the data set is only transferred and never archived. */
+/** The fastest zip compression level. The generated data set is temporary, so its size matters little. */
 const COMPRESSION_LEVEL = 1;
 
 const CONTENT_TYPES: readonly (readonly [string | undefined, string])[] = [

@@ -4,7 +4,7 @@ import type { RestoreClients } from "./restore-access";
 /** Context passed to every backup and restore action. */
 export interface RestoreCommandContext extends CommandContext {
   readonly access: RestoreClients;
-  /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
+  /** Records that the command has begun to change things, so that an interrupt is not reported as harmless. */
   readonly markChanged: () => void;
   /** Whether to continue even if Consul cannot be queried for other procedures that are in progress. */
   readonly yes?: boolean;

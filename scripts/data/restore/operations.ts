@@ -17,22 +17,22 @@ export interface RestoredFilesVerificationResult {
   readonly objectProblems?: readonly string[];
 }
 
-/** Result of verifying the stream of WAL and objects that follows a base backup. */
+/** Result of verifying the WAL and object versions that were backed up after a base backup. */
 export interface BackupStreamVerificationResult extends WalReplayEnd {
-  /** All objects at the target time. */
+  /** The objects that the object store held at the restore's target time. */
   readonly inventory: readonly InventoryLine[];
-  /** Number of objects that come from the stream instead of the base backup. */
+  /** Number of objects that come from the continuous backup stream instead of the base backup. */
   readonly mirrored: number;
   /** Objects that are missing or changed. */
   readonly objectProblems?: readonly string[];
-  /** Commits after the stream's last recovery point (mark). Replayed only with `--accept-damage unmarked-wal`. */
+  /** WAL commits after the backup's last recovery point. Replayed only with `--accept-damage unmarked-wal`. */
   readonly unmarked?: CommitsAfterLastRecoveryPoint;
 }
 
 export interface DatabaseVerificationResult extends DatabaseFingerprint {
   /** Findings of pg_amcheck and pg_checksums. */
   readonly corruption: readonly string[];
-  /** Errors of the queries that could not read the tables. If there are any, the fingerprint is incomplete. */
+  /** Errors from queries of the restored tables. If there are any, the row counts and hashes are incomplete. */
   readonly unreadable: readonly string[];
   /** Whether the cluster has data checksums. */
   readonly checksums: boolean;
@@ -48,7 +48,7 @@ export interface RestoreOperations {
   /** Reads and hashes everything that was restored, and compares it with the backup's manifests. */
   checkFiles(): Promise<RestoredFilesVerificationResult>;
   /**
-   * Verifies the stream up to the target time, and merges it into the base backup's files.
+   * Verifies the streamed WAL and objects up to the target time, and merges them into the base backup's files.
    * @throws VerificationFailed
    */
   checkStream(base: RestoredFilesVerificationResult): Promise<BackupStreamVerificationResult>;
@@ -57,16 +57,16 @@ export interface RestoreOperations {
    * @throws VerificationFailed if Postgres rejects the files
    */
   verifyDatabase(end?: WalReplayEnd): Promise<DatabaseVerificationResult>;
-  /** Loads the objects into a new object store and reads them back. @returns their differences from the inventory */
+  /** Loads the objects into a new object store and reads them back. @returns mismatches with the backup's list */
   loadObjects(proof: Pick<RestoredFilesVerificationResult, "inventory">): Promise<readonly string[]>;
   markVerified(damage: readonly RestoredDataDefect[]): Promise<void>;
   /**
-   * Stops running backups, because one that spans a restore would mix rows and objects of different states.
+   * Stops running backups, because a backup taken during a restore would mix old and restored data.
    * @returns their ids
    */
   stopBackups(): Promise<readonly string[]>;
   /**
-   * Stops the given jobs, writers first.
+   * Stops the given jobs, starting with those that write to the databases.
    * @param lostNode the former data node, if it is down
    */
   stopJobs(jobs: readonly string[], lostNode?: string): Promise<void>;

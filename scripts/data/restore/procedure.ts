@@ -45,7 +45,7 @@ export interface RestoreResult {
   readonly fingerprint: DatabaseVerificationResult | undefined;
   /** Every mismatch that the verification found. */
   readonly problems: readonly string[];
-  /** The damage that was found and accepted. */
+  /** Defects in the restored data that `--accept-damage` allowed. */
   readonly damage: readonly RestoredDataDefect[];
   /** Message of the error that ended the restore, if any. */
   readonly error: string | undefined;
@@ -104,7 +104,7 @@ export async function runRestore(
         record(step, error instanceof VerificationFailed ? error.message : `failed: ${error.message}`),
     },
     onFailure: (step, error) => recover(step as RestoreStep["kind"], error),
-    // Even a successful restore is half done until the app is started again.
+    // Even a successful in-place restore ends in the state "half-done", because the app's jobs are still stopped.
     endState(failed) {
       if (!isHalfDone()) return { state: "unchanged" };
       return !failed || reached("start-jobs") ? END_STATE_WITH_CONSISTENT_VOLUMES : { state: "half-done" };
@@ -202,7 +202,7 @@ async function performStep(
     if (problems.length > 0) throw new VerificationFailed(problems);
     return note;
   };
-  /** Records damage of a kind that the operator accepts, and throws VerificationFailed for any other. */
+  /** Records data defects if `--accept-damage` allows their kind. Otherwise throws VerificationFailed. */
   const tolerate = (kind: DamageKind, problems: readonly string[] = []): void => {
     if (problems.length > 0 && !accepted.includes(kind)) throw new VerificationFailed(problems, kind);
     for (const what of problems) found.damage.push({ kind, what });
@@ -240,7 +240,7 @@ async function performStep(
     case "prove-database": {
       found.fingerprint = await operations.verifyDatabase(found.stream);
       const { version, tables, convex, corruption, unreadable } = found.fingerprint;
-      // Without checksums, a failed query may be the only sign of corruption. It may also have another cause.
+      // A failed query may mean corruption that no checksum detected, or another fault, so let the operator decide.
       if (unreadable.length > 0 && corruption.length === 0 && !accepted.includes("corrupt-pages"))
         throw new Error(
           `${unreadable[0]}; if the data is corrupt: ${formatAcceptDamageOption(["corrupt-pages"], accepted)}`,
@@ -307,7 +307,7 @@ const STEP_TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
   remove: "remove the rehearsal's data",
 };
 
-/** Steps that cannot be interrupted: once the swap has begun, only finishing is safe. */
+/** Steps that cannot be interrupted: once the live volumes are being replaced, the restore must finish. */
 const UNINTERRUPTIBLE_STEPS: readonly RestoreStep["kind"][] = ["swap", "start-jobs"];
 
 /** Restarts the jobs that the plan stops. Returns false if it stops none, or if the restart fails. */

@@ -103,7 +103,7 @@ function loadPinnedImages({ images, name }: Environment): ImageLock {
   if (unpinned.length > 0)
     throw new Error(
       `${file} has no digest of ${unpinned.join(", ")}, so the images that must read the backups are unknown; ` +
-        `write the digests that the backups were made with (the file's history has them)`,
+        `add the digests of the images that made the backups (see the file's git history)`,
     );
   return lock;
 }

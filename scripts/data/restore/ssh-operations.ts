@@ -18,8 +18,8 @@ export function createSshRestoreOperations(dependencies: SshDependencies): Resto
     ...createVerifyOperations(dependencies),
     ...createSwapOperations(dependencies),
     async cleanUp() {
-      // Contact the source node only if this run fetched from it. An already verified restore may come from a node that
-      // is now lost.
+      // Contact the node that holds the backups only if this run fetched from it. If an earlier run fetched and
+      // verified the data, that node may be down by now.
       const source = plan.steps.find((step) => step.kind === "fetch" && step.way === "stream");
       const nodes =
         source?.kind === "fetch" && source.from.kind === "local" ? [target, machine(source.from.node)] : [target];

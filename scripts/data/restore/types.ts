@@ -11,7 +11,7 @@ export interface RestorePoint {
   readonly time: Date;
   /** The stream to replay after the base backup. Absent if only the base backup is restored. */
   readonly replay?: BackupStreamReplay;
-  /** The kinds of damage that the operator accepts. Absent if the data must be intact. */
+  /** The kinds of data corruption that `--accept-damage` allows. Absent if the data must be intact. */
   readonly accept?: readonly DamageKind[];
 }
 
@@ -20,11 +20,11 @@ export interface BackupStreamReplay {
   /** The stream's id. */
   readonly stream: string;
   /**
-   * Run id of the base backup from which `source` holds WAL and objects. It may be older than the base backup that is
-   * restored.
+   * Id of the backup run at whose base backup the WAL and objects in `source` begin. The restore may start from a later
+   * base backup.
    */
   readonly base: string;
-  /** A stream snapshot in the base backup's repository, or the stream's folder on a node. */
+  /** Where the WAL and objects are read: a restic snapshot, or the folder in which a node receives them. */
   readonly source:
     { readonly kind: "snapshot"; readonly id: string } | { readonly kind: "live"; readonly node: string };
   /**
@@ -74,13 +74,13 @@ export interface RestorePointWithSource {
   readonly point: RestorePoint;
   readonly from: BackupRepositoryLocation;
   readonly manifest: BackupManifest;
-  /** The damage that an earlier restore accepted. Set only when read from the record in that restore's folder. */
+  /** Data defects that `--accept-damage` allowed in an earlier restore. Set only when its folder is reused. */
   readonly damage?: readonly RestoredDataDefect[];
 }
 
 /**
- * A folder that a restore created on a node. An `unfinished` one is unusable; a `proven` one is verified and can be
- * swapped in; a `damaged` one can be swapped in only by a restore that accepts the same damage.
+ * A folder that a restore created on a node. An `unfinished` one is unusable; a `proven` one is verified and can
+ * replace the live data; a `damaged` one can too, but only with the same `--accept-damage` value.
  */
 export interface RestoredFolder {
   readonly path: string;
@@ -88,12 +88,13 @@ export interface RestoredFolder {
   readonly shortId: string;
   readonly state: "unfinished" | "proven" | "damaged";
   /**
-   * Whether this folder's swap was interrupted. If so, the volumes may be inconsistent, and no job may start on them.
+   * Whether a restore was interrupted while replacing the live volumes with this folder's. If so, the volumes may be
+   * inconsistent, and no job may start on them.
    */
   readonly begun: boolean;
   /**
-   * The folder's saved record, which allows a swap without the repository. Absent if the folder is unverified or the
-   * record is unreadable.
+   * Which backup the folder holds, as saved in it, so that the restore can finish without the backup repository. Absent
+   * if the folder is unverified or that file is unreadable.
    */
   readonly record?: RestorePointWithSource;
 }
@@ -125,7 +126,7 @@ export interface NodeFacts {
   readonly undoing: boolean;
   /** The run that holds the node's restore lock, if any. */
   readonly owner: RestoreLockOwner | undefined;
-  /** Restore containers that do not belong to the lock's holder. */
+  /** Containers left by restore runs other than the one that holds the node's restore lock. */
   readonly restoreContainers: readonly string[];
 }
 
@@ -168,7 +169,7 @@ export interface RestoreRequest {
   readonly point: RestorePoint;
   readonly target: string;
   readonly from: BackupRepositoryLocation;
-  /** Id of the dead run whose lock on the target this restore takes over. */
+  /** Id of a crashed restore run whose lock on the target node this restore takes over (`--take-over`). */
   readonly takeOver?: string;
 }
 
@@ -198,7 +199,7 @@ export interface RestorePlan {
   readonly request: RestoreRequest;
   /** Name of the environment, which suggested commands pass to `--confirm`. */
   readonly environment: string;
-  /** Whether an earlier swap of this folder was interrupted. No job may start until it is finished or undone. */
+  /** Whether an earlier run stopped partway through replacing the volumes. If so, no job may start yet. */
   readonly begun: boolean;
   /** The folder on the target node into which the data is restored. */
   readonly folder: string;
@@ -252,12 +253,12 @@ export function discardOldDataCommandLine(
   return `${gvfx} data restore --discard-old ${what === "beside" ? "--beside " : ""}--node ${node} --confirm ${environment}`;
 }
 
-/** Name prefix of a restore's folder on a node. The point's restoreFolderSuffix follows it. */
+/** Name prefix of a restore's folder on a node. The rest of the name comes from `restoreFolderSuffix`. */
 export const RESTORE_FOLDER_PREFIX = "gvfx-restore-";
 
 /**
- * Names a restore by its base backup's short id, its target time and the accepted damage, so that data verified for one
- * request is never used for another.
+ * Builds the suffix of a restore's folder name from the base backup's short id, the target time and the
+ * `--accept-damage` kinds, so that data verified for one request is never used for another.
  */
 export function restoreFolderSuffix(point: Omit<RestorePoint, "time">): string {
   const time = point.replay ? [point.replay.to.toISOString().replace(/[-:.]/g, "")] : [];

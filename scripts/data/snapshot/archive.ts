@@ -133,7 +133,7 @@ class HandleReader extends yauzl.RandomAccessReader {
   ): void {
     // Validate the read position, because a damaged zip directory can contain any offset.
     if (!Number.isSafeInteger(position) || position < 0)
-      return callback(new Error(`it points to byte ${position} of the file, which is out of range`));
+      return callback(new Error(`an offset in the zip file points to byte ${position}, which is out of range`));
     this.handle.read(buffer, offset, length, position).then(
       ({ bytesRead }) =>
         callback(bytesRead < length ? new Error(`the file ends before byte ${position + length}`) : null, bytesRead),

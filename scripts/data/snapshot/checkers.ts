@@ -15,7 +15,7 @@ export interface LineBlockChecker {
   readonly maxPendingBlocks: number;
   /** Validates a block. Takes ownership of its buffer, and returns the buffer with the result. */
   check(block: LineBlock): Promise<{ readonly result: LineBlockResult; readonly buffer: Buffer }>;
-  /** Returns the digests and number counts accumulated since the previous call, and resets them. */
+  /** Returns the document digests and the int64 and float counts since the previous call, and resets them. */
   totals(): Promise<readonly LineCheckerTotals[]>;
   close(): Promise<void>;
 }
@@ -97,7 +97,7 @@ class CheckerThread {
   private dead: Error | undefined;
 
   constructor(code: string) {
-    // A small young generation suffices, because the thread allocates few long-lived objects.
+    // Limit the worker's V8 heap to save memory: validation keeps few objects alive.
     this.worker = new Worker(code, {
       eval: true,
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 },

@@ -93,8 +93,8 @@ class TableDiffer {
     const ids = new DocumentIdHashTable({ values: true, mostSlots: this.options.mostSlots });
     const digests = [new MultisetDigest(), new MultisetDigest()] as const;
     await this.comparePartition(ids, digests);
-    // The first pass computes digests of the whole table. The remaining id partitions, each of which rereads the table,
-    // are compared only if those digests differ.
+    // Ids that do not fit in memory are compared in further passes over the table. Skip those passes if the first one
+    // found equal digests for the whole table.
     const isEqual = digests[0].hex() === digests[1].hex();
     if (!isEqual) while (ids.nextPartition()) await this.comparePartition(ids, undefined);
     const { table, added, removed, changed, samples } = this;
@@ -184,7 +184,7 @@ class TableDiffer {
   }
 
   /**
-   * Returns the text by which stored files are compared: the row's fields in a fixed order, plus the content's CRC-32
+   * Returns a stored file's comparison key: the fields of its _storage row in a fixed order, plus the content's CRC-32
    * and size.
    */
   private storedFileIdentity(snapshot: OpenedSnapshot, line: string): string {

@@ -25,8 +25,8 @@ interface DocumentIdHashTableOptions {
 }
 
 /**
- * Returns the hash from which an id's first slot is derived, given the two 32-bit halves of the id's fingerprint. It
- * omits the lowest bits of `high`, because those select the partition and are equal for all its ids.
+ * Combines the two 32-bit halves of an id's hash into the start position for probing. Drops the lowest bits of `high`,
+ * which are the same for all ids that the table holds at one time (one partition).
  */
 const firstProbeSlot = (high: number, low: number): number => low ^ (high >>> 3);
 
@@ -68,7 +68,7 @@ export class DocumentIdHashTable {
   /** The current partition holds the ids for which `(high & mask) === part`. */
   private mask = 0;
   private part = 0;
-  /** Partitions deferred to later passes. Each may be split again during its own pass. */
+  /** Subsets of the ids that did not fit in memory. Each needs another pass over the data, and may be split again. */
   private readonly pendingPartitions: { readonly mask: number; readonly part: number }[] = [];
 
   constructor({ values = false, mostSlots }: DocumentIdHashTableOptions = {}) {
@@ -82,7 +82,7 @@ export class DocumentIdHashTable {
     return this.filled;
   }
 
-  /** Clears the table and switches to the next deferred partition. Returns false if none is left. */
+  /** Clears the table for the next subset of ids that did not fit in memory. Returns false if none is left. */
   nextPartition(): boolean {
     const next = this.pendingPartitions.pop();
     if (next === undefined) return false;

@@ -1,6 +1,6 @@
 /**
- * Validates blocks of lines from documents.jsonl. A checker keeps only mergeable totals, so several threads can share
- * one table.
+ * Validates blocks of lines from documents.jsonl. Several threads can validate blocks of the same table, and merge
+ * their totals afterwards.
  */
 import { MultisetDigest } from "./digest";
 import { IdFingerprint } from "./id-table";

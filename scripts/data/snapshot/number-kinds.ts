@@ -88,7 +88,7 @@ export class NumberKindCounter {
   }
 }
 
-/** Returns the field path of the value that follows a valid JSON prefix of a document. */
+/** Given a document's JSON text up to a value, returns that value's field path, such as "levels[].size". */
 function fieldPathAfterPrefix(beginning: string): string {
   const path: string[] = [];
   let key = "";

@@ -1,4 +1,4 @@
-/** Copies a snapshot without the documents of some tables. Convex's export cannot omit a table. */
+/** Copies a snapshot without the documents of some tables. `convex export` itself cannot omit a table. */
 import { createWriteStream } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";

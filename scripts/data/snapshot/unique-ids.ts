@@ -9,7 +9,7 @@ import { forEachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
 import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
 
-/** Limit on the suspected duplicates that are confirmed individually. With more, the snapshot is corrupt anyway. */
+/** Maximum number of repeated id hashes that are checked against the full ids. More means a corrupt snapshot. */
 const MAX_SUSPECTED_DUPLICATES = 10_000;
 
 export class DuplicateIdDetector {

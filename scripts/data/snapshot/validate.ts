@@ -22,7 +22,7 @@ export interface ValidateOptions extends SnapshotProgressOptions {
   readonly filesRequired?: boolean;
   /**
    * Accept a field that has int64s and fractional floats but no integral float.
-   * @default false, because that indicates a rewrite by a JSON tool
+   * @default false, because such a field suggests that a JSON tool rewrote the snapshot and turned 1.0 into 1
    */
   readonly acceptMixedNumbers?: boolean;
 }

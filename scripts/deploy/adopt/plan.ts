@@ -1,4 +1,4 @@
-/** Plans the adoption of an existing Nomad cluster. Runs foundation's survey script over SSH, and changes nothing. */
+/** Plans how the platform takes over (adopts) an existing Nomad cluster. Only inspects the nodes, over SSH. */
 import { adoptionSettings, SURVEY } from "../../../constructs/cluster/adopt/survey";
 import { FOREIGN_AGENTS, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
 import { formatSettings } from "../../../constructs/cluster/apply/script";
@@ -13,7 +13,7 @@ interface AdoptionProblem {
   readonly fix: string;
 }
 
-/** The pre-adoption Nomad agent that still runs on a server. */
+/** A Nomad agent of the existing cluster, which the platform has not yet replaced with its own. */
 interface PreAdoptionNomadAgent {
   readonly node: string;
   /** The agent's current node name in Nomad. */
@@ -35,7 +35,7 @@ export interface AdoptionPlan {
   /** Nomad clients other than the platform's three nodes. */
   readonly clients: readonly { readonly name: string; readonly address: string; readonly status: string }[];
   readonly notes: readonly string[];
-  /** Problems that prevent the adoption. Foundation fails until all are fixed. */
+  /** Problems that prevent the adoption. Deploying the foundation stack fails until all are fixed. */
   readonly problems: readonly AdoptionProblem[];
 }
 
@@ -77,7 +77,10 @@ export function buildNomadSurveyScript(env: Environment, name: string, root: str
   ].join("\n");
 }
 
-/** @param surveys output lines of `buildNomadSurveyScript`, by node */
+/**
+ * Builds the plan for taking over an existing Nomad cluster from what each node reported.
+ * @param surveys output lines of `buildNomadSurveyScript`, by node
+ */
 export function parseNomadSurveys(
   env: Environment,
   surveys: Readonly<Record<string, readonly string[]>>,

@@ -1,4 +1,4 @@
-/** Finds the operator's Nomad agent settings that the adoption changes. */
+/** Finds the operator's Nomad agent settings that change when the platform takes over (adopts) the cluster. */
 import { HIDDEN, RESETS } from "../../../constructs/cluster/adopt/settings";
 import type { ClusterNode } from "../../../constructs/cluster/node";
 import { nomadAgentConfig, nomadAgentSecrets } from "../../../constructs/cluster/nomad-agent";
@@ -34,7 +34,7 @@ export function findReplacedSettings(
 ): ReplacedSetting[] {
   const platform = readPlatformSettings(env, name);
   return settings.flatMap(([path, from]): ReplacedSetting[] => {
-    // `client.enabled = true` never changes: a witness that was a Nomad client remains a client.
+    // Skip unset values, and `client.enabled = true`: the platform never disables an existing Nomad client.
     if (UNSET_VALUES.includes(from) || (path === "client.enabled" && from === "true")) return [];
     const reset = RESETS.find(({ match }) => match.test(`${path}=${from}`));
     const block = NAMED_BLOCK.exec(path)?.[0];

@@ -1,4 +1,4 @@
-/** The adoption plan that `gvfx deploy` shows before it asks for confirmation. */
+/** Shows how `gvfx deploy` would take over (adopt) an existing Nomad cluster, before it asks for confirmation. */
 import { clusterNodes } from "../../../constructs/cluster/node";
 import { UserError } from "../../command/errors";
 import type { Connection } from "../../systems/connection";

@@ -20,7 +20,7 @@ const changeSchema = z.object({
   /** Display name of the resource, such as "job gvfx-api" or "variable gvfx/market". */
   what: z.string(),
   action: z.enum(PLANNED_ACTIONS),
-  /** The loss that the change would cause. Undefined for a harmless change. */
+  /** Description of what the change would destroy, such as stored data. Undefined for a harmless change. */
   danger: z.string().optional(),
   /** Lines that describe the change. */
   words: z.array(z.string()).readonly(),
@@ -49,9 +49,11 @@ export interface StackPlanDescription {
 const NON_SECRET_VARIABLES: ReadonlySet<string> = new Set([MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)]);
 
 /**
+ * Describes each change in a stack's Terraform plan, with warnings for the operator.
  * @param paths maps each resource address to its construct path, such as "app/worker/job". A resource that is missing
  * from it is described by its address.
- * @param isRelease whether the plan is a step of `gvfx release`, and so needs no advice to run that
+ * @param isRelease whether the plan is a step of `gvfx release`, in which case the advice to use that command is
+ * omitted
  */
 export function describePlan(
   { stack, changes, outputs, imageVersions = {}, deferred, complete, failedChecks }: StackPlan,
@@ -130,7 +132,7 @@ const REPLACEMENT_REASONS: Readonly<Record<string, string>> = {
   replace_by_triggers: "a dependency changes (replace_triggered_by)",
 };
 
-/** Describes why and how a resource changes: move, import, cause and order of a replacement, and overwritten drift. */
+/** Describes whether a resource is moved or imported, why and how it is replaced, and which drift is overwritten. */
 function describeChangeCauses({
   action,
   actions,

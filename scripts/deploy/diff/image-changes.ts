@@ -51,7 +51,7 @@ function formatImageVersion({ version, source }: Image): string {
 /** Matches the major version and the distribution in a tag such as "17.6-bookworm" or "postgres:17". */
 const POSTGRES_TAG = /(?:^|[: ]|pg)(\d\d)(?:\.\d+|(?:beta|rc)\d)?(?:-([a-z]+)[\d.]*)?(?=$|[@ ,])/;
 
-/** Returns why Postgres could not use its data with the new image, as far as the tags tell. A deploy checks the images. */
+/** Returns why the new Postgres image cannot read the existing data, judging only by the image tags. */
 export function describePostgresIncompatibility(
   before: unknown,
   after: unknown,

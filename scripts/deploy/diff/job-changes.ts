@@ -45,7 +45,7 @@ export function describeJobChanges(
   return sentences.filter(({ text }, index) => sentences.findIndex((other) => other.text === text) === index);
 }
 
-/** Splits a new or removed list, or map of variables, into its items. */
+/** Splits the addition or removal of a whole list or map (Env, Meta, Volumes) into one change per item. */
 function splitCollection(leaf: LeafChange): LeafChange[] {
   const { before, after, path } = leaf;
   const empty =
@@ -121,7 +121,7 @@ const DESCRIPTION_RULES: readonly DescriptionRule[] = [
   ],
   [/^Templates\/([^/]+)\/(.+)$/, (leaf, [, file, key]) => `file ${file}: ${describeSettingChange(key, leaf)}`],
   [/^Meta\/variables$/, () => "its Nomad variables changed, so it is redeployed"],
-  // Report a redeploy even for this descriptive field: Nomad replaces a job's allocations when its Meta changes.
+  // Meta.rationale is only documentation, but Nomad replaces a job's allocations whenever its Meta changes.
   [/^Meta\/rationale$/, () => "its rationale changed, so it is redeployed"],
   [
     /^(KillTimeout|ShutdownDelay)$/,

@@ -46,8 +46,8 @@ export function findChangedLeaves(before: unknown, after: unknown, path: readonl
 }
 
 /**
- * Indexes a list's items by name. Omits those that `other` has too, so that an insertion does not appear to change the
- * items after it.
+ * Indexes a list's items by name. Omits items that are also in the list `other`, so that an insertion does not appear
+ * to change the items after it.
  */
 function indexByName(list: readonly Record<string, unknown>[], other: readonly unknown[]): Record<string, unknown> {
   const unmatched = [...other];

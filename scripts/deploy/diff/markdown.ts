@@ -35,8 +35,8 @@ export function formatCodeBlock(lines: readonly string[], room: number): string[
 }
 
 /**
- * Returns the lines that fit in `room` characters, followed by a count of the omitted ones. Each line must be valid on
- * its own, because any may be the last.
+ * Returns the lines that fit in `room` characters, followed by a count of the omitted ones. Each line must be complete
+ * Markdown, because the text may be cut after any line.
  * @param before prefix of the line with that count
  */
 export function truncateLinesToFit(lines: readonly string[], room: number, before = ""): string[] {

@@ -200,7 +200,7 @@ export function readPlan(stack: string, json: unknown): StackPlan {
 
 type ResourceChange = z.output<typeof changeSchema>;
 
-/** @param outside the resource's drift: changes made outside Terraform since the last apply */
+/** Converts an entry of Terraform's `resource_changes`. @param outside its drift since the last apply */
 function toPlannedChange(
   { address, previous_address: movedFrom, type, deposed, change, action_reason: reason }: ResourceChange,
   action: PlannedAction,
@@ -259,9 +259,7 @@ function classifyAction({ mode, previous_address: movedFrom, change }: ResourceC
   return movedFrom === undefined ? undefined : "move";
 }
 
-/**
- * Returns whether a sensitive or unknown marker contains `true` at any depth. Markers of blocks and lists are nested.
- */
+/** Returns whether a plan's nested flags, such as `after_sensitive` or `after_unknown`, contain `true` anywhere. */
 function containsTrue(mark: unknown): boolean {
   if (typeof mark === "object" && mark !== null) return Object.values(mark).some(containsTrue);
   return mark === true;

@@ -27,12 +27,12 @@ const format = (value: unknown): string => inspect(value, { depth: 4, breakLengt
 
 /** @throws Error that shows both values, unless they are deeply equal */
 export function requireEqual(subject: string, actual: unknown, expected: unknown): void {
-  // Cloning gives both values the same prototypes, which the comparison includes.
+  // Clone both values first, because isDeepStrictEqual also compares prototypes.
   if (!isDeepStrictEqual(structuredClone(actual), structuredClone(expected)))
     throw new Error(`${subject}: ${format(actual)}, expected ${format(expected)}`);
 }
 
-/** @throws Error unless `work` fails with a message that matches */
+/** Asserts that `work` rejects with a message that matches `expected`. @throws Error otherwise */
 export async function requireFailure(work: Promise<unknown>, expected: RegExp): Promise<void> {
   const outcome = await work.then(
     () => "success",

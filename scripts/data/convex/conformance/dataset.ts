@@ -16,7 +16,7 @@ function requireNoProblems(problems: readonly SnapshotProblem[]): void {
   if (listed.length > 0) throw new Error(listed.join("; "));
 }
 
-/** @throws Error unless the instance has the snapshot's counts, sampled documents and stored files */
+/** Asserts that Convex has the snapshot's document counts, sampled documents and files. @throws Error otherwise */
 export async function requireInstanceMatchesSnapshot(
   report: SnapshotValidationReport,
   instance: ConvexInstance,

@@ -69,7 +69,7 @@ export const FUNCTION_CHECKS: readonly ConformanceCheck[] = [
   {
     what: "an upload URL accepts several files",
     async run({ instance, signal }) {
-      // The URL's origin is CONVEX_CLOUD_ORIGIN, which may be unreachable from this machine.
+      // Use only the upload URL's path and query: its origin, CONVEX_CLOUD_ORIGIN, may be unreachable from here.
       const { pathname, search } = new URL(String(await instance.call("mutation", "storage:generateUploadUrl", {})));
       const url = `${instance.access.address}${pathname}${search}`;
       for (const body of ["first", "second"]) {

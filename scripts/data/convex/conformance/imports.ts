@@ -1,4 +1,4 @@
-/** Conformance checks that import small snapshots over the data set, once the schema is deployed. */
+/** Conformance checks that replace Convex's test data with small snapshots. They need a deployed schema. */
 import { createHash, randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";

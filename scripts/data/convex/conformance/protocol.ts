@@ -13,7 +13,7 @@ function listTablesWithKey({ instance, signal }: ConformanceContext, key: string
   return new ConvexInstance({ ...instance.access, adminKey: async () => key }, { signal }).tables();
 }
 
-/** @throws Error unless the response has status 200, and an error message with this reason on its second line */
+/** Asserts that a Convex function call failed: status 200, with `reason` as the error's second line. @throws Error */
 function requireFunctionError({ status, text }: HttpResponse, reason: string): void {
   const { errorMessage = text } = (parseJson(text) ?? {}) as { errorMessage?: string };
   const lines = errorMessage.replace(/ID: \w+/, "ID: …").split("\n", 2);

@@ -8,7 +8,10 @@ import { buildOneTableSnapshotFiles, importSnapshotFromFiles } from "./imports";
 const INDEXED = 'notes: defineTable(v.any()).index("by_text", ["text"])';
 const NO_CHANGE = { added: [], removed: [] };
 
-/** Returns a copy of the functions whose schema validates documents. @param tables the schema's tables, as source text */
+/**
+ * Copies the Convex functions to a new folder, writes a schema there, and returns the folder's path.
+ * @param tables the schema's tables, as source text
+ */
 async function writeSchema({ functions, file }: ConformanceContext, tables: string): Promise<string> {
   const folder = await mkdtemp(file("functions-"));
   await cp(functions, folder, { recursive: true });

@@ -1,4 +1,4 @@
-/** The actions that follow an in-place restore: `--undo`, `--start` and `--discard-old`. */
+/** The `gvfx data restore` options that follow an in-place restore: `--undo`, `--start` and `--discard-old`. */
 import { UserError } from "../../../command/errors";
 import { takeClaimOrConfirmSkip } from "../../../procedure/open-claims";
 import { withLocks, type ProcedureEndState } from "../../../procedure/lock-lifetime";
@@ -49,7 +49,7 @@ function refuseIfUnconfirmed(
 
 /**
  * Returns the data node's volume root, and a function that runs scripts on that node.
- * @param run the run that holds the node's lock. Omit it for read-only scripts
+ * @param run the restore run that holds the node's lock. Omit it for read-only scripts
  */
 function dataNodeRunner(
   { env, access }: RestoreCommandContext,
@@ -149,8 +149,8 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
 }
 
 /**
- * Restarts the jobs that a failed undo stopped, provided that no volume is partly swapped.
- * @param hasSwapBegun whether the data may have been replaced, as when only the swap's reply was lost
+ * Restarts the jobs that a failed `--undo` stopped, provided that no volume is partly swapped.
+ * @param hasSwapBegun whether the volumes may already have been renamed, even if the script's reply was lost
  * @returns whether the jobs were restarted, and advice for the operator
  */
 async function recoverFromFailedUndo(
@@ -228,8 +228,8 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   const appJobs = stopped.filter((id) => !DATA_PLANE_JOBS.includes(id));
   const ids = [...DATA_PLANE_JOBS, ...appJobs];
-  // Halt trading unless there is nothing to start. Halt even if the API job is not registered, as after the loss of the
-  // whole cluster, because the next deploy starts the API.
+  // Halt trading unless the API is running and no job is stopped. That includes an unregistered API job, as after the
+  // loss of the whole cluster, because the next deploy would start it.
   const halts = stopped.length > 0 || !facts.some(({ id, state }) => id === JOBS.api && state === "running");
   let halted = false;
   const halt: RunnableProcedureStep = {
@@ -254,7 +254,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
       if (!failed) return { state: "done" };
       if (stopped.length === 0) return { state: "unchanged" };
       // After a failed `--start`, the app may need a deploy to recover. That deploy starts the API, so allow it only if
-      // no trading halt is outstanding.
+      // trading was halted, or did not need to be.
       return halts && !halted
         ? END_STATE_WITH_CONSISTENT_VOLUMES
         : { state: "half-done", deployable: ["data-plane", "app"] };

@@ -8,7 +8,7 @@ import type { RestoreResult, StepRecord } from "../procedure";
 import type { BackupStreamReplay, RestoreMode, RestorePlan } from "../types";
 import type { WalCommit } from "../verify/wal-replay";
 
-/** Allowance for scheduling and image pulls between a backup's due time and its start. */
+/** Time by which a scheduled backup may start late, because of Nomad's scheduling and image pulls. */
 const START_DELAY_ALLOWANCE_SECONDS = 60;
 
 export const FUTURE_RECOVERY_POINT_WARNING =
@@ -60,12 +60,12 @@ export interface RestoreReport {
     readonly bytes: number;
     readonly digest: string;
   }[];
-  /** Number of rows that reference an object. Each reference was checked. */
+  /** Number of database rows that reference an object in the object store. Each reference was checked. */
   readonly references: number;
   readonly problems: readonly string[];
   /** The corruption checks that this restore ran. */
   readonly checked: readonly ("tables" | "indexes" | "page checksums")[];
-  /** With `--accept-damage`: the accepted kinds, and every affected item. */
+  /** The kinds of data corruption that `--accept-damage` allowed, and each defect found. Absent without that option. */
   readonly damage?: { readonly accepted: readonly DamageKind[]; readonly affected: readonly RestoredDataDefect[] };
   readonly warnings: readonly string[];
   readonly error: string | undefined;
@@ -87,7 +87,7 @@ export function buildRestoreReport(
   const recoveryPoint = replay?.to.toISOString() ?? manifest?.postgres.startedAt;
   const age = recoveryPoint === undefined ? undefined : (startedAt.getTime() - Date.parse(recoveryPoint)) / 1_000;
   const inFuture = age !== undefined && -age > env.dataPlane.backup.maxLag.seconds;
-  // A rehearsal must also measure the RPO, so it is "not proven" if the recovery point is dated in the future.
+  // A test restore (`--rehearse`) must measure the RPO, which is impossible if the recovery point is in the future.
   const success = accept ? "damage accepted" : inFuture && request.mode === "rehearse" ? "not proven" : "proven";
   const buckets = manifest?.objects ?? {};
   const inventory = (execution.stream ?? (accept && execution.files))?.inventory;

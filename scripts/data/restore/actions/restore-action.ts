@@ -124,7 +124,7 @@ type PreparedRestore =
   | (PostgresImageMatch & {
       readonly plan: RestorePlan;
       readonly bytes: number;
-      /** If the plan reuses an earlier restore's folder: the damage that was accepted in that restore. */
+      /** The data defects that `--accept-damage` allowed in an earlier restore, if this plan reuses its folder. */
       readonly damage?: readonly RestoredDataDefect[];
     })
   | { readonly problems: readonly { readonly what: string; readonly fix: string }[] };
@@ -209,7 +209,7 @@ function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx
     );
   return {
     at: at === undefined ? undefined : parseTimeOrAge(at, now),
-    // With `--snapshot`, accept a future time: gvfx suggests such a command if a wrong clock dated the recovery point.
+    // With `--snapshot`, accept a future time: a backup taken with a wrong clock can be dated in the future.
     to: toTime === undefined ? undefined : parseRecoveryTime(toTime, snapshot === undefined ? now : END_OF_TIME),
     snapshot,
   };

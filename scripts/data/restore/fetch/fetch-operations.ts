@@ -1,4 +1,4 @@
-/** Copies the images, the base backup and its stream to the target node. */
+/** Copies the images, the base backup and the later WAL and objects to the restore's target node. */
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
 import { settleAll } from "../../../command/settle";
 import { streamBetweenNodes } from "../../../systems/ssh-stream";

@@ -24,7 +24,7 @@ export function fetchedStreamFolder(folder: string): string {
 
 /**
  * Returns shell code that creates a restore's folder. It first removes unfinished restores of the same base backup,
- * whatever their target time and accepted damage.
+ * regardless of their target time and `--accept-damage` value.
  */
 export function buildPrepareFolderCommands(folder: string): string {
   return `folder=${quoted(folder)}

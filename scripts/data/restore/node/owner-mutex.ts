@@ -20,7 +20,7 @@ const RUN_ID_PATTERN = /^[0-9a-f]{12}$/;
 /**
  * Creates a restore run with a random id, and the mutex that locks the node for it. If the node is already locked, the
  * mutex throws an error that names the holder.
- * @param takeOver id of a run that the operator declares dead
+ * @param takeOver id of a crashed restore run whose lock is taken over (`--take-over`)
  */
 export function createRestoreRun(
   { env, access, now, logError }: Pick<RestoreCommandContext, "env" | "access" | "now" | "logError">,
@@ -61,7 +61,7 @@ export function createRestoreRun(
     await on(node, buildReleaseLockScript(run)).catch((error: unknown) =>
       logError(
         `the restore lock on ${node} could not be released (${error instanceof Error ? error.message : String(error)}), ` +
-          `so the next restore will be refused. Fix: run that one with --take-over ${run.id}`,
+          `so the next restore will be refused. Fix: run the next restore with --take-over ${run.id}`,
       ),
     );
   }

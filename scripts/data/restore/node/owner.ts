@@ -12,7 +12,7 @@ export interface RestoreRun {
   readonly id: string;
   /** Path of the lock folder on the node. */
   readonly owner: string;
-  /** Id of the dead run whose lock this run takes over, if any. */
+  /** Id of a crashed restore run whose lock this run takes over (`--take-over`), if any. */
   readonly takenOver: string | undefined;
 }
 
@@ -65,8 +65,8 @@ export function prefixScriptWithLockCheck({ id, owner }: Pick<RestoreRun, "id" |
 
 /**
  * Returns a script that acquires the lock and prints LOCK_ACQUIRED_OUTPUT, or else prints the holder. A takeover first
- * removes the dead run's containers and secrets. It then renames the lock file, so only one of two concurrent takeovers
- * succeeds.
+ * removes the previous holder's containers and secrets. It then renames the lock file, so only one of two concurrent
+ * takeovers succeeds.
  * @param who the operator's host name and the current time
  */
 export function buildAcquireLockScript({ id, owner, takenOver }: RestoreRun, who: string): string {
@@ -97,7 +97,7 @@ function removeRunResourcesCommands(run: string): string {
 rm -rf ${SECRETS_FOLDER_PREFIX}${run}.*`;
 }
 
-/** Returns a script that removes the containers and secrets of only the given runs. */
+/** Returns a script that removes the containers and secrets of only the given restore runs. */
 export function buildRunCleanupScript(runs: readonly string[]): string {
   return wrapRemoteShellScript(runs.map(removeRunResourcesCommands).join("\n"));
 }

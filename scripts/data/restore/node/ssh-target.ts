@@ -20,10 +20,10 @@ export interface SshDependencies {
   /** The Postgres image that matches the backup. @default the one in `images` */
   readonly postgresImage?: string;
   readonly plan: RestorePlan;
-  /** The run that holds the target node's lock. */
+  /** The restore run that holds the target node's lock. */
   readonly run: RestoreRun;
   readonly machine: (node: string) => SshTarget;
-  /** Undefined if the plan fetches nothing, because an already verified restore needs no repository. */
+  /** The backup repository and credentials. Undefined if an earlier restore already fetched and verified the data. */
   readonly sources: RepositoryAndObjectStoreCredentials | undefined;
   /** Nomad job client. Only an in-place restore needs it. */
   readonly jobs: DataJobControl | undefined;
@@ -51,6 +51,9 @@ export function createTargetScriptRunner({
 export function requireRestoreCredentials(
   sources: RepositoryAndObjectStoreCredentials | undefined,
 ): RepositoryAndObjectStoreCredentials {
-  if (!sources) throw new Error("this plan restores nothing from a repository, so none was opened; plan it again");
+  if (!sources)
+    throw new Error(
+      "this step needs a backup repository, but the restore was planned without one; run the restore again",
+    );
   return sources;
 }

@@ -18,7 +18,10 @@ import {
 /** Programs that the restore scripts need on a node, in addition to the basic POSIX utilities. */
 const REQUIRED_PROGRAMS = ["docker", "tar", "sha256sum", "find", "df", "awk", "base64", "findmnt"] as const;
 
-/** File that marks a folder as created by a restore, and holds its state: "unfinished", "proven" or "damaged". */
+/**
+ * File that marks a folder as created by a restore, and holds its state: "unfinished", "proven" (verified) or "damaged"
+ * (verified with `--accept-damage`).
+ */
 export const RESTORE_STATE_FILE = "gvfx-restore";
 /** Infix in the name of a volume's pre-restore data: `<volume>.before-restore-<timestamp>`. */
 export const BEFORE_RESTORE_INFIX = ".before-restore-";
@@ -33,12 +36,13 @@ export const SWAP_TIMESTAMP_FILE = "stamp";
 export const UNDO_MARKER_FILE = ".gvfx-restore-undo";
 
 /**
- * Shell code that prints "begun FOLDER" for each unfinished swap, and "undoing" for an unfinished undo. Requires $root.
+ * Shell code that prints "begun FOLDER" for each restore that was interrupted while replacing the live volumes, and
+ * "undoing" for an interrupted `--undo`. Requires $root.
  */
 export const PRINT_UNFINISHED_SWAPS_SHELL = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
 [ ! -e "$root/${UNDO_MARKER_FILE}" ] || echo undoing`;
 
-/** Returns a quick script that reports only unfinished swaps and undos. */
+/** Returns a script that reports any restore or `--undo` that was interrupted while replacing the live volumes. */
 export function buildUnfinishedSwapsScript(volumesRoot: string): string {
   return wrapRemoteShellScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SHELL}`);
 }

@@ -24,7 +24,7 @@ import {
 /** Disk space margin for the WAL that recovery writes, and for file system overhead. */
 const DISK_SPACE_FACTOR = 1.1;
 
-/** Warning about legacy processes, which a restore can neither detect nor stop. */
+/** Warns that the legacy host's worker or API may still write to Convex. A restore cannot detect or stop them. */
 export const LEGACY_WRITERS_WARNING =
   "a restore does not stop a legacy worker or API that uses this Convex: " +
   "stop it yourself first, and keep it stopped until the orders are reconciled";
@@ -70,7 +70,7 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Resto
   };
 }
 
-/** Returns the state of a restore's folder once it is verified. An existing folder is reused only in this state. */
+/** Returns the state that verification gives this restore's folder. A folder already in that state is reused. */
 const finishedState = ({ point }: RestoreRequest): "proven" | "damaged" => (point.accept ? "damaged" : "proven");
 
 function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts): RestoreStep[] {
@@ -90,8 +90,8 @@ function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts)
 }
 
 /**
- * Returns the steps that swap the restored data in. The app stays stopped, because the restore may have reverted its
- * kill switch.
+ * Returns the steps that replace the live volumes with the restored ones. The app stays stopped, because its trading
+ * kill switch may be off in the restored data.
  */
 function swapSteps(jobs: readonly string[], lostNode: string | undefined): RestoreStep[] {
   const started = jobs.filter((id) => DATA_PLANE_JOBS.includes(id)).reverse();

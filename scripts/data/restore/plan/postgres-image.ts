@@ -33,7 +33,7 @@ export async function matchPostgresImage(
 ): Promise<PostgresImageMatch | { readonly problems: readonly RestoreProblem[] }> {
   const { env, access } = context;
   const pinned = imageReference(env.images.postgres, access.images.postgres);
-  // Skip the check when resuming an interrupted volume swap: the first run passed it, and the swap must be finished.
+  // Skip the image check when resuming a restore that began replacing the volumes: it passed then, and must finish.
   if (begun) return { image: pinned, warnings: [] };
   const major = Number.parseInt(backup.version);
   const needed = `Postgres ${major}${backup.collation ? ` with ${backup.collation}` : ""}`;

@@ -36,8 +36,8 @@ const CONCURRENT_DUMPS = 4;
 export const NO_REPOSITORY_OUTPUT = "no repository";
 
 /**
- * Returns the scripts' preamble. It traps SIGPIPE so that secrets are still removed when the caller disconnects because
- * another node answered first.
+ * Returns the first lines of the scripts that list backups. They trap SIGPIPE so that secrets are still removed when
+ * the caller disconnects because another node answered first.
  */
 const scriptPreamble = (volumesRoot: string): string => `trap 'exit 141' PIPE
 volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
@@ -73,8 +73,8 @@ awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); pr
 }
 
 /**
- * Returns a script that prints "point ID" and the manifest for each backup, or "none ID". It caches the manifests if
- * the disk is writable.
+ * Returns a script that prints each backup's manifest after a line "point ID", or "none ID" if it has none. It caches
+ * the manifests if the disk is writable.
  */
 export function buildPrintManifestsScript(
   repository: ResticRepository,
@@ -117,7 +117,7 @@ const snapshotsSchema = z
       hostname: z.string(),
       tags: z.array(z.string()).nullish(),
       original: z.string().optional(),
-      /** Present since restic 0.17. */
+      /** restic reports a snapshot's summary only since version 0.17. */
       summary: z.object({ total_bytes_processed: z.number().optional() }).nullish(),
     }),
   )

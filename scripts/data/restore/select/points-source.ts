@@ -68,8 +68,8 @@ export async function findBackups(
   const { found, failures } = await listBackupsOnNodes(context, candidates, from === "s3", inspected === undefined);
   const isConnectionFailure = ({ error }: NodeFailure): boolean =>
     error instanceof SshFailure && ["unreachable", "interrupted"].includes(error.reason);
-  // A repository on the data node may be obsolete and use an old key, so its error can be ignored. The backup node's
-  // error cannot.
+  // Failing to read the backup node's repository is fatal. Failing to read the data node's is not, because that
+  // repository may be obsolete and use an old key.
   const fatal = failures.find(
     (failure) =>
       (found.length === 0 && from !== "local") ||

@@ -13,8 +13,8 @@ import {
 import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../types";
 
 /**
- * Maximum age at which a node's newest recovery point counts as current. A live backup stream advances every second, so
- * such a node is still receiving backups, and no other node has newer ones.
+ * Maximum age at which a node's newest recovery point counts as current. A node within this limit is still receiving
+ * WAL, so no other node has newer backups.
  */
 export const MAX_LIVE_STREAM_LAG = Duration.seconds(10);
 
@@ -34,9 +34,10 @@ const replayPoint = ({ base, state }: WalReplaySpan, to: Date): RestorePoint => 
 });
 
 /**
- * Returns the best combination of base backup and stream source for recovering to `time`. Prefers, in order: the newest
- * stream, what was stored after a clock step, the least WAL to replay, a snapshot over the live folder (which a backup
- * run may trim), and the least data to fetch. Of the sources that end at `time`, the newest has the most WAL beyond it.
+ * Chooses the base backup and the source of WAL for recovering to `time`. Prefers, in order: the newest WAL stream,
+ * backups made after the clock was set back, the least WAL to replay, a restic snapshot over the node's receiving
+ * folder (which a backup run may trim), and the least data to fetch. That folder is not ranked lower if it ends exactly
+ * at `time`, because it may hold the most WAL beyond that time.
  */
 function findSpan(spans: readonly WalReplaySpan[], time: Date): WalReplaySpan | undefined {
   const isLive = ({ state, until }: WalReplaySpan): number => Number(state.source.kind === "live" && until > time);
@@ -64,7 +65,7 @@ export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): Resto
     ({ state, until }) =>
       state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_LIVE_STREAM_LAG.milliseconds,
   );
-  // A snapshot from before the clock stepped back is not the newest, even if it has the latest time.
+  // A backup made before the data node's clock was set back is older than those made afterwards, whatever its time.
   const isSuperseded = (part?: { readonly stream: string; readonly step?: BackwardClockStep }): boolean =>
     !at && all.some(({ stream, state }) => stream === part?.stream && compareClockSteps(state.step, part.step) > 0);
   // A stream that is still being received has the newest recovery point, whatever the times of the snapshots.
@@ -153,7 +154,7 @@ export function requireLastRecoveryPointOfStream(
   throw new ProblemError(
     "not-last-mark",
     {},
-    `unmarked-wal replays all WAL after a stream's last mark, but this point ${replay ? "is before that mark" : "has no stream"}. Nothing was changed.\n` +
+    `--accept-damage unmarked-wal replays the WAL past a backup stream's last recovery point, but the chosen restore point ${replay ? "is earlier" : "has no WAL stream"}. Nothing was changed.\n` +
       "Fix: leave out unmarked-wal, or the options that choose a point; for an earlier stream, give --at a time just after its range",
   );
 }

@@ -6,8 +6,8 @@ export interface BaseBackup extends RestorePoint {
   /** If this restic snapshot was copied from another repository, its id in that repository. */
   readonly original?: string;
   /**
-   * The stream that continues this backup; `from` is the earliest time recoverable with it. Absent if the backup
-   * restores only one point in time.
+   * The WAL stream that can be replayed on top of this base backup; `from` is the earliest recoverable time. Absent if
+   * the backup restores only one point in time.
    */
   readonly link?: {
     readonly stream: string;
@@ -26,7 +26,7 @@ export type BackupStreamSource = Omit<BackupStreamReplay, "to"> & { readonly ste
 export interface BackupCatalog {
   /** Base backups, newest first. */
   readonly bases: readonly BaseBackup[];
-  /** The stream folders on the nodes, and then the streams' restic snapshots, newest first. */
+  /** Sources of streamed WAL and objects: the receiving folders on the nodes, then restic snapshots, newest first. */
   readonly streams: readonly BackupStreamSource[];
   /** When the backups were listed, by the node's clock. */
   readonly at?: Date;
@@ -39,16 +39,16 @@ export interface RecoverableRange {
   readonly until: Date;
 }
 
-/** The time range recoverable from one base backup plus one snapshot or live folder of its stream. */
+/** The time range recoverable from one base backup plus the later WAL in one restic snapshot or node folder. */
 export interface WalReplaySpan extends RecoverableRange {
   readonly base: BaseBackup;
   readonly state: BackupStreamSource;
 }
 
 /**
- * Lists the recoverable time spans. Each stream source (a snapshot or a live folder) yields one span for the base
- * backup at which it starts, and one for each later base backup that it covers. It yields none if its starting base
- * backup is missing.
+ * Lists the recoverable time spans. Each source of WAL (a restic snapshot or a node's folder) yields one span for the
+ * base backup at which it starts, and one for each later base backup that it covers. It yields none if its starting
+ * base backup is missing.
  */
 export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpan[] {
   const linked = bases.flatMap((base) => (base.link ? [{ base, ...base.link }] : []));
@@ -60,8 +60,8 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
     return ofStream.flatMap((link) => {
       if (!own || (compareClockSteps(link.step, own.step) || +link.from - +own.from) < 0) return [];
       const order = compareClockSteps(link.step, step);
-      // A base backup taken before the clock was set back can recover any time after that, even if its own time is
-      // later.
+      // If the clock was set back after this base backup, the span starts at the time it was set back to, when that is
+      // earlier than the backup's own time.
       const from = step && order < 0 && step.time < link.from ? step.time : link.from;
       if (order > 0 || from > until) return [];
       return [{ stream, from, until, base: link.base, state: { ...state, ...(cluster && { cluster }) } }];
@@ -81,8 +81,8 @@ function newestSnapshot(streams: readonly BackupStreamSource[], of: string): str
 }
 
 /**
- * Merges overlapping spans into ranges, newest first. Different streams are never merged, because a restore between
- * them starts a new history.
+ * Merges overlapping spans into ranges, newest first. Spans of different WAL streams are never merged, because their
+ * data may have diverged, as after a restore.
  */
 export function recoverableRanges(catalog: BackupCatalog): RecoverableRange[] {
   const ranges: RecoverableRange[] = [];

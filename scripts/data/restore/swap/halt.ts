@@ -1,6 +1,6 @@
 /**
- * Halts trading around a restore, which reverts the kill switch and the orders to the recovery point: in Consul before
- * the volumes are swapped, and in the restored database before the API starts.
+ * Halts trading during a restore, because restored data has an outdated kill switch and outdated orders. The halt is
+ * stored in Consul before the volumes are replaced, and in the restored database before the API starts.
  */
 import { Duration } from "../../../../contracts/units";
 import { RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
@@ -14,7 +14,7 @@ import { judgeGatewayHalt, type TradingHaltState } from "../../../trading/state"
 
 const HALT_REASON = "restored from a backup; reconcile with the exchange";
 
-/** Returns the lines that end the output of `--start`. */
+/** Returns the notice, printed last by `gvfx data restore --start`, that trading is halted and how to resume it. */
 export const describeRestoreHalt = (gvfx: string): string[] => [
   "Trading is halted, because the restored data may lack orders that the exchange has.",
   `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${gvfx} trading resume`,
@@ -40,8 +40,8 @@ export function recordRestoreHalt(
 }
 
 /**
- * Halts trading without waiting for orders. No API is running, so a "placed" trade in the restored data is not in
- * flight.
+ * Halts trading after a restore. Does not wait for in-flight orders: no API is running, so none is being sent, even if
+ * the restored data has trades with the status "placed".
  */
 export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingHaltState> {
   const access = {
@@ -62,7 +62,7 @@ export function requireTradingHalted(state: TradingHaltState, withoutGateways: b
   if (open)
     throw new UserError(
       `the kill switch could not be set in the restored database (${open.error ?? "it is still off"}). ` +
-        `The API was not started, because it could trade before you have reconciled.\nFix: ${gvfx} why gvfx-postgres, then repeat this command`,
+        `The API was not started, because it could trade before you have reconciled its orders with the exchange.\nFix: ${gvfx} why gvfx-postgres, then repeat this command`,
     );
   if (withoutGateways || judgeGatewayHalt(state) === "halted") return;
   const reasons = [state.consul, ...state.gateways].flatMap(({ error }) => error ?? []);

@@ -257,8 +257,8 @@ function hasEnded({ ClientStatus, DesiredStatus }: AllocationListEntry): boolean
 }
 
 /**
- * Returns whether only a backup's "report" and "clean" tasks are left, which read no data. "report" may retry its alert
- * for minutes.
+ * Returns whether all tasks of a backup allocation have ended except "report" and "clean". These two read no data, so a
+ * restore need not wait for them ("report" may retry its alert for minutes).
  */
 function isOnlyReporting({ TaskStates }: AllocationListEntry): boolean {
   const others = Object.entries(TaskStates ?? {}).filter(([task]) => task !== "report" && task !== "clean");

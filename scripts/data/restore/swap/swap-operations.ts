@@ -21,7 +21,7 @@ export function createSwapOperations(
   const runUninterruptible = (text: string): Promise<string[]> =>
     createTargetScriptRunner(dependencies)(text, { signal: undefined });
   /**
-   * Checks that this run still holds the node's lock, which Nomad does not enforce.
+   * Checks that this run still holds the restore lock on the node. Nomad requests do not check that lock.
    * @throws SshFailure after a takeover
    */
   const requireLock = (): Promise<unknown> => runUninterruptible(wrapRemoteShellScript(":"));

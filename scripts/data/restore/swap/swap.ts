@@ -34,7 +34,7 @@ chmod 0700 "$volume/pgdata"`);
 
 /**
  * Returns a script that marks a restore's folder as verified, and removes the files that only the verification needed.
- * @param restored identifies the backup. It is saved next to the backup's manifest, as the folder's record
+ * @param restored identifies the backup. It is saved in the folder, next to the backup's manifest
  */
 export function buildMarkVerifiedScript(
   folder: string,
@@ -89,9 +89,9 @@ export function buildSwapVolumesScript(volumesRoot: string, folder: string, stam
 }
 
 /**
- * Returns read-only shell code that selects what an undo reverts: an interrupted swap, an interrupted undo, or else the
- * newest in-place restore. That restore must have kept every volume, because volumes from different times would be
- * inconsistent.
+ * Returns read-only shell code that selects what `--undo` reverts: an interrupted volume swap, an interrupted undo, or
+ * else the newest in-place restore. The old data of every volume must still exist, because volumes from different times
+ * would be inconsistent.
  */
 function selectUndoCommands(volumesRoot: string): string {
   return loadShellScript("scripts/data/restore/swap/select-undo.sh", {

@@ -1,4 +1,4 @@
-/** The kinds of damage that `--accept-damage` lets a restore accept. */
+/** The kinds of missing or corrupt backup data that a restore tolerates with `--accept-damage`. */
 import { ProblemError } from "../../../../contracts/problem";
 
 export const DAMAGE_KINDS = ["missing-objects", "unmarked-wal", "corrupt-pages"] as const;
@@ -27,7 +27,7 @@ export function parseDamageKinds(values: readonly string[]): DamageKind[] {
   return DAMAGE_KINDS.filter((kind) => names.includes(kind));
 }
 
-/** Returns the option that accepts the given kinds, and any that were accepted before. */
+/** Formats an `--accept-damage` option that lists the kinds in both `kinds` and `before`. */
 export function formatAcceptDamageOption(kinds: readonly DamageKind[], before: readonly DamageKind[] = []): string {
   return `--accept-damage ${parseDamageKinds([...before, ...kinds]).join(",")}`;
 }

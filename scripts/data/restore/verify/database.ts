@@ -64,7 +64,7 @@ const psqlCommand = (sql: string, database: string, container: string, onError =
 ${sql}GVFX_END_OF_SQL`;
 
 /**
- * Returns shell code that runs the fingerprint queries in every database of a running server.
+ * Returns shell code that prints the row count and hash of each table in every database of a running server.
  * @param container the container's name, or a shell variable that holds it
  * @param onError shell function that receives the message of a failed query of the tables
  */
@@ -85,8 +85,9 @@ done`
 const POSTGRES_START_FAILURE_PREFIX = "refused ";
 
 /**
- * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
- * cleanly. If Postgres rejects the files, the script prints a POSTGRES_START_FAILURE_PREFIX line and still exits with 0.
+ * Returns a script that starts Postgres on a restored volume without a network, prints its tables' row counts and
+ * hashes, and stops it cleanly. If Postgres rejects the files, the script prints a POSTGRES_START_FAILURE_PREFIX line
+ * and still exits with 0.
  * @param volume folder of the restored volume. Recovery modifies its pgdata
  * @param end recovery target, which Postgres must reach in order to start.
  * @default the end of the base backup's WAL
@@ -135,7 +136,7 @@ export function parseDatabaseVerification(lines: readonly string[]): DatabaseVer
   return { ...fingerprint, corruption, unreadable, checksums: !notes.includes(NO_CHECKSUMS_NOTE) };
 }
 
-/** Returns a script that prints the fingerprint of the live Postgres on a volume, for comparison with a restore. */
+/** Returns a script that prints each table's row count and hash in the live Postgres, to compare with a restore. */
 export function buildLiveFingerprintScript(volume: string, convexDatabase: string): string {
   return wrapRemoteShellScript(
     `${buildPostgresContainerLookupScript(volume)}

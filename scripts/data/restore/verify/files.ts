@@ -92,7 +92,7 @@ export function parseManifestHashAlgorithm(text: string): HashAlgorithm {
   const found = HASH_ALGORITHMS.find((algorithm) => named.length === 1 && named[0] === algorithm);
   if (!found)
     throw new Error(
-      `the files of Postgres carry checksums of ${named.join(", ") || "no kind"}, which are too weak; ` +
+      `the Postgres backup has an unsupported checksum algorithm (${named.join(", ") || "none"}), so it cannot be verified; ` +
         `backups are made with --manifest-checksums=SHA256: choose a restore point of the platform's own job`,
     );
   return found;

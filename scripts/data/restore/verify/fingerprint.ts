@@ -1,4 +1,4 @@
-/** Parses the output of the fingerprint SQL, and compares it with the backup's manifest. */
+/** Parses a database's fingerprint (row counts and hashes), and compares it with the backup's manifest. */
 import { z } from "zod";
 import { ProblemError } from "../../../../contracts/problem";
 import type { BackupManifest } from "../../../../contracts/backup";

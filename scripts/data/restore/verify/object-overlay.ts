@@ -23,7 +23,7 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
  * Selects the newest version of each object at or before `to`, or of any time without `to`.
  * @param lines output of buildListObjectVersionsScript
  * @param found the hashed files in the same folder
- * @returns the versions that exist, with their actual size and hash, and which are missing or damaged
+ * @returns the versions found on disk, with their actual size and hash, and a problem for each missing or corrupt one
  */
 export function selectObjectVersions(
   lines: readonly string[],
@@ -85,7 +85,7 @@ export function applyVersionsToInventory(
   return [...new Map([...base, ...lines].map((line) => [objectPath(line), line])).values()];
 }
 
-/** Returns the inventory's objects that exist, with their actual size and hash. */
+/** Returns the entries of the backup's object list that exist on disk, with their actual size and hash. */
 export function selectExistingObjects(inventory: readonly InventoryLine[], found: FolderFileHashes): InventoryLine[] {
   const files = new Map(found.files.map((file) => [file.path, file]));
   return inventory.flatMap((line) => {

@@ -1,6 +1,6 @@
 /**
- * The record stored in a verified restore's folder: which backup it holds, and that backup's manifest. It allows the
- * folder to be swapped in even if the source repository is lost.
+ * The metadata (record) saved in a verified restore's folder: which backup it holds, and that backup's manifest. With
+ * it, the folder can replace the live data even if the backup repository is lost.
  */
 import { quoted } from "../../../../contracts/shell";
 import { z } from "zod";
@@ -14,7 +14,7 @@ import {
   type UnreachableNode,
 } from "../types";
 
-/** Subfolder of a verified restore that holds the record and the backup's files other than the volumes. */
+/** Subfolder of a verified restore for everything but the volumes: the backup's id, manifest and other files. */
 export const RESTORE_RECORD_FOLDER = "backup";
 const POINT_FILE = "point.json";
 
@@ -63,8 +63,8 @@ export function buildWriteRestoreRecordCommand(
 }
 
 /**
- * Shell code that prints "record FOLDER POINT MANIFEST" for $folder, with both files in base64. Prints nothing if
- * either is missing.
+ * Shell code that prints "record FOLDER POINT MANIFEST" for $folder. POINT and MANIFEST are the saved restore point and
+ * backup manifest, in base64. Prints nothing if either is missing.
  */
 export const PRINT_RESTORE_RECORD_SHELL =
   `if [ -f "$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}" ] && [ -f ` +
@@ -100,10 +100,10 @@ export function listVerifiedRestoreRecords(
 }
 
 /**
- * Finds the record of the requested backup.
+ * Finds the saved metadata of an already verified restore of the requested backup.
  * @param snapshot the backup's id, or at least its first eight digits
  * @param time the target time; undefined means the base backup alone
- * @returns undefined if the repository must be read instead, as it must to find the newest backup
+ * @returns undefined if there is none, or the newest backup is requested. The caller then reads the repository
  */
 export function findRestoreRecord(
   records: readonly RestorePointWithSource[],

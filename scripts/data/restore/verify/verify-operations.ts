@@ -95,7 +95,7 @@ export function createVerifyOperations(
       const scanned = await runOnTarget(buildScanWalScript(postgresImage, { stream, pgdata }, postgres, mark, to));
       const end = parseReplayEnd(scanned, postgres, mark, to);
       const replayAll = accept?.includes("unmarked-wal");
-      // If the clock was set back, ignore the target time: a restored row may reference an object with a later time.
+      // If the clock was set back, ignore the target time: restored rows may reference objects that are dated after it.
       const { versions, problems } = selectObjectVersions(
         descriptions,
         files,
@@ -132,7 +132,8 @@ export function createVerifyOperations(
           from: extracted(BACKUP_PATHS.objects),
           volume: objectVolume,
           readBack,
-          // Include the buckets whose objects expire: Convex needs them, and earlier releases backed up their objects.
+          // Load all of Convex's buckets, even those for temporary objects: Convex needs them to exist, and older
+          // backups contain their objects.
           buckets: Object.values(CONVEX_BUCKETS),
           ...objectstore,
         }),

@@ -32,7 +32,7 @@ export interface WalReplayEnd {
    * The last commit to replay. Undefined if nothing was committed between the base backup's start and the target time.
    */
   readonly lastCommit: WalCommit | undefined;
-  /** Whether the clock stepped back before the target, so that earlier commits and objects may carry later times. */
+  /** Whether the data node's clock was set back before the target time, so that timestamps may be out of order. */
   readonly clockStepped?: boolean;
 }
 
@@ -45,7 +45,7 @@ export interface CommitsAfterLastRecoveryPoint {
 }
 
 /**
- * Parses the fetched stream's mark (its latest time and LSN), and checks that the stream matches the base backup.
+ * Parses the latest time and LSN of the fetched WAL stream, and checks that the stream continues the base backup.
  * @throws VerificationFailed if it is not the chosen stream, or ends before the target
  */
 export function parseBackupStreamPosition(
@@ -67,7 +67,7 @@ export function parseBackupStreamPosition(
   return mark;
 }
 
-/** Largest difference by which concurrent commits' times are out of order in the WAL. More indicates a clock step. */
+/** Tolerance for out-of-order commit times in the WAL. A larger jump backward means that the clock was set back. */
 const COMMIT_DISORDER_MS = 2_000;
 
 /** Returns shell code that runs find-commits.awk on the WAL in $wal. @param range options of pg_waldump */
@@ -89,8 +89,8 @@ function findStepLsn(base: PostgresBackupInfo, mark: StreamMark, to: Date): stri
 }
 
 /**
- * Returns a script that moves the stream's segments into pg_wal, and scans them from the base backup's checkpoint up to
- * the stream's mark. pg_waldump checks each record's CRC and its link to the previous one.
+ * Returns a script that moves the streamed WAL segments into pg_wal, and scans them from the base backup's checkpoint
+ * up to the last recorded recovery point. pg_waldump checks each record's CRC and its link to the previous one.
  */
 export function buildScanWalScript(
   image: string,
@@ -145,7 +145,7 @@ export function computeReplayEndForCommit(lastCommit: WalCommit | undefined, bas
   return { lsn: afterBase ? lastCommit.lsn : undefined, lastCommit };
 }
 
-/** Returns a script that scans all readable WAL from a replay's end. It must run after buildScanWalScript. */
+/** Returns a script that scans the WAL past the point where recovery would stop. Run buildScanWalScript first. */
 export function buildScanUnmarkedWalScript(
   image: string,
   pgdata: string,
@@ -158,7 +158,7 @@ export function buildScanUnmarkedWalScript(
   );
 }
 
-/** Parses the output of buildScanUnmarkedWalScript. Returns undefined if no commit follows the replay's end. */
+/** Parses the output of buildScanUnmarkedWalScript. Returns undefined if the scanned WAL has no further commit. */
 export function parseUnmarkedWal(
   lines: readonly string[],
   end: WalReplayEnd,
