@@ -1,4 +1,4 @@
-/** The commands that operate the platform. registry.ts adds those of the lab, the drills and the migration. */
+/** The core gvfx commands, which operate the platform. registry.ts adds the lab, drill and migration commands. */
 import { Command } from "commander";
 import type { EnvironmentParser } from "../environments/parse";
 import type { Environment } from "../environments/schema";
@@ -30,7 +30,7 @@ import { parseEnvironmentForTrading } from "./trading/emergency/environment";
 
 export type EnvironmentLoader = (parse?: EnvironmentParser) => Environment;
 
-/** Commands outside the core, by their place in the help. */
+/** Additional gvfx commands, grouped by the section of `--help` in which they appear. */
 export interface OptionalCommands {
   readonly data?: readonly Command[];
   readonly migration?: readonly Command[];

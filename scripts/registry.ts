@@ -1,4 +1,4 @@
-/** All gvfx commands: the core's, and those of the lab, the drills, the generators and the migration. */
+/** Assembles the complete gvfx CLI from the core, lab, drill, generator and migration commands. */
 import type { Command } from "commander";
 import { docsCommand, generateDocsPages, type DocsPageGenerator } from "./build/docs/command";
 import { renderCommand } from "./build/render";

@@ -154,8 +154,8 @@ export async function deployLab(
   ];
   const platform: ProcedureStepSequence = [
     { parallel: [machines, [firstImages]] },
-    // Transfer all images before any job is registered. On two cores, a transfer can cost Nomad its leader, and a job
-    // its healthy deadline.
+    // Transfer all images before any job is registered. On two cores, the load of a transfer can make Nomad lose its
+    // leader, or make a job miss its `healthy_deadline`.
     allImages,
     synth,
     ...dataPlane,

@@ -1,8 +1,7 @@
 /**
- * The last step of `gvfx lab up`: hands the worker to Nomad in a new lab. The owner key starts as "legacy", as before a
- * cutover, which keeps Nomad's worker on standby. The handover happens only once per lab, so a later `up` does not
- * override an operator or a rollback. A key that was never changed is recognized by its ModifyIndex, which equals its
- * CreateIndex.
+ * The last step of `gvfx lab up`: hands the worker to Nomad in a new lab. Consul's worker-owner key starts as "legacy",
+ * which keeps Nomad's worker on standby. The handover happens only once per lab, so a later `up` does not override an
+ * operator or a rollback. A key that was never changed is recognized by its ModifyIndex, which equals its CreateIndex.
  */
 import { ProblemError } from "../../contracts/problem";
 import type { Duration } from "../../contracts/units";

@@ -1,6 +1,6 @@
 /**
- * Lets the undo of a data move announce planned worker downtime through the claim (a lock in Consul) of the rollback
- * that runs it.
+ * Lets a data move's undo, when it runs inside a cutover rollback, declare planned worker downtime on the rollback's
+ * lock (claim) in Consul, so that the guardian does not page.
  */
 import type { HeldClaim } from "../procedure/claims";
 

@@ -1,12 +1,12 @@
-/** Decides from a claim's renewals whether its process may still change anything. */
+/** Stops a command from making further changes once its lock in Consul (its claim) may have been taken over. */
 import { setMaxListeners } from "node:events";
 import { ClaimRevokedError, type WriteGuard } from "../command/write-guard";
 
-/** How long a command retries Consul after this computer wakes from sleep, before it gives up its claim. */
+/** How long a command retries Consul after this computer wakes from sleep, before it gives up its lock (claim). */
 const RECONNECT_MS = 60_000;
 const RETRY_MS = 2_000;
 
-/** The write guard of a held claim. Uses the wall clock, because the monotonic one may stop during sleep. */
+/** Blocks writes once the claim (a lock in Consul) is revoked. Uses the wall clock, which also advances in sleep. */
 export class ClaimGuard implements WriteGuard {
   private readonly controller = new AbortController();
   readonly revoked: AbortSignal = this.controller.signal;
@@ -16,7 +16,7 @@ export class ClaimGuard implements WriteGuard {
   private lapses = 0;
 
   /**
-   * @param renew renews the claim, and reports the result to this guard
+   * @param renew renews the claim (the command's lock in Consul), and reports the result to this guard
    * @param timeoutMs time without a renewal after which another process may override the claim
    */
   constructor(
@@ -46,15 +46,15 @@ export class ClaimGuard implements WriteGuard {
   revoke(reason: string): void {
     this.controller.abort(
       new ClaimRevokedError(
-        `${reason}\nIt stopped without cleanup or rollback, which could undo newer work.\n` +
+        `${reason}\nThe command stopped without cleaning up or rolling back, because that could undo newer work.\n` +
           "Fix: see what is unfinished, and how to resume it: gvfx status",
       ),
     );
   }
 
   /**
-   * Throws if the claim is revoked. Passes while Consul is down, because the command may be repairing it, unless this
-   * process has been suspended since the last renewal.
+   * Throws if the claim (the command's lock in Consul) is revoked. An unreachable Consul is tolerated, because the
+   * command may be repairing it, unless this process has been suspended since it last renewed the claim.
    */
   async check(): Promise<void> {
     this.tick();

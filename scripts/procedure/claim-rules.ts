@@ -3,14 +3,14 @@
 interface ClaimRule {
   readonly label: string;
   /**
-   * Command that resumes half-done work; `revert` is the command that undoes the work. A claim without `resume` ends
-   * when its process exits.
+   * The command that resumes interrupted work (`revert` undoes it instead). Without one, the claim (a lock in Consul)
+   * ends when its process exits.
    */
   readonly resume?: string;
   readonly revert?: string;
   /**
-   * Kinds of claims that may coexist with this one. Those in `allowsSuspended` may coexist only while they are
-   * suspended.
+   * Kinds of claims (locks in Consul) that may be held at the same time as this one. Those in `allowsSuspended` are
+   * allowed only while their work is unfinished and no process is running it.
    */
   readonly allows?: readonly ClaimKind[];
   readonly allowsSuspended?: readonly ClaimKind[];
@@ -56,8 +56,8 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
     allowsSuspended: ["data-move", "restore", "cutover", "roll-back"],
   },
   drill: { label: "a drill" },
-  // Creating a recovery kit changes nothing, but needs a claim so that the Terraform states and the secrets that it
-  // reads are consistent with each other.
+  // Creating a recovery kit changes nothing, but needs a lock (claim) so that the Terraform states and the secrets that
+  // it reads are consistent with each other.
   kit: {
     label: "the creation of a recovery kit",
     allows: ["backfill"],

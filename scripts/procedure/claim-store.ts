@@ -1,4 +1,4 @@
-/** Stores the claims as a JSON array in a single Consul key. */
+/** Stores the claims (cluster-wide locks of commands) as a JSON array in a single Consul key. */
 import { z } from "zod";
 import { parseJson } from "../command/json";
 import type { ConsulCluster } from "../systems/consul/cluster";
@@ -14,15 +14,15 @@ const claimSchema = z.object({
   since: z.string(),
   /** Random id of the process that holds the claim. */
   run: z.string(),
-  /** Heartbeat counter, which changes every few seconds while the process runs. Null while the claim is suspended. */
+  /** Heartbeat counter, which changes every few seconds while the lock's holder runs. Null once it has stopped. */
   beat: z.number().nullable(),
   /**
-   * Planned downtime. While `beat` keeps changing, the guardian neither pages nor restarts jobs before the ISO time
+   * Planned downtime. While the heartbeat continues, the guardian neither pages nor restarts jobs before the ISO time
    * `until`.
    */
   downtime: z.object({ step: z.string(), until: z.string() }).optional(),
   /**
-   * Stacks that may be deployed while this restore is suspended. Set only if the restore left the data volumes
+   * Stacks that may be deployed while this restore is interrupted. Set only if the restore left the data volumes
    * consistent.
    */
   deployable: z.array(z.string()).readonly().optional(),
@@ -37,7 +37,7 @@ export interface ClaimStore {
 const MAX_WRITE_FAILURES = 2;
 
 /**
- * Applies `change` to the stored claims with check-and-set, and retries on conflicts.
+ * Applies `change` to the stored claims (locks) with check-and-set, and retries on conflicts.
  * @returns false if `change` declined by returning undefined
  */
 export async function updateClaims(
@@ -62,7 +62,7 @@ export async function updateClaims(
 }
 
 /**
- * Parses the value of the claims key.
+ * Parses the value of the Consul key that holds the claims (the commands' locks).
  * @throws Error if this version does not know the value's format
  */
 export function parseClaims(value: string | undefined): readonly ProcedureClaim[] {

@@ -54,8 +54,8 @@ export class ProcedureClaimClient {
   }
 
   /**
-   * Returns every claim with its state, without changing any. Waits up to 13 s for a heartbeat, so it does not depend
-   * on other machines' clocks.
+   * Returns every claim (lock) with its state, without changing any. Detects a running holder by waiting up to 13 s for
+   * its heartbeat, because timestamps from other machines' clocks are unreliable.
    */
   async inspect(): Promise<readonly ProcedureClaimStatus[]> {
     const { gvfx } = this.options;
@@ -79,7 +79,7 @@ export class ProcedureClaimClient {
   }
 
   /**
-   * Acquires a claim.
+   * Acquires a claim (a cluster-wide lock in Consul).
    * @param id identifies resumable work: a command with the same id takes over its claim
    * @param locked whether the caller holds a lock that proves that no other process runs this work.
    * @default true
@@ -137,7 +137,7 @@ export class ProcedureClaimClient {
         const running = isRunning(claim);
         if (running && resumable)
           throw new UserError(
-            `${formatClaim(claim)} is running, and ${CLAIM_RULES[kind].label} would disturb it.\nFix: wait for it; or interrupt it, repeat this command, and resume it`,
+            `${formatClaim(claim)} is running, and ${CLAIM_RULES[kind].label} would conflict with it.\nFix: wait for it; or interrupt it, repeat this command, and resume it`,
           );
         if (running) throw this.refusal(claim);
         if (running === undefined) undecided.push(claim);
@@ -165,7 +165,7 @@ export class ProcedureClaimClient {
     }
   }
 
-  /** Removes a claim whose work was completed by other means than the process that held the claim. */
+  /** Removes a claim (lock) on behalf of its former holder, once the work has been completed in another way. */
   async end(id: string): Promise<void> {
     await updateClaims(this.options, (claims) => claims.filter((claim) => claim.id !== id));
   }
@@ -193,14 +193,14 @@ export class ProcedureClaimClient {
   }
 }
 
-/** Suspends a resumable claim, and removes any other. If its process is only asleep, it stops when it wakes. */
+/** Revokes an unresponsive process's claim (lock): suspends it if its work is resumable, otherwise removes it. */
 function revoke(claim: ProcedureClaim): ProcedureClaim[] {
   return CLAIM_RULES[claim.kind].resume ? [{ ...claim, beat: null, downtime: undefined }] : [];
 }
 
 /**
- * Returns whether a restore's claim blocks deploying `stacks`. During a restore, data-plane and app would start jobs on
- * half-restored volumes, or resume trading on unreconciled data.
+ * Returns whether a restore's claim (lock) blocks deploying `stacks`. During a restore, the data-plane and app stacks
+ * would start jobs on half-restored volumes, or resume trading on unreconciled data.
  */
 export function blocksDeploy({ kind, deployable = [] }: ProcedureClaim, stacks: readonly string[]): boolean {
   return (

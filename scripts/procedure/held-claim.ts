@@ -1,4 +1,4 @@
-/** Renews and ends a claim that this process has taken. */
+/** Renews and releases a claim (a cluster-wide lock in Consul) that this process has taken. */
 import { Duration } from "../../contracts/units";
 import { updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
 import { UserError } from "../command/errors";
@@ -13,19 +13,19 @@ const EXPIRED =
   `this command lost its claim, because Consul did not renew it for ${CLAIM_HEARTBEAT_TIMEOUT}\n` +
   "It stopped, because another command could start meanwhile.\nFix: check Consul with gvfx status, then run this command again";
 
-/** A claim that this process holds. */
+/** A claim (a cluster-wide lock in Consul) that this process holds. */
 export interface HeldClaim {
   /**
    * Aborted when the claim is lost: it was removed, or another client could have taken it while Consul was unreachable.
-   * The reason is an error for the operator.
+   * The abort reason is an Error to show to the operator.
    */
   readonly lost: AbortSignal;
   readonly guard?: WriteGuard;
   /** Removes the claim, because the work is complete or never began. */
   release(): Promise<void>;
   /**
-   * Gives up the claim after changing nothing. A claim that this process took over is restored as suspended; a new
-   * claim is removed.
+   * Releases the lock after a run that changed nothing. A lock taken over from an earlier, unfinished run is instead
+   * returned to its suspended state.
    */
   abandon(): Promise<void>;
   /** Stops the heartbeat but keeps the claim, because the process is exiting with the work half done. */
@@ -105,7 +105,7 @@ export function holdClaim(
     },
     suspend: async (options) => {
       await stop();
-      // Ignore a failed write: other clients treat the claim as suspended after three missed heartbeats anyway.
+      // Ignore a failed write: other clients treat the lock's holder as stopped after three missed heartbeats anyway.
       await updateClaims(store, patchOwn({ beat: null, downtime: undefined, ...options })).catch(() => undefined);
     },
     beginDowntime: (step, atMost) => {

@@ -30,11 +30,11 @@ export async function createListReporter(steps: ProcedureStepSequence): Promise<
     rendererOptions: { collapseSubtasks: false },
     registerSignalListeners: false,
   });
-  // Ignore the list's rejection, because the runner throws the step's error itself.
+  // Ignore the listr2 task list's rejection, because the runner throws the step's error itself.
   const drawn = list.run().catch(() => undefined);
   return {
     start(step) {
-      // Take the step's first row that has not started, because a step may be listed several times.
+      // Take the first list row for this step that has not started, because a step may be listed several times.
       const index = waiting.findIndex((row) => row.step === step);
       return index < 0 ? undefined : waiting.splice(index, 1)[0];
     },

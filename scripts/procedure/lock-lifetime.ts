@@ -1,4 +1,4 @@
-/** Acquires a procedure's mutex and claim, and releases them when the procedure ends. */
+/** Acquires a procedure's mutex and its claim (a lock in Consul), and releases them when the procedure ends. */
 import { setMaxListeners } from "node:events";
 import type { Claim, HeldClaim } from "./claims";
 import { CommandInterrupted, UserError } from "../command/errors";
@@ -10,9 +10,9 @@ export interface HeldMutex {
   release(): void | Promise<void>;
 }
 
-/** The state in which a run leaves the system. It determines what happens to the claim. */
+/** The state in which a run leaves the system. It determines whether the Consul lock (claim) is released. */
 export type ProcedureEndState =
-  /** Nothing is half done, by this run or an earlier one. The claim is released. */
+  /** Neither this run nor an earlier one left work unfinished. The Consul lock (claim) is released. */
   | { readonly state: "done" }
   /** The procedure changed nothing. A claim that it took over from an earlier run is restored as suspended. */
   | { readonly state: "unchanged" }
@@ -22,33 +22,36 @@ export type ProcedureEndState =
 export interface ProcedureLockOptions {
   /** Acquires the mutex that excludes a second process of the same procedure. The mutex is always released. */
   readonly mutex?: () => HeldMutex | Promise<HeldMutex>;
-  /** Checks that run under the mutex but before the claim is taken, so that a refusal leaves no claim. */
+  /** Checks that run after the mutex is acquired and before the Consul lock (claim), so a refusal leaves no lock. */
   readonly preconditions?: () => Promise<void>;
   /**
-   * Acquires the claim that excludes conflicting procedures on every machine. Resolves to undefined to continue without
-   * a claim.
+   * Acquires the claim, a lock in Consul that excludes conflicting procedures on every machine. Resolves to undefined
+   * to continue without a claim.
    */
   readonly claim?: () => Promise<HeldClaim | undefined>;
-  /** Defers the claim until the first call of `takeClaim`. @default false */
+  /** Defers taking the Consul lock (claim) until the first call of `takeClaim`. @default false */
   readonly deferClaim?: boolean;
-  /** Whether to also abort the work if the claim cannot be renewed. @default false: only a revoked claim does */
+  /**
+   * Whether to abort the work if the Consul lock (claim) cannot be renewed.
+   * @default false: the work is aborted only if the lock is revoked
+   */
   readonly stopOnLostClaim?: boolean;
   /** Determines the state that the run leaves behind. If it throws, the work counts as half done. @default done */
   readonly endState?: (failed: boolean) => ProcedureEndState | Promise<ProcedureEndState>;
 }
 
-/** The part of a held claim that the running work may use. It cannot release or suspend the claim. */
+/** The part of a held Consul lock (claim) that the running work may use. It cannot release or suspend the lock. */
 export type ActiveClaim = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
 
 export interface LockedWorkContext {
   /** Aborted by an interrupt or a lost lock. */
   readonly signal: AbortSignal;
   readonly claim: ActiveClaim | undefined;
-  /** Takes a deferred claim. Idempotent. */
+  /** Takes the Consul lock (claim) that `deferClaim` postponed. Idempotent. */
   takeClaim(): Promise<ActiveClaim | undefined>;
 }
 
-/** Runs `work` under the locks. Work that has steps goes through `runProcedure` instead. */
+/** Runs `work` while holding the mutex and the Consul lock. For work that has steps, use `runProcedure`. */
 export async function withLocks<T>(
   locks: ProcedureLockOptions,
   work: (scope: LockedWorkContext) => Promise<T>,

@@ -1,4 +1,4 @@
-/** Separates a failure of the platform from a failure of this computer to observe it. */
+/** Distinguishes real platform failures from errors caused by the operator's computer sleeping or going offline. */
 import { currentWriteGuard } from "../command/write-guard";
 import { errorMessage } from "../command/format";
 
@@ -6,9 +6,9 @@ import { errorMessage } from "../command/format";
 export class InconclusiveResultError extends Error {}
 
 /**
- * Runs `work`, whose failure counts only if this computer was awake and could reach Consul throughout.
- * @param attempts more than 1 only for work that changes nothing
- * @throws InconclusiveResultError in place of a failure that does not count
+ * Runs `work`, and treats its failure as inconclusive if this computer slept or lost contact with Consul meanwhile.
+ * @param attempts how often to try while the result is inconclusive; use more than 1 only for read-only work
+ * @throws InconclusiveResultError if the last attempt was inconclusive
  */
 export async function runDetectingSleepOrDisconnect<T>(work: () => Promise<T>, attempts = 1): Promise<T> {
   const guard = currentWriteGuard();

@@ -1,4 +1,4 @@
-/** Opens an environment's claims in Consul, and runs commands under a claim. */
+/** Connects to an environment's claims (cluster-wide locks in Consul), and runs commands while holding one. */
 import { hostname, userInfo } from "node:os";
 import { Option } from "commander";
 import { kvPaths } from "../../contracts/kv";
@@ -21,13 +21,13 @@ import { withLocks, type ActiveClaim, type LockedWorkContext } from "./lock-life
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 /** Returns the new Consul token for a command that revokes its own token while it runs. */
 type ReplacementTokenSource = () => string | undefined;
-/** Timeout of a claim request. Leaves time to retry before the claim expires, if Consul's leader has died. */
+/** Timeout of a Consul request for a lock (claim). Leaves time to retry before the lock expires if the leader dies. */
 const CLAIM_RESPONSE_TIMEOUT = Duration.seconds(5);
 let readImpliedClaim: ClaimReader | undefined;
 
 /**
- * Registers the function that derives a cutover's claim from its ledger, because release 10bdb83 stored no such claim.
- * The migration extension calls this.
+ * Registers the function that derives a cutover's lock (claim) from its ledger, because platform release 10bdb83 stored
+ * no such lock in Consul. The migration extension calls this.
  */
 export function setLedgerClaimReader(reader: ClaimReader): void {
   readImpliedClaim = reader;
@@ -46,8 +46,8 @@ export function openProcedureClaims(connection: Connection, say?: (line: string)
 }
 
 /**
- * Returns a client for only the claims stored in Consul. Unlike `openProcedureClaims`, it does not derive a claim from the
- * cutover's ledger: reading the ledger needs Nomad, and could only add a suspended claim.
+ * Returns a client for only the claims (locks) stored in Consul. Unlike `openProcedureClaims`, it does not infer an
+ * unfinished cutover's claim from the ledger, so it works without Nomad.
  */
 export function openStoredClaims(
   connection: Connection,
@@ -72,7 +72,7 @@ function createOptions(connection: Connection, newToken?: ReplacementTokenSource
 }
 
 export interface ClaimingCommandContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
-  /** Continue without a claim if the claims cannot be read. Never overrides a claim that was read. @default false */
+  /** Continue without a lock (claim) if Consul cannot be read. Never overrides a known conflict. @default false */
   readonly yes?: boolean;
   /**
    * Prompts the operator for confirmation. Set it to undefined if no operator can respond.
@@ -86,7 +86,7 @@ export function continueWithoutClaimOption(): Option {
 }
 
 /**
- * Takes a claim for a command that must also work while Consul is down.
+ * Takes a claim (a lock in Consul) for a command that must also work while Consul is down.
  * @returns undefined if the claims cannot be read and the operator chose to continue
  * @throws UserError if another claim conflicts, or the operator did not confirm
  */
@@ -99,7 +99,7 @@ export function takeClaimOrConfirmSkip(
   return takeOrConfirm(task, () => openProcedureClaims(task.connection, task.logError).take(kind, id, locked));
 }
 
-/** Like {@link takeClaimOrConfirmSkip}, for a command that applies `stacks`. */
+/** Takes the Consul lock (claim) for deploying `stacks`. Otherwise like {@link takeClaimOrConfirmSkip}. */
 export function claimForDeploy(
   task: ClaimingCommandContext,
   stacks: readonly string[],
@@ -108,7 +108,7 @@ export function claimForDeploy(
   return takeOrConfirm(task, () => openStoredClaims(task.connection, task.logError, newToken).takeForDeploy(stacks));
 }
 
-/** Runs `work` under a claim that ends with the process. Its signal is also aborted when the claim is lost. */
+/** Runs `work` while holding a non-resumable Consul lock (claim). Losing the lock aborts `work`'s signal. */
 export async function withClaim<T>(
   task: ClaimingCommandContext,
   kind: ClaimKind,
@@ -117,7 +117,7 @@ export async function withClaim<T>(
   const locks = { claim: () => takeClaimOrConfirmSkip(task, kind), stopOnLostClaim: true };
   const run = async ({ signal, claim }: LockedWorkContext): Promise<T> => {
     const result = await work(signal, claim);
-    // Report a lost claim here, because work that handles the abort reports only an interrupt or a partial result.
+    // Log the loss of the Consul lock here, because the aborted work reports only an interrupt or a partial result.
     if (claim?.lost.aborted) task.logError((claim.lost.reason as Error).message);
     return result;
   };

@@ -19,7 +19,9 @@ export interface Procedure<Result = unknown> extends ProcedureLockOptions {
   readonly beforeStep?: (step: string, scope: LockedWorkContext) => Promise<void>;
   /** Runs after the step's result is recorded. */
   readonly afterStep?: (step: string, result: Result) => Promise<void>;
-  /** Cleans up after a step that failed or was interrupted, unless the claim was revoked. May throw a more helpful error. */
+  /**
+   * Cleans up after a failed or interrupted step, unless the Consul lock was revoked. May throw a more helpful error.
+   */
   readonly onFailure?: (step: string, error: Error) => void | Promise<void>;
   readonly onSuccess?: (scope: LockedWorkContext) => Promise<void>;
   /** Message of the error after an interrupt between two steps. @default "interrupted" */
@@ -120,8 +122,8 @@ async function runSteps<Result>(
   }
 
   /**
-   * Records the next step's planned downtime in the procedure's claim, or clears it if the step has none. One step's
-   * downtime directly replaces the previous step's, so there is no gap between them.
+   * Records the next step's planned downtime in the procedure's Consul lock (claim), or clears it if the step has none.
+   * One step's downtime directly replaces the previous step's, so there is no gap between them.
    */
   async function declareDowntime(next: PlannedDowntime | undefined): Promise<void> {
     if (!next) await scope.claim?.endDowntime();

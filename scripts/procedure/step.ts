@@ -9,8 +9,7 @@ export interface RunnableProcedureStep<Result = unknown> {
   /** Whether the step starts even after an interrupt, because stopping before it would be unsafe. @default false */
   readonly uninterruptible?: boolean;
   /**
-   * Planned downtime during the step. If consecutive steps reference one `PlannedDowntime` instance, its `atMost`
-   * limits their total time.
+   * Planned downtime during the step. Consecutive steps that share one `PlannedDowntime` object share its time limit.
    * @default none: the guardian pages if the worker stops
    */
   readonly downtime?: PlannedDowntime;

@@ -17,9 +17,9 @@ import { findUndeclaredVariablesAndRoutes, REVIEWED_FOLDERS, type SourceFiles } 
 import { copyFunctionPackages } from "./function-packages";
 import type { AppCommit } from "./operations";
 
-/** File beside a commit's functions with the SQL statements that define the backend's Postgres schema. */
+/** Name of the file, cached beside a commit's Convex functions, that holds the backend's Postgres DDL statements. */
 const SQL_SCHEMA_FILE = "postgres-schema.sql";
-/** A statement ends at a semicolon, or with its template literal. */
+/** Matches a SQL DDL statement in source code, up to a semicolon or the end of the enclosing template literal. */
 const DDL_PATTERN = /(create|alter|drop) (unique |materialized )?(table|index|view|type)[^;`]*/gi;
 
 interface AppSourceOptions {
@@ -77,7 +77,7 @@ export class AppSource {
   /** Returns warnings about a commit. @param running the commit of the serving release, if it is known */
   async review(wanted: AppCommit, running: string | null): Promise<string[]> {
     const none: SourceFiles = new Map();
-    // `reviewCommit` warns if the checkout lacks the running commit.
+    // Ignore a failure to read the deployed commit: `reviewCommit` already warns if the checkout lacks it.
     const before = running ? await this.readSource(running).catch(() => none) : none;
     return [
       ...(await reviewCommit((...args) => this.git(...args), wanted, running)),
@@ -105,7 +105,7 @@ export class AppSource {
       for (const setting of [
         ["core.hooksPath", "/dev/null"],
         ["core.autocrlf", "false"],
-        // This checkout has no LFS objects. The build refuses an LFS file only if an image needs it.
+        // Disable Git LFS: this checkout has no LFS objects. The build fails only if an image needs one.
         ...["process", "smudge", "clean", "required"].map((key) => [`filter.lfs.${key}`, ""]),
       ])
         await git(["-C", folder, "config", ...setting]);
@@ -116,7 +116,7 @@ export class AppSource {
     }
   }
 
-  /** Returns the folder from which a release's functions are deployed. */
+  /** Returns the folder from which a release's Convex functions are deployed. */
   functionsFolder(functions: string): string {
     const { store, dataMoveFolder } = this.options;
     return (functions === FUNCTIONS_SOURCE_DATA_MOVE ? dataMoveFolder : undefined) ?? join(store, functions);
@@ -127,7 +127,7 @@ export class AppSource {
     const { git, checkout } = this.options;
     const folder = this.functionsFolder(functions);
     if (existsSync(folder)) {
-      // Version 1.0.0 kept a link to the checkout's packages.
+      // Platform version 1.0.0 cached node_modules as a symlink into the app's checkout, instead of a copy.
       const modules =
         functions === FUNCTIONS_SOURCE_DATA_MOVE
           ? undefined
@@ -154,7 +154,7 @@ export class AppSource {
     await rename(partial, folder);
   }
 
-  /** Describes how the schemas of two fetched releases differ, and what that means for the stored data. */
+  /** Describes how two cached releases' Convex and Postgres schemas differ, and the effect on stored data. */
   listSchemaChanges(from: string, to: string): string[] {
     const folders = [from, to].map((functions) => this.functionsFolder(functions));
     const read = (file: string): string | undefined => (existsSync(file) ? readFileSync(file, "utf8") : undefined);
@@ -175,7 +175,7 @@ export class AppSource {
     copyFunctionPackages(folder, { checkout, commit, lock });
   }
 
-  /** Reads the text files of a commit's services with one process. */
+  /** Reads the text files in `REVIEWED_FOLDERS` at a commit, with a single `git grep`. */
   private async readSource(commit: string): Promise<SourceFiles> {
     const files = new Map<string, string>();
     // git grep fails if nothing matches.

@@ -36,9 +36,9 @@ import {
 import { errorMessage } from "../command/format";
 import { InconclusiveResultError } from "../procedure/observe";
 
-/** Timeout for a deployment. Exceeds Nomad's own deadlines, unless replicas take long to drain. */
+/** Timeout for a Nomad deployment. Longer than Nomad's own deadlines, except when old allocations drain slowly. */
 const DEPLOYMENT_TIMEOUT = Duration.hours(1);
-/** Time for a restarted worker to take the lease, and write the streamed feeds. */
+/** Time allowed for a restarted worker to acquire its lease and write the first rows of streamed market data. */
 const SETTLE_TIMEOUT = Duration.seconds(90);
 const POLL_INTERVAL = Duration.seconds(2);
 const PROBE_TIMEOUT = Duration.seconds(5);
@@ -97,7 +97,7 @@ export async function createWatchedGateways(connection: Connection): Promise<Wat
     });
   return rlServiceAddresses(connection, "nomad").map((rlService, at) => ({
     name: new URL(rlService).host,
-    // Unlike /health, the API's /risk-limits reads the data store.
+    // Probe /risk-limits because, unlike /health, it makes the API read its database.
     probe: async () =>
       void (await Promise.allSettled([
         read(`${apis[at]}/risk-limits`, token),
@@ -109,7 +109,7 @@ export async function createWatchedGateways(connection: Connection): Promise<Wat
 }
 
 /**
- * Runs the smoke checks, and those of the worker and of Convex's functions.
+ * Runs the general smoke checks, plus a release's checks of the worker and of the Convex functions.
  * @param since when the release's deploy began. If omitted, the worker is checked for recent crashes, and rows of any
  *   age count
  */
@@ -140,7 +140,7 @@ export async function runReleaseSmokeChecks(
     {
       id: "convex-function",
       title: "Convex runs the app's data:query",
-      // The app reads most tables through this function. This table has one row at most.
+      // Call the Convex function through which the app reads most tables, on a table with at most one row.
       run: async () => {
         await convex.query("data:query", { table: "agent_configurations", filters: [], limit: 1 });
         return pass("ok");
@@ -161,9 +161,9 @@ export async function runMarketDataReportChecks(
 }
 
 /**
- * Repeats the smoke checks until none has regressed and the worker has compared its rows, or the time is up. Only the
- * comparison and the polled feeds get more than `SETTLE_TIMEOUT`. Two workers, or a fault that the worker reports, end
- * the wait at once.
+ * Repeats the smoke checks until none has regressed and the worker has compared its market data with the exchange's, or
+ * until a timeout. Only that comparison and the feeds polled over REST may take longer than `SETTLE_TIMEOUT`. Stops at
+ * once if two workers run, or the worker reports a fault.
  */
 export async function waitForSmokeChecks(
   runOnce: () => Promise<CheckResult[]>,
@@ -181,7 +181,7 @@ export async function waitForSmokeChecks(
         !checks.some((check) => isBlockedByExchangeFault(check) && !isInBaseline(check, failing)))
     );
   };
-  // Wait for a pending first comparison, which may show that the exchange, not the release, stops new rows.
+  // Wait for the worker's first data comparison with the exchange: missing rows may be the exchange's fault.
   const isSettled = (checks: readonly CheckResult[]): boolean =>
     isFinal(checks) ||
     findRegressions(checks, failing).some(

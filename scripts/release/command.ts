@@ -20,7 +20,7 @@ import type { ReleaseOperations } from "./operations";
 export interface ReleaseCommandDependencies extends CommandIo {
   /** Prompts the operator. Set it to undefined to disable prompts. @default a terminal prompt, if there is a terminal */
   readonly ask?: PlatformReleaseOptions["ask"];
-  /** @default the environment's real systems */
+  /** Creates the operations that a release performs. Tests replace it. @default the environment's real systems */
   readonly createOperations?: (context: CommandContext, options: PlatformReleaseOptions) => ReleaseOperations;
 }
 
@@ -92,7 +92,7 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
     run(async (context, revision: string | undefined, flags: Flags) => {
       const { procedure, operations, source } = open(context, flags);
       const { pending } = await operations.history.read();
-      // An unfinished release can be resumed without a checkout, because its images and functions exist.
+      // An unfinished release can be resumed without a checkout, because its images and functions are stored.
       const named = revision === undefined || (revision.length >= 7 && pending?.commit?.startsWith(revision));
       if (pending && named && findCheckout(context, flags) === undefined)
         return report(context, await procedure.resume());
@@ -144,7 +144,7 @@ function report({ env, write }: CommandContext, result: ReleaseResult): number {
 
 function parseImageTag(text: string): string {
   if (!/^\w[\w.-]{0,127}$/.test(text))
-    throw new InvalidArgumentError("Name only the tag, which all three images have.");
+    throw new InvalidArgumentError("Give only the tag that the app's three images share, without an image name.");
   return text;
 }
 

@@ -1,4 +1,4 @@
-/** Finds signs that a commit is not the one that the operator meant, or lacks files that they expect in it. */
+/** Warns if the commit to release may be the wrong one, or lacks source files that the operator may expect in it. */
 import { pluralize } from "../command/format";
 import { formatTruncatedList } from "../health/acceptance/result";
 import { abbreviateCommit } from "../systems/app/release-history";
@@ -8,10 +8,14 @@ import type { AppCommit } from "./operations";
 type CheckoutGit = (...args: string[]) => Promise<string>;
 
 const RELEASED_FOLDERS = ["backend", "frontend", "convex", "packages"];
-/** Files that matter even if a broad rule in .gitignore, such as `data/`, hides them. */
+/** Patterns of source files that belong in a release even if a broad .gitignore rule, such as `data/`, hides them. */
 const SOURCE_PATTERNS = ["backend/src/*.ts", "frontend/src/*.ts", "frontend/src/*.tsx", "backend/rl-service/src/*.py"];
 
-/** @param running the commit of the serving release, if it is known @returns warnings */
+/**
+ * Returns warnings about a commit's git history, and about source files that it omits.
+ * @param running the commit of the deployed release, if it is known
+ * @returns warnings
+ */
 export async function reviewCommit(git: CheckoutGit, wanted: AppCommit, running: string | null): Promise<string[]> {
   return [...(await reviewHistory(git, wanted, running)), ...(await findOmittedFiles(git, wanted.commit))];
 }

@@ -1,6 +1,6 @@
 /**
- * Finds variables and write routes in the app's source that contracts/ does not list. It matches the app's idioms as
- * text, so it misses names that are computed.
+ * Finds environment variables and HTTP write routes in the app's source that contracts/ does not list. It matches the
+ * source text with patterns, so it misses names that are computed at run time.
  */
 import { contractOf, type EnvDeclarations } from "../../contracts/env";
 import { FRONTEND_PROXY_PREFIX, WRITES } from "../../contracts/http";
@@ -14,12 +14,13 @@ export const REVIEWED_FOLDERS = ["backend/src", "backend/rl-service/src", "front
 const VARIABLE_READ =
   /\b(?:process|Bun)\.env(?:\.|\[["'])([A-Z]\w+)|\b(?:getenv\(|env(?:iron)?(?:\.get\(|\[|,))\s*["']([A-Z]\w+)/g;
 const SCHEMA_FIELD = /^\s+([A-Z][A-Z0-9_]+):/gm;
-/** Matches a write route's handler. A chained one names no router, and is reported without its path prefix. */
+/** Matches a write route such as `router.post("/path"`. A chained call has no router name, so its prefix is unknown. */
 const WRITE_HANDLER = /(?:\b(\w+)|\))\s*\.(post|put|patch|delete|all)\(\s*["'`](\/[^"'`]*)/g;
 const ROUTER_MOUNT = /\b(\w+)\.route\(\s*["'`]([^"'`]*)["'`],\s*(\w+)/g;
 const NEXT_HANDLER = /export (?:async function|function|const) (POST|PUT|PATCH|DELETE)\b/g;
 
 /**
+ * Finds the environment variables and HTTP write routes in `files` that are not declared.
  * @param running the source of the serving release. Its variables are not reported again, since it runs without them
  * @returns warnings
  */

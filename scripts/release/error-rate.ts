@@ -10,25 +10,25 @@ import { InconclusiveResultError } from "../procedure/observe";
 
 const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];
 const SAMPLE_INTERVAL = Duration.seconds(2);
-/** Failures are also counted over this much recent time, so that a healthy start does not hide later ones. */
+/** Sliding window with its own error rate, so that early successes do not dilute later failures. */
 const RECENT_WINDOW = Duration.seconds(30);
 /**
- * Requests must fail in this many rounds of samples to fail a release. One page load sends many at once, and the
- * frontend's proxy repeats them, which on an idle platform is a large share.
+ * Number of sampling rounds that must contain failed requests before a release fails. One failed page load, with the
+ * frontend proxy's retries, would otherwise exceed the error rate limit on an idle platform.
  */
 const MIN_FAILING_ROUNDS = 5;
-/** Upper bound to which errors from before a release can raise the release's error rate limit. */
+/** Cap on a release's error rate limit after the error rate from before the release has been added to it. */
 const MAX_INHERITED_LIMIT = 0.5;
-/** Minimum number of requests that shows that a service works. */
+/** Minimum number of requests to a service that is needed to conclude that it works. */
 const MIN_ATTEMPTS = 10;
-/** Longest time between two rounds of samples. A longer one means that this computer slept. */
+/** Longest expected gap between two samples of the gateways. A longer gap means that this computer slept. */
 const MAX_ROUND = Duration.seconds(30);
-/** A watch gives up once no gateway could be read for this long. */
+/** Monitoring of the error rate gives up once no gateway has been readable for this long. */
 const MAX_OFFLINE = Duration.minutes(5);
 
 export interface WatchedGateway {
   readonly name: string;
-  /** Sends one read to each service, so that an idle platform is measured too. The counters record the results. */
+  /** Sends one GET request to each service, so that the gateway's counters have data even on an idle platform. */
   probe(): Promise<void>;
   readCounts(): Promise<RequestCountsByService>;
 }
@@ -48,16 +48,16 @@ interface Sample extends RequestCounts {
 class RequestSampler {
   private readonly samples: Sample[] = [];
   private round = 0;
-  /** Total time for which at least one gateway was readable. Samples and windows use it instead of the clock. */
+  /** Total time for which at least one gateway was readable. Used instead of the wall clock to time samples. */
   private observedMs = 0;
   private offlineMs = 0;
   private readonly latest = new Map<WatchedGateway, RequestCountsByService>();
-  /** Why the last read of a gateway failed, by its name. */
+  /** The error of each gateway's last failed read, by gateway name. */
   private readonly errors = new Map<string, string>();
 
   constructor(private readonly options: ErrorRateOptions) {}
 
-  /** Samples the gateways until they were observed for the duration, or `findFailure` returns a failure. */
+  /** Samples the gateways' request counters for `options.duration`, or until `findFailure` returns a failure. */
   async run(findFailure?: () => Promise<string | undefined>): Promise<string | undefined> {
     const { gateways, duration, signal, clock } = this.options;
     const patience = findFailure ? MAX_OFFLINE : duration;
@@ -126,7 +126,7 @@ class RequestSampler {
   }
 }
 
-/** Returns the increase of the counters. They start again at zero when a gateway restarts. */
+/** Returns the increase in a gateway's request counters, allowing for their reset to zero when it restarts. */
 function subtract(now: RequestCounts, before: RequestCounts): RequestCounts {
   if (now.attempts < before.attempts || now.failures < before.failures) return now;
   return { attempts: now.attempts - before.attempts, failures: now.failures - before.failures };
@@ -151,14 +151,14 @@ export async function measureErrorRates(options: ErrorRateOptions): Promise<Reco
 
 interface ErrorRateLimits {
   readonly maxErrorRate: number;
-  /** Each service's error rate before the release. It is added to the limit, so that a partial fix can be released. */
+  /** Each service's error rate before the release. Added to `maxErrorRate`, so a partial fix can be released. */
   readonly before: Readonly<Record<string, number>>;
-  /** Runs after each round of samples. A result ends the watch as failed. */
+  /** Extra check that runs after each sampling round. If it returns a message, the release fails. */
   readonly findOtherFailure?: () => Promise<string | undefined>;
 }
 
 /**
- * Fails as soon as a service exceeds its limit, and at the end if a service did not respond.
+ * Monitors a release's error rates. Fails as soon as a service exceeds its limit, or at the end if one did not respond.
  * @throws InconclusiveResultError if the gateways stay unreadable
  */
 export async function watchErrorRate(
@@ -190,13 +190,16 @@ export async function watchErrorRate(
   });
   if (regression) return fail(regression, logs);
   if (sampler.isOffline())
-    throw new InconclusiveResultError(`the release could not be watched: ${sampler.formatErrors()}`);
+    throw new InconclusiveResultError(`the release's error rate could not be monitored: ${sampler.formatErrors()}`);
   const unobserved = SERVICES.filter(
     (service) => sampler.total(service).attempts < MIN_ATTEMPTS || sampler.total(service, RECENT_WINDOW).attempts === 0,
   );
   const unreadable = sampler.formatErrors();
   if (unobserved.length > 0)
-    return fail(`too few responses of ${unobserved.join(", ")} were seen: ${unreadable || summarize()}`, logs);
+    return fail(
+      `too few responses from ${unobserved.join(", ")} to measure an error rate: ${unreadable || summarize()}`,
+      logs,
+    );
   const doubt = findExcess(() => maxErrorRate) ?? unreadable;
   return doubt ? inconclusive(doubt, logs) : pass(summarize());
 }

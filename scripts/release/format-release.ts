@@ -10,7 +10,11 @@ import {
 } from "../systems/app/release-history";
 import type { ReleaseResult } from "./procedure";
 
-/** @param lockFile the path of the file that the operator commits @param gvfx the CLI's invocation */
+/**
+ * Formats a release's result for the terminal.
+ * @param lockFile path of the image lock file, which the operator commits
+ * @param gvfx the command line that runs the CLI
+ */
 export function formatReleaseResult(result: ReleaseResult, lockFile: string, gvfx: string): string {
   if (result.outcome === "declined") return "Declined: nothing was changed.";
   const { outcome, serving, failure, warnings } = result;

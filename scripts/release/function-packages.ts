@@ -45,8 +45,8 @@ function listFiles(folder: string, pattern: RegExp): string[] {
 }
 
 /**
- * Replaces the node_modules of extracted functions. Workspace packages come from the commit, and others from the
- * checkout.
+ * Rebuilds node_modules for a release's Convex functions. Workspace packages come from the commit, and others from the
+ * operator's checkout.
  * @throws ProblemError if the checkout lacks a version that the commit locks
  */
 export function copyFunctionPackages(folder: string, source: PackageSource): void {
@@ -79,7 +79,10 @@ export function copyFunctionPackages(folder: string, source: PackageSource): voi
   renameSync(staged, modules);
 }
 
-/** @param ancestors the installed folders of the packages that led to this one */
+/**
+ * Copies an npm package and its dependencies.
+ * @param ancestors the folders of the packages that depend on this one, to detect cycles
+ */
 function copyPackage(
   name: string,
   importer: string,
@@ -89,10 +92,11 @@ function copyPackage(
 ): void {
   const { checkout, commit, lock } = source;
   const [installed, copy] = [findInstalled(name, importer), join(modules, name)];
-  // The platform deploys with its own version of Convex.
+  // Skip the "convex" package, because the platform deploys with its own version of it.
   if (name === "convex" || existsSync(copy) || (installed && ancestors.includes(installed))) return;
   const manifest = installed === undefined ? undefined : readManifest(installed);
-  // A name that is neither installed nor locked is a path alias, an optional peer, or an error that the bundler reports.
+  // Ignore a package that is neither installed nor in bun.lock: it is a path alias, an optional peer dependency, or a
+  // mistake that the bundler reports.
   if (
     lock !== undefined &&
     (manifest ? !lock.includes(`"${manifest.name}@${manifest.version}"`) : lock.includes(`["${name}@`))

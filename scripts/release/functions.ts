@@ -34,7 +34,7 @@ export function createFunctionOperations(
 }
 
 /**
- * Bundles the functions, and has Convex evaluate them. `convex deploy --dry-run` would submit their schema.
+ * Validates Convex functions without deploying them. Avoids `convex deploy --dry-run`, which submits their schema.
  * @returns a warning for each index of a large table that would be deleted or built
  * @throws ProblemError if the functions cannot be deployed
  */

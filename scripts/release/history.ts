@@ -21,8 +21,8 @@ export function nextReleaseId({ releases, pending }: ReleaseHistory): number {
 }
 
 /**
- * Adds the deployed images to the history unless a release deployed them, so that they can be restored.
- * @param dataMoveFunctions the functions to assume if neither a release nor the images' tag names any
+ * Adds images that were deployed outside a release to the release history, so that a rollback can restore them.
+ * @param dataMoveFunctions the Convex functions to assume if neither a release nor the image tag identifies them
  * @throws ProblemError if the running functions are unknown
  */
 export function recordDeployedImages(
@@ -35,7 +35,7 @@ export function recordDeployedImages(
   // Do not record the images of an unfinished release, which must not become a rollback target.
   if (serving && (history.pending || hasSameImages(serving.images, images))) return history;
   const commit = parseTagCommit(images.backend.source);
-  // `gvfx deploy` does not deploy functions, so those of the last release still run.
+  // `gvfx deploy` does not deploy Convex functions, so those of the last release still run.
   const functions = serving?.functions ?? commit ?? dataMoveFunctions;
   if (functions === undefined)
     throw new ProblemError(
@@ -58,20 +58,20 @@ export function recordDeployedImages(
   return { ...history, releases: [...history.releases, { ...found, outcome: "deployed" }] };
 }
 
-/** Makes `pending` the unfinished release. It replaces another unfinished one. */
+/** Records `pending` as the release in progress. Any other unfinished release is marked as failed or abandoned. */
 export function beginRelease(history: ReleaseHistory, pending: PendingRelease): ReleaseHistory {
   const other = history.pending?.id === pending.id ? undefined : history.pending;
   return { ...(other ? finishRelease(history, other.failure ? "failed" : "abandoned") : history), pending };
 }
 
-/** Moves the unfinished release to the finished ones. */
+/** Appends the release in progress to the history's finished releases, with its outcome. */
 export function finishRelease(
   history: ReleaseHistory,
   outcome: ReleaseHistory["releases"][number]["outcome"],
 ): ReleaseHistory {
   const { baseline: _, ...release } = history.pending!;
   const serving = findServingRelease(history);
-  // Deploying the serving release again adds no entry, so that a repeated command has the same result.
+  // Deploying the current release again adds no history entry, which keeps the command idempotent.
   const repeats =
     outcome === "deployed" && serving?.functions === release.functions && hasSameImages(serving.images, release.images);
   const all = repeats ? history.releases : [...history.releases, { ...release, outcome }];
@@ -83,10 +83,10 @@ export function finishRelease(
 }
 
 /**
- * Returns the release that a rollback restores. By default, that is the one before the serving release, or the serving
+ * Returns the release that a rollback restores. By default, that is the one before the current release, or the current
  * release itself if a later one is unfinished.
  * @param list the command that lists the releases
- * @throws ProblemError if there is no such release, or it never served
+ * @throws ProblemError if there is no such release, or it was never deployed successfully
  */
 export function selectRollbackTarget(history: ReleaseHistory, id: number | undefined, list: string): Release {
   const serving = findServingRelease(history)!;

@@ -20,7 +20,7 @@ import { DockerClient } from "../systems/docker";
 import type { RegistryClient } from "../systems/registry";
 import type { ReportStepProgress } from "./operations";
 
-/** Local tag of the newest release's images. It keeps their layers as the build cache, and leaves older ones prunable. */
+/** Local Docker tag for the newest release's images. Keeps their layers in the build cache when Docker prunes. */
 const CACHE_TAG = "gvfx-release";
 const REVISION_LABEL = "org.opencontainers.image.revision";
 
@@ -34,7 +34,7 @@ interface ReleaseBuild extends BuildFlags {
 }
 
 export class ReleaseImages {
-  /** @param serving the images of the last good release. Each is kept if its inputs are the same */
+  /** @param serving the last successful release's images. Each is reused if its build inputs are unchanged */
   constructor(
     private readonly connection: Connection,
     private readonly commit: string,
@@ -59,7 +59,7 @@ export class ReleaseImages {
 
   /**
    * Returns the images that were pushed under a tag.
-   * @throws ProblemError if one is missing, or is not known to be of the commit
+   * @throws ProblemError if one is missing, or cannot be shown to be built from the release's commit
    */
   findPrebuilt(tag: string): Promise<AppImages> {
     const { connection, commit } = this;
@@ -77,7 +77,7 @@ export class ReleaseImages {
       requireImageForNodeArchitecture(image, (await registry.platforms(repository, digest))?.keys(), platform);
       const labels = await registry.imageLabels(repository, digest, platform);
       const revision = labels[REVISION_LABEL];
-      // An image without its own label inherits that of its base image, so the tag counts too.
+      // Also accept a tag that names the commit: the revision label may be inherited from the base image.
       const named = !revision?.startsWith(commit) && !labels[INPUTS_LABEL] && tag.includes(commit.slice(0, 7));
       if (revision !== commit && !named)
         throw new ProblemError(
@@ -100,7 +100,7 @@ export class ReleaseImages {
     return { digest, source: formatImageSource(source?.split(" ")[0], this.commit) };
   }
 
-  /** @returns the digest in the registry */
+  /** Builds an image and pushes it. @returns the digest in the registry */
   private async buildAndPush(role: AppImageRole, tag: string, build: ReleaseBuild): Promise<string> {
     const { env, translateAddress } = this.connection;
     const { report, signal } = build;

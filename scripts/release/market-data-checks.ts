@@ -1,6 +1,6 @@
 /**
- * Checks the worker's market data report: the app has the functions that the preload needs, and the stored rows equal
- * the exchange's.
+ * Checks the worker's market data report: the app has the functions that the worker's preload script needs, and the
+ * stored rows equal the exchange's.
  */
 import { Duration } from "../../contracts/units";
 import { inconclusive } from "../command/outcome";
@@ -15,19 +15,20 @@ import type { CheckResult } from "../health/acceptance/result";
 import { listChecksBlockedByIngestLock, WORKER_WRITES_CHECK_ID } from "./worker-checks";
 
 export const EXCHANGE_COMPARISON_CHECK_ID = "exchange-comparison";
-/** ID prefix of the check for a missing app function. With one check each, a newly missing one is a regression. */
+/** ID prefix of the per-function checks for missing app exports. Separate IDs reveal a newly missing function. */
 const MISSING_FUNCTION = "app-function:";
 /** Prefix that marks a check as inconclusive in the baseline (the results from before the release). */
 const INCONCLUSIVE = "inconclusive:";
 
-/** Time for a new worker's first comparison: 90 s if rows differ, and as long again to acquire the lease. */
+/** Time for a new worker to acquire its lease (90 s) and first compare its market data with the exchange's (90 s). */
 const FIRST_COMPARISON_TIMEOUT = Duration.minutes(3);
 /** Tolerance for Nomad's task start event, which can be recorded just after the worker's own start time. */
 const START_EVENT_DELAY = Duration.seconds(10);
 const WAIT_HINT = "wait for the worker's first comparison";
 
 /**
- * Judges the running worker's report. A release that leaves the worker's image unchanged does not restart it.
+ * Converts the worker's market data report to check results. The worker may predate the release, which restarts it only
+ * if its image changed.
  * @param taskStarted when the running worker's task started, in epoch milliseconds; Infinity if none runs
  */
 export function checkMarketDataReport(
@@ -38,7 +39,7 @@ export function checkMarketDataReport(
   const report = reading instanceof Error ? undefined : reading;
   const isPredecessors = report !== undefined && report.startedAt < taskStarted - START_EVENT_DELAY.milliseconds;
   const outcome = isPredecessors
-    ? inconclusive("only the previous worker has reported", "gvfx lease status")
+    ? inconclusive("the new worker has not written a market data report yet", "gvfx lease status")
     : checkMarketDataMatchesExchange(reading, now);
   const isAwaited =
     outcome.verdict === "inconclusive" &&
@@ -63,7 +64,7 @@ const findComparisonHint = (checks: readonly CheckResult[]): string | undefined 
   return outcome?.verdict === "inconclusive" ? outcome.fix : undefined;
 };
 
-/** Returns whether the worker is new, and may still finish its first comparison. */
+/** Returns whether a new worker has yet to finish its first comparison of stored market data with the exchange's. */
 export const isFirstComparisonPending = (checks: readonly CheckResult[]): boolean =>
   findComparisonHint(checks) === WAIT_HINT;
 
@@ -84,13 +85,13 @@ export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
     .map(({ id, outcome }) => (outcome.verdict === "fail" ? id : INCONCLUSIVE + id));
 }
 
-/** Returns whether a check was no better before the release. An inconclusive result then excuses no failure now. */
+/** Returns whether a check was at least as bad before the release. A failure is worse than an inconclusive result. */
 export const isInBaseline = ({ id, outcome }: CheckResult, failedBefore: readonly string[]): boolean =>
   failedBefore.includes(id) || (outcome.verdict === "inconclusive" && failedBefore.includes(INCONCLUSIVE + id));
 
 /**
- * Returns the checks that a rollback may fix: those that do not pass, unless they failed before, or the app's ingest
- * lock, a pause or the exchange explains them.
+ * Returns the checks that a rollback may fix: those that do not pass, unless they failed before, or are explained by
+ * the app's ingest lock, a paused candle feed or a fault at the exchange.
  */
 export function findRegressions(checks: readonly CheckResult[], failedBefore: readonly string[]): CheckResult[] {
   const hint = findComparisonHint(checks);

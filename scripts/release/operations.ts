@@ -14,7 +14,7 @@ export interface AppCommit {
 export type ReportStepProgress = (line: string) => void;
 
 interface AppDeploy {
-  /** Whether the operator confirms the plan. An automatic rollback asks nobody. */
+  /** Whether the operator must confirm the Terraform plan. False for an automatic rollback. */
   readonly confirm: boolean;
   /** Warnings to repeat at the confirmation prompt, because the build and plan output has scrolled them away. */
   readonly warnings: readonly string[];
@@ -25,23 +25,23 @@ interface AppDeploy {
 /** Every operation that changes something is idempotent, so that a resumed release can repeat all of them. */
 export interface ReleaseOperations {
   readonly history: ReleaseHistoryStore;
-  /** Runs `work` under the claim that excludes other releases, deploys and procedures. */
+  /** Runs `work` while holding the Consul lock (claim) that excludes other releases, deploys and procedures. */
   underClaim<T>(work: () => Promise<T>): Promise<T>;
   /** Checks the credentials, and that the stacks before `app` are deployed. @throws Error with the fix */
   checkPlatform(): Promise<void>;
-  /** Returns the images with which the app's jobs are registered. `source` is null unless the lock file pins them. */
+  /** Returns the images of the app's Nomad jobs. An image's `source` is null unless the lock file pins it. */
   readDeployedImages(): Promise<AppImages>;
-  /** Returns the Convex functions that the data move deployed, as in `Release.functions`, or undefined if unknown. */
+  /** Returns the commit or source of the Convex functions that the data move deployed, or undefined if unknown. */
   findDataMoveFunctions(): string | undefined;
   /** Returns warnings about a commit's git history, its files, and variables or routes that contracts/ lacks. */
   reviewCommit(wanted: AppCommit, running: string | null): Promise<string[]>;
   /** Returns warnings about the Convex functions' indexes. @throws ProblemError if the functions cannot be deployed */
   reviewFunctions(functions: string): Promise<string[]>;
-  /** Returns a commit's images in the registry. It builds those that are not there, and keeps unchanged serving ones. */
+  /** Returns a commit's images in the registry. Builds missing ones, and reuses deployed ones with unchanged inputs. */
   prepareImages(commit: string, serving: AppImages, report: ReportStepProgress): Promise<AppImages>;
   /** Pulls the images onto the app nodes. @returns warnings @throws Error if an available node cannot pull one */
   pullImages(images: AppImages, report: ReportStepProgress): Promise<string[]>;
-  /** Writes the images to the lock file. */
+  /** Pins the images in the image lock file. */
   pinImages(images: AppImages): void;
   /** Caches a release's Convex functions on this machine, so that deploying them needs no checkout. */
   fetchFunctions(functions: string): Promise<void>;
@@ -53,11 +53,11 @@ export interface ReleaseOperations {
   /** Waits until every allocation of the app runs the images. @returns a summary @throws Error if one does not */
   waitForImages(images: AppImages): Promise<string>;
   measureBaseline(): Promise<ReleaseBaseline>;
-  /** Watches the error rate and the worker. The result is inconclusive if the release is no worse than its baseline. */
+  /** Monitors the error rate and the worker. Problems that predate the release make the result only inconclusive. */
   watchErrorRate(baseline: ReleaseBaseline, report: ReportStepProgress): Promise<CheckOutcome>;
   /**
    * Runs the smoke checks. After a rollback, they wait neither for the restored worker's first poll nor for its
-   * comparison with the exchange.
+   * comparison of market data with the exchange's.
    * @param failing ids of the checks for which it does not wait, because they failed before
    */
   runSmokeChecks(failing: readonly string[], after: "release" | "rollback"): Promise<CheckResult[]>;

@@ -53,7 +53,7 @@ import { checkWorkerStable, WORKER_STABLE_CHECK_ID } from "./worker-checks";
 import type { ReleaseOperations } from "./operations";
 import { runDetectingSleepOrDisconnect } from "../procedure/observe";
 
-/** How long error rates are measured before a release. Gives each service 16 probes on an idle platform. */
+/** How long error rates are measured before a release. Long enough for 16 test requests per service. */
 const BASELINE_DURATION = Duration.seconds(15);
 /** How long to wait for a Nomad leader. Covers an election, which must not fail a release. */
 const NOMAD_LEADER_TIMEOUT = Duration.seconds(30);
@@ -78,7 +78,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
   const gvfx = gvfxInvocation(env.name);
   const terraform = new Terraform(env);
   const convex = createConvexAccess(connection, "nomad");
-  /** Takes a line of Terraform's output, and declares the worker's restart as planned downtime on the claim. */
+  /** Handles a line of Terraform's output, and declares planned downtime to the guardian when the worker restarts. */
   let trackDowntime: (line: string) => void = () => undefined;
   /** When the last deploy was approved, in epoch milliseconds. */
   let deployBegan = 0;
@@ -100,8 +100,8 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     ...(await runMarketDataReportChecks(connection, readWorkers, signal)),
   ];
   /**
-   * Refuses a release during an unfinished data move or restore, whose half-copied data new Convex functions would
-   * change.
+   * Refuses a release during an unfinished data move or restore, because new Convex functions could modify the partly
+   * copied data.
    */
   const refuseUnfinishedDataWork = async (): Promise<void> => {
     const claims = openStoredClaims(connection);
@@ -184,7 +184,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
           await begin();
           await apply(trackDowntime);
         },
-        // `checkPlatform` checks the earlier stacks for a release, and a rollback must not depend on them.
+        // Deploy only the app stack: a release has already checked the other stacks, and a rollback must not need them.
         alone: true,
         isRelease: true,
         write: (text) => write(text.replace(/^(?=.)/gm, "  ")),

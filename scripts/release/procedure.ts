@@ -35,13 +35,13 @@ import { InconclusiveResultError, runDetectingSleepOrDisconnect } from "../proce
 
 /** Length at which the reason for a rollback is cut in the history. */
 const MAX_FAILURE_LENGTH = 300;
-/** A check that failed while this computer was asleep or offline runs once more. */
+/** Attempts per check. A check is retried only if it failed while this computer was asleep or offline. */
 const CHECK_ATTEMPTS = 2;
 const HEALTHY_BASELINE: ReleaseBaseline = { errorRates: {}, failingChecks: [] };
 
 interface ReleaseContext {
   readonly author: ReleaseAuthorAndTime;
-  /** The CLI's invocation, for messages. */
+  /** The command line that runs gvfx, for use in messages. */
   readonly gvfx: string;
   readonly write: (text: string) => void;
   readonly reporter?: StepReporter;
@@ -56,12 +56,12 @@ export type ReleaseResult =
       readonly serving: Release;
       /** Why the release was reverted. */
       readonly failure?: string;
-      /** The checks that did not pass for the serving release. */
+      /** The checks that did not pass for the release that is now deployed. */
       readonly warnings: readonly string[];
     };
 
 export class ReleaseProcedure {
-  /** The history, with the changes that the next `save` stores. */
+  /** The release history, including changes that `save` has not stored yet. */
   private history: ReleaseHistory = { version: 1, releases: [] };
   /** Whether this run has begun to change the platform. */
   private began = false;
@@ -84,7 +84,7 @@ export class ReleaseProcedure {
       await this.reviewFunctions(commit, serving);
       return serving.images;
     });
-    // Take the claim after the build and the pull, which can take hours and must not block an emergency.
+    // Take the Consul lock after the build and the pull, which can take hours and must not block an urgent rollback.
     const images = await this.step(`Prepare the images of ${abbreviateCommit(commit)}`, (report) =>
       operations.prepareImages(commit, before, report),
     );
@@ -94,7 +94,7 @@ export class ReleaseProcedure {
     return this.underClaim(async (serving) => {
       const { pending } = this.history;
       await operations.fetchFunctions(serving.functions);
-      // An unfinished release has passed no check, so its error rates must not be the baseline.
+      // Do not measure a new baseline while an unfinished release is running: it has not passed its checks.
       const baseline = pending
         ? (pending.baseline ?? HEALTHY_BASELINE)
         : await this.step("Measure the running release", () => operations.measureBaseline());
@@ -156,14 +156,14 @@ export class ReleaseProcedure {
       });
       return this.restore(failed, serving, false);
     }
-    // Save the history before pinning. Without a claim, only this write detects a newer release's pinned images.
+    // Save the history before pinning the images: without a Consul lock, only this write detects a newer release.
     await this.save(this.history);
     operations.pinImages(release.images);
     await this.save(finishRelease(this.history, "deployed"));
     return { outcome: "released", serving: findServingRelease(this.history)!, warnings };
   }
 
-  /** Deploys the functions first, because the new app may call functions that the old one lacks. */
+  /** Deploys the Convex functions before the images, because the new app may call functions that the old one lacks. */
   private deploy(release: PendingRelease): Promise<boolean> {
     return this.step("Deploy the Convex functions and the app stack", (report) =>
       this.operations.deployApp(release.images, {
@@ -177,7 +177,11 @@ export class ReleaseProcedure {
     );
   }
 
-  /** @returns the checks that did not pass before the release either @throws Error if the release is worse */
+  /**
+   * Verifies a deployed release against the health measured before it.
+   * @returns the checks that did not pass before the release either
+   * @throws Error if a check has regressed
+   */
   private async verify({ images }: Release, baseline: ReleaseBaseline): Promise<string[]> {
     const { operations } = this;
     const warnings: string[] = [];
@@ -203,7 +207,7 @@ export class ReleaseProcedure {
   }
 
   /**
-   * Restores a release's images, then its functions, because the newer app may fail with the older functions.
+   * Restores a release's images, then its Convex functions, because the newer app may fail with the older functions.
    * @param pending the rollback, or the failed release that is reverted
    */
   private async restore(pending: PendingRelease, target: Release, confirm: boolean): Promise<ReleaseResult> {
@@ -239,7 +243,10 @@ export class ReleaseProcedure {
     return { outcome: failure === undefined ? "rolled-back" : "reverted", serving, failure, warnings };
   }
 
-  /** @param isManual false for the rollback of a failed release, whose predecessor's images the nodes have just run */
+  /**
+   * Warns about schema differences before a rollback, and pulls the images for a manual one.
+   * @param isManual false for an automatic rollback, whose images are still on the nodes
+   */
   private async prepareRollback(target: Release, isManual: boolean): Promise<void> {
     const { operations, history } = this;
     const running = [findServingRelease(history)!, ...(history.pending ? [history.pending] : [])];
@@ -285,7 +292,7 @@ export class ReleaseProcedure {
     for (const warning of warnings) this.context.write(`Warning: ${warning}`);
   }
 
-  /** @returns the smoke checks that did not pass */
+  /** Runs the smoke checks. @returns the smoke checks that did not pass */
   private async smoke(baseline: ReleaseBaseline | undefined, after: "release" | "rollback"): Promise<CheckResult[]> {
     let failing: CheckResult[] = [];
     await this.step("Run the smoke checks", async () => {
@@ -296,7 +303,7 @@ export class ReleaseProcedure {
     return failing;
   }
 
-  /** Runs `work` under the claim with the current history. If a release stays unfinished, says how to resume it. */
+  /** Runs `work` under the Consul lock, after loading the history. Explains how to resume a release left unfinished. */
   private underClaim(work: (serving: Release) => Promise<ReleaseResult>): Promise<ReleaseResult> {
     const { gvfx, signal, write } = this.context;
     const describePending = (): string | undefined => {
@@ -320,7 +327,7 @@ export class ReleaseProcedure {
     });
   }
 
-  /** @returns the release that was last deployed completely */
+  /** Loads the release history. @returns the release that was last deployed completely */
   private async loadHistory(): Promise<Release> {
     const { operations, context } = this;
     const [stored, images] = await Promise.all([operations.history.read(), operations.readDeployedImages()]);
@@ -334,7 +341,7 @@ export class ReleaseProcedure {
     this.began = true;
   }
 
-  /** Stores the history. A failed write may have been applied, so a begun release counts as unfinished in either case. */
+  /** Stores the history. A pending release is kept in memory even if the write fails, as it may have been applied. */
   private async save(history: ReleaseHistory): Promise<void> {
     if (history.pending) this.history = history;
     await this.operations.history.write(history);

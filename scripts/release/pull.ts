@@ -7,7 +7,7 @@ import type { NomadApi } from "../systems/nomad/api";
 import { formatTaskEvent, type AllocationListEntry } from "../systems/nomad/schemas";
 import type { ReportStepProgress } from "./operations";
 
-/** Nomad evaluates a job within seconds. */
+/** Timeout for Nomad to place the image pull job, which normally takes seconds. */
 const PLACEMENT_TIMEOUT = Duration.minutes(1);
 const POLL_INTERVAL = Duration.seconds(1);
 
@@ -18,7 +18,7 @@ interface PullOptions extends Pick<PollOptions, "signal" | "clock"> {
 }
 
 /**
- * Runs the job until every available node has its images. If this process dies, the job ends by itself.
+ * Runs the image pull job until every available node has its images. If this process dies, the job ends by itself.
  * @returns a warning for each node that is down or drained
  * @throws ProblemError if a pull fails
  */
@@ -59,7 +59,7 @@ export async function pullImages(
         (node) => `${node} is down or drained, so it has not pulled the images. It does within an hour of its return`,
       );
   } finally {
-    // Nomad also removes the finished job by itself.
+    // Ignore a failed purge: Nomad eventually garbage-collects the finished job.
     await nomad.purgeJob(job.ID).catch(() => undefined);
   }
 }

@@ -13,14 +13,14 @@ export const WORKER_STABLE_CHECK_ID = "worker-stable";
 export const WORKER_WRITES_CHECK_ID = "worker-writes";
 
 /**
- * The feeds that need the worker's REST cycle, which runs under the app's ingest lock. The app subscribes to trades,
- * but drops the exchange's frames.
+ * The market data feeds that the worker polls over REST while it holds the app's ingest lock. Includes trades, because
+ * the app discards the trade messages that it receives over WebSocket.
  */
 const POLLED_FEEDS: readonly Feed[] = ["trades", "open_interest", "mark_index"];
 const BASELINE_WINDOW = Duration.minutes(15);
 const LOCK_HINT = "wait until the lock is released";
 
-/** Returns the ids of the checks that cannot pass while the app's ingest lock holds the polled feeds back. */
+/** Returns the ids of the checks that cannot pass while the app's ingest lock stops the worker's REST polling. */
 export function listChecksBlockedByIngestLock(checks: readonly { readonly outcome: CheckOutcome }[]): string[] {
   const isHeld = checks.some(({ outcome }) => outcome.verdict === "inconclusive" && outcome.fix === LOCK_HINT);
   return isHeld ? [WORKER_WRITES_CHECK_ID, "fresh"] : [];
@@ -28,8 +28,8 @@ export function listChecksBlockedByIngestLock(checks: readonly { readonly outcom
 
 /**
  * Checks that the newest version of the worker has not crashed.
- * @param since when the release's deploy began, in epoch milliseconds. Without it, only a recent crash loop fails, so
- * that a single crash before a release does not excuse a loop after it
+ * @param since when the release's deploy began, in epoch milliseconds. If omitted, only a recent crash loop fails the
+ * check, so that one earlier crash does not put the check in the release's baseline of known failures
  */
 export function checkWorkerStable(
   allocations: readonly AllocationListEntry[],
@@ -55,8 +55,9 @@ export function findWorkerStart(allocations: readonly AllocationListEntry[]): nu
 
 /**
  * Checks that each feed has a row from after `started`, for any pair.
- * @param polls whether the worker's REST cycle is due within the release's watch
- * @returns inconclusive if only the lock of an earlier worker holds rows back, which a rollback would not change
+ * @param polls whether the worker is due to poll the exchange's REST API while the release is monitored
+ * @returns inconclusive if rows are missing only because an earlier worker holds the ingest lock; a rollback would not
+ * fix that
  */
 export async function checkWorkerWrites(
   options: Pick<SmokeOptions, "data" | "maxSilence" | "interval" | "pairs" | "exchangeFaults">,

@@ -32,8 +32,8 @@ export interface CommandResult {
 }
 
 /**
- * Returns the progress with the command recorded as passed, if it succeeded. Removes recorded commands whose required
- * milestone no longer holds, as after a rollback.
+ * Returns the migration's progress with the command marked as passed, if it succeeded. Unmarks the commands of steps
+ * whose prerequisite (`requires`) is no longer met, as after a rollback.
  */
 export function recordChecklistCommandResult(
   progress: MigrationProgress,

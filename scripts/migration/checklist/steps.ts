@@ -27,13 +27,13 @@ export interface ChecklistStep {
   /** Describes how to undo the step. @default nothing to undo */
   readonly undo?: string;
   /**
-   * The milestone that alone decides whether the step is done.
+   * The migration stage that marks this step as done once it is reached, whichever commands have run.
    * @default the step is done once each of its commands has succeeded on this machine
    */
   readonly provenBy?: Milestone;
-  /** The milestone after which the step is no longer needed. */
+  /** The migration stage after which this checklist step is no longer needed. */
   readonly supersededBy?: Milestone;
-  /** The milestone that must hold for the step's successful commands to count. */
+  /** The migration stage that must be reached before this step's commands can be recorded as passed. */
   readonly requires?: Milestone;
 }
 

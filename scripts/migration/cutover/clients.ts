@@ -14,7 +14,7 @@ const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;
 export type LegacyProcess = (typeof LEGACY_PROCESSES)[number];
 
 export interface LegacyWorkerStatus {
-  /** Whether the pid file names the lease wrapper, which runs the worker or waits for the lease. */
+  /** Whether the pid file's process is the wrapper that starts the worker only while it holds the Consul lease. */
   readonly underLease: boolean;
   /**
    * The process in the pid file, such as "process 4711 (bun run src/jobs/worker.ts)", or undefined if it is not
@@ -50,7 +50,7 @@ export interface CutoverSwitches {
   readonly sections: string | undefined;
 }
 
-/** Reads and changes which side may run the worker. */
+/** Reads and changes whether legacy or Nomad may run the worker. */
 export interface WorkerLease {
   /**
    * Returns the side whose worker holds the lease, "other" if the holder's side is unknown, or undefined if the lease
@@ -99,11 +99,11 @@ export interface TrafficCheckResult {
 }
 
 export interface GuardianStatus {
-  /** The guardian's current verdict across all triggers, or undefined if it has written no entry. */
+  /** The guardian's current verdict across all rollback triggers, or undefined if it has written no entry. */
   readonly verdict: string | undefined;
   /**
-   * ISO 8601 time since which no trigger has failed and the guardian has written entries regularly. Undefined while a
-   * trigger fails or the guardian is silent.
+   * ISO 8601 time since which no rollback trigger has failed and the guardian has written entries regularly. Undefined
+   * while a trigger fails or the guardian is silent.
    */
   readonly healthySince: string | undefined;
   /**
@@ -111,7 +111,7 @@ export interface GuardianStatus {
    * is unmonitored.
    */
   readonly silentFor: number;
-  /** The triggers whose latest verdict is "fail", each as "<trigger>: <reason>". */
+  /** The rollback triggers whose latest verdict is "fail", each as "<trigger>: <reason>". */
   readonly failing: readonly string[];
 }
 
@@ -126,8 +126,8 @@ export interface CutoverClients {
   readonly lease: WorkerLease;
   switches(): Promise<CutoverSwitches>;
   /**
-   * Sets one of the cutover's two switch keys in Consul, "traffic" or "sections", by check-and-set against the value
-   * just read.
+   * Sets a Consul key by check-and-set: "traffic" (whether the gateways route to legacy or Nomad) or "sections"
+   * (whether the app's market sections are open or closed).
    * @throws Error if another client changed it in between
    */
   setSwitch(name: "traffic" | "sections", to: string): Promise<void>;
@@ -142,11 +142,11 @@ export interface CutoverClients {
   /** Returns whether the snapshot file exists and passes validation. */
   isSnapshotIntact(path: string): Promise<boolean>;
   smoke(side: CutoverSide, signal: AbortSignal): Promise<CheckOutcome>;
-  /** Checks the coverage that does not depend on Nomad's worker: the live feeds, and the age of the oldest candles. */
+  /** Checks the market data that Nomad's worker will not backfill: the live feeds, and how far back candles reach. */
   feeds(signal: AbortSignal): Promise<CheckOutcome>;
   /** Checks that no candle or funding rate is missing, unless the exchange lacks it too. */
   coverage(signal: AbortSignal): Promise<CandleAndFundingCoverage>;
-  /** Reads the market data report of Nomad's worker. */
+  /** Reads the report in which Nomad's worker compares its stored market data with the exchange's. */
   workerReport(signal: AbortSignal): Promise<MarketDataReportOrError>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<CheckOutcome>;
   workers(): Promise<WorkerInventory>;
@@ -159,7 +159,7 @@ export interface CutoverClients {
   triggers(): Promise<CheckOutcome>;
   /** Undoes the data move, as `gvfx data move undo` does, so that legacy uses its own Convex again. */
   undoDataMove(signal: AbortSignal, claim?: PlannedDowntimeAnnouncer): Promise<StepOutcome>;
-  /** Records the verdict of the "watch" gate in Consul. Terraform reads it before legacy is retired. */
+  /** Records in Consul whether post-cutover monitoring passed. Terraform checks this before legacy is retired. */
   recordWatch(verdict: "pass" | "none"): Promise<void>;
   readonly clock: { now(): Date; wait(ms: number, signal: AbortSignal): Promise<void> };
 }

@@ -1,4 +1,4 @@
-/** Connects the cutover's `CutoverClients` and `Ledger` interfaces to an environment's real machines. */
+/** Connects the cutover's `CutoverClients` and `CutoverLedger` interfaces to an environment's real machines. */
 import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";

@@ -2,8 +2,8 @@
 import { z } from "zod";
 
 /**
- * A guardian entry, as written by runtime/guardian/ledger.ts. A summary also has one "<verdict>: <reason>" item per
- * trigger, except for triggers that an older guardian does not know.
+ * Schema of the entries that runtime/guardian/ledger.ts writes. A periodic summary entry also has one "<verdict>:
+ * <reason>" field for each rollback trigger that the running guardian supports.
  */
 export const guardianEntrySchema = z.looseObject({
   kind: z.string(),

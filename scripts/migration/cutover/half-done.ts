@@ -17,7 +17,7 @@ export const CUTOVER_CLAIM_ID = "cutover";
 /**
  * Returns whether an unfinished cutover or rollback may have changed something. A run that has only performed checks is
  * not half done, although its plan is unfinished.
- * @param steps the steps of both directions
+ * @param steps the steps of both the cutover and the rollback
  */
 export function isCutoverHalfDone(
   entries: readonly LedgerEntry[],

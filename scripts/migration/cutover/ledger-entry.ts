@@ -45,7 +45,7 @@ const entryBodySchema = z.discriminatedUnion("kind", [
     step: z.string(),
     verdict: verdictSchema,
     detail: z.string(),
-    /** The suggested fix. The field keeps the name `mend`, because it is part of the stored, hashed ledger entries. */
+    /** The suggested fix for the step's failure. Renaming this field would invalidate the stored entries' hashes. */
     mend: z.string().optional(),
     facts: factsSchema,
   }),

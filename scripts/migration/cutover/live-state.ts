@@ -37,7 +37,7 @@ export function formatWorkerAndTrafficState(
 
 /**
  * Returns whether the worker or the traffic has been switched back since the cutover or rollback finished. Reads
- * Consul, because `gvfx lease give` and the guardian change the switches without writing to the cutover's ledger.
+ * Consul, because `gvfx lease give` and the guardian change those keys without writing to the cutover's ledger.
  */
 export async function isCutoverReverted(
   clients: Pick<CutoverClients, "switches">,

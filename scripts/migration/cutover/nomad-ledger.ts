@@ -29,8 +29,8 @@ const entryPath = (number: number): string => `${ENTRY_PATH_PREFIX}/${String(num
  */
 const LOCK_TTL = Duration.seconds(30);
 /**
- * How long an expired lock stays unavailable. Nomad's default is 15 s; a short delay is safe because no entry can be
- * written twice.
+ * How long an expired lock stays unavailable. Nomad's default is 15 s; a short delay is safe because ledger entries are
+ * create-only, so a former holder cannot overwrite one.
  */
 const LOCK_DELAY = Duration.seconds(1);
 const LOCK_RENEW_INTERVAL = Duration.seconds(3);

@@ -11,11 +11,11 @@ interface PlannedStep {
   readonly kind: StepKind;
 }
 
-/** All steps of each direction, in execution order. */
+/** All steps of the cutover and of the rollback, each in execution order. */
 export type StepOrder = Readonly<Record<CutoverDirection, readonly PlannedStep[]>>;
 
 interface GateVerdicts {
-  /** Verdict of the "data-move" gate, or "none" if no verdict is recorded. */
+  /** Verdict that `gvfx data move` recorded in Consul, or "none" if there is none. */
   readonly dataMove: string;
 }
 
@@ -135,9 +135,9 @@ function findPlanProblems(inputs: PlanInputs, state: LedgerState): string[] {
 
 /**
  * Returns the steps that a resumed run must execute: the first step (a cutover's preflight), and all steps after the
- * last completed change step. Check steps among them are repeated even if they passed, because their results may be
- * hours old. If a run was killed during a change step, it resumes at that step and skips the preceding checks: with the
- * legacy worker partly stopped, they would wait for rows that nothing writes.
+ * last completed change step. Read-only checks among them are repeated, because their results may be hours old. A run
+ * that was killed during a change step resumes at that step: the checks before it expect new rows from the legacy
+ * worker, which may already be stopped.
  */
 function remainingSteps(
   all: readonly PlannedStep[],

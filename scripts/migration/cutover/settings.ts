@@ -24,13 +24,13 @@ export interface CutoverSettings {
   readonly environment: string;
   /** How long the platform must stay healthy after the traffic switch before legacy may be retired. */
   readonly watch: Duration;
-  /** Interval at which the watch step polls the guardian's entries. */
+  /** How often the guardian's ledger entries are polled during the monitoring period after the traffic switch. */
   readonly watchPollInterval: Duration;
   /** The guardian counts as down once it has written no entry for this long. */
   readonly guardianSilentAfter: Duration;
   /** Names of the rollback triggers. */
   readonly triggers: readonly string[];
-  /** Measurement window of each rollback trigger, by name. A failure counts until it leaves the window. */
+  /** Measurement window of each rollback trigger, by name. A trigger evaluates only the samples within it. */
   readonly triggerWindows: Readonly<Record<string, Duration>>;
   /**
    * How long a rollback trigger may stay inconclusive before it is considered to have no data. By then, its measurement

@@ -15,11 +15,11 @@ export interface LedgerState {
   /** Whether the latest plan ran to completion. */
   readonly finished: boolean;
   /**
-   * Steps that passed or were accepted since the current cutover or rollback began, across all of its plans. A resumed
-   * run skips the change steps in this set.
+   * Steps that passed or were overridden with `--accept` since the current cutover or rollback began, across all of its
+   * plans. A resumed run skips the change steps in this set.
    */
   readonly passed: ReadonlySet<string>;
-  /** Steps that passed or were accepted under the latest plan only. */
+  /** Steps that passed or were overridden with `--accept`, under the latest plan only. */
   readonly passedInPlan: ReadonlySet<string>;
   /** Steps of the latest plan that started but have no result, as when their process was killed. */
   readonly interruptedInPlan: ReadonlySet<string>;
@@ -28,7 +28,7 @@ export interface LedgerState {
    * partly applied.
    */
   readonly interrupted: ReadonlySet<string>;
-  /** The gate or trigger that stopped the cutover, or undefined if none did. */
+  /** The failed check or rollback trigger that stopped the cutover, or undefined if none did. */
   readonly stop: StopReason | undefined;
   /** Forward steps started since the last finished rollback. A rollback may have to revert their changes. */
   readonly startedForwardSteps: ReadonlySet<string>;
@@ -54,7 +54,7 @@ export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
       case "plan":
         if (plan?.direction !== body.plan.direction || finished) {
           [passed, interrupted] = [new Set(), new Set()];
-          // A new cutover discards the values that the previous cutover's steps recorded, so that its watch period
+          // A new cutover discards the values that the previous cutover's steps recorded, so that its monitoring period
           // starts from zero.
           if (body.plan.direction === "forward") facts.clear();
         }

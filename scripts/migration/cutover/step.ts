@@ -9,8 +9,8 @@ import type { RecordedStepValues } from "./ledger-entry";
 import type { StepRunbookText } from "../../procedure/step";
 
 /**
- * A "check" step is read-only, and a resumed run repeats it unless a later change has started. A "change" step makes a
- * change and verifies it.
+ * A "check" step is read-only, and a resumed run repeats it unless a later "change" step has started. A "change" step
+ * modifies the system and verifies the result.
  */
 export type StepKind = "check" | "change";
 

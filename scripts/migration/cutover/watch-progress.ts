@@ -1,11 +1,11 @@
-/** Computes from the guardian's entries how much healthy time the cutover's watch has accumulated. Performs no I/O. */
+/** Computes from the guardian's entries how long the platform has been healthy since the cutover. Performs no I/O. */
 import { Duration } from "../../../contracts/units";
 import { extractTriggerVerdicts } from "./guardian";
 import type { GuardianEntry } from "./guardian-entry";
 
 /**
- * Worker downtime that the watch tolerates. A failover takes up to 45 s (LONGEST_GAP); the rest covers the new worker's
- * first rows and the guardian's next check.
+ * Worker downtime that is tolerated during post-cutover monitoring. A failover takes up to 45 s (LONGEST_GAP); the rest
+ * covers the new worker's first rows and the guardian's next check.
  */
 export const WORKER_DOWNTIME_BUDGET = Duration.minutes(2);
 /**
@@ -18,7 +18,7 @@ export const WORKER_DOWNTIME_BUDGET_TEXT = `${WORKER_DOWNTIME_BUDGET} in any ${W
 const TRADING_CHECK = "trading";
 const MISSING_VERDICT = { verdict: "inconclusive", reason: "the guardian has recorded no verdict" };
 
-/** The state of the cutover's watch. Timestamps are milliseconds since the epoch. */
+/** Progress of the monitoring period after the cutover. Timestamps are milliseconds since the epoch. */
 export interface HealthWatchProgress {
   /**
    * Time during which ingestion and every rollback trigger passed, since worker downtime last exceeded
@@ -30,7 +30,7 @@ export interface HealthWatchProgress {
     { readonly at: number; readonly recovered: boolean; readonly verdict: string; readonly reason: string } | undefined;
   /** The checks that currently do not pass, each as "<name>: <reason>". */
   readonly pending: readonly string[];
-  /** Whether the running guardian is from an older release that records no "trading" verdict. */
+  /** Whether the running guardian is too old to report on the worker's health (its "trading" verdict). */
   readonly outdatedGuardian: boolean;
 }
 
@@ -40,7 +40,7 @@ interface TimeSpan {
 }
 
 /**
- * Measures the healthy time and the failover budget breaches between `from` and `to`.
+ * Measures the healthy time between `from` and `to`, and when worker downtime exceeded `WORKER_DOWNTIME_BUDGET`.
  * @param entries in any order; those before `from` only establish the verdicts at that time
  */
 export function computeHealthWatchProgress(
@@ -96,9 +96,8 @@ export function computeHealthWatchProgress(
 }
 
 /**
- * Returns the milliseconds of a time span for which a guardian entry's verdict is valid. That is the whole span if the
- * guardian wrote the next entry without restarting. Otherwise the guardian may have been down, so the verdict expires
- * after `WORKER_DOWNTIME_BUDGET`.
+ * Returns how many milliseconds of a time span the guardian was monitoring: all of it if the guardian wrote its next
+ * entry without restarting, otherwise at most `WORKER_DOWNTIME_BUDGET` after `entry`.
  */
 function monitoredMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: TimeSpan): number {
   if (next && next.kind !== "start") return to - from;

@@ -216,7 +216,7 @@ const toMoveOptions = (
   app: app.name,
 });
 
-/** Saves a copy of the move's evidence record next to its journal, for operators without access to Consul. */
+/** Saves a copy of the move's JSON report next to its journal, for operators without access to Consul. */
 function saveEvidenceRecord(folder: string, record: string | undefined): void {
   if (record === undefined) return;
   mkdirSync(folder, { recursive: true, mode: 0o700 });

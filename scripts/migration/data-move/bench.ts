@@ -53,7 +53,8 @@ async function fillConvex(size: Size): Promise<string> {
     // Accept exit code 1 (differences found): the running worker adds rows before the imported data is compared with
     // the snapshot file.
     const report = await runGvfxData(["import", path, "--to", "legacy", "--replace-everything", "--json"], [0, 1]);
-    if (!(JSON.parse(report) as { imported?: boolean }).imported) throw new Error("the data set was not imported");
+    if (!(JSON.parse(report) as { imported?: boolean }).imported)
+      throw new Error("the generated benchmark data could not be imported into legacy's Convex");
     const rows = Object.values(documents).reduce((sum, count) => sum + count, 0);
     return `${(bytes / 1e9).toFixed(2)} GB: ${rows} documents, and ${files} files with ${STORED_FILE_FRACTION * 100} % of the bytes`;
   } finally {
@@ -81,7 +82,7 @@ async function fillPostgres(size: Size): Promise<string> {
 /**
  * Prints a table of the measured and estimated seconds per step.
  * @param planned the dry run's estimate, which uses the rates of earlier moves if there are any
- * @param reference the estimate from the reference rates alone
+ * @param reference the estimate from the built-in benchmark rates alone
  */
 function printHaltTimings(
   { steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus,

@@ -32,16 +32,15 @@ export interface ConvexAdminClient {
   size(counts: ReadonlyMap<string, number>): Promise<ConvexDataSize>;
   /** Predicts the cost of an export. Returns undefined unless the backend is on SQLite. */
   sqliteExport(): Promise<SqliteExportPlan | undefined>;
-  /** Marks the current state for `writtenSince`. Returns undefined if the backend's change log cannot be read. */
+  /** Returns the current position in Convex's change log, or undefined if the log cannot be read. */
   markWrites(): Promise<ChangeLogCheckpoint | undefined>;
-  /** Returns the tables written since the marker, or undefined if the backend's change log cannot be read. */
+  /** Returns the tables written since a position in Convex's change log, or undefined if it is unreadable. */
   writtenSince(marker: ChangeLogCheckpoint): Promise<readonly string[] | undefined>;
   /**
-   * Returns the sorted ids of the latest completed imports. Once there is one, they uniquely identify this Convex
-   * instance.
+   * Returns the sorted ids of the latest completed imports. A non-empty list uniquely identifies this Convex instance.
    */
   imports(): Promise<readonly string[]>;
-  /** Returns the start time of the newest ingestion run; undefined if there is none, or legacy has too many to query. */
+  /** Returns when the newest ingestion run started; undefined if there is none, or the table is too large to query. */
   newestRun(): Promise<string | undefined>;
   /** Returns the environment variables of the Convex functions. The values are secrets. */
   environment(): Promise<ReadonlyMap<string, string>>;
@@ -89,7 +88,7 @@ export interface WorkerAndTrafficOwners {
 
 export interface DataMoveVerdictAndRecord {
   readonly verdict: string | undefined;
-  /** Details of the move that recorded the verdict, as JSON. */
+  /** The JSON report of the data move that recorded the verdict. */
   readonly record: string | undefined;
 }
 
@@ -103,14 +102,15 @@ export interface MoveConsulKeys {
    * @returns the active halt, or undefined if the cluster is of an earlier release, which denies access to the key
    */
   setHalt(wanted: TradingHalt): Promise<TradingHalt | undefined>;
-  /** Returns the verdict and record of the "data-move" gate. */
+  /** Returns the verdict and JSON report that the last data move stored in Consul. */
   evidence(): Promise<DataMoveVerdictAndRecord>;
-  /** Returns the evidence keys that the Consul token may not write. Changes nothing. */
+  /** Returns which of the move's verdict and report keys the Consul token may not write. Changes nothing. */
   unwritable(): Promise<readonly string[]>;
-  /** Writes the "data-move" gate's verdict and record. An undefined value deletes its key. */
+  /** Writes the move's verdict and JSON report to Consul. An undefined value deletes its key. */
   setEvidence(evidence: DataMoveVerdictAndRecord): Promise<void>;
   /**
-   * Takes the claim that blocks other commands from changing which side writes. The same move may take it again.
+   * Takes the move's lock (claim) in Consul, which stops other commands from reassigning the worker or the traffic. A
+   * resumed move may take it again.
    * @throws UserError naming the conflicting procedure
    */
   hold(move: string): Promise<HeldClaim>;
@@ -120,7 +120,7 @@ export interface MoveConsulKeys {
 
 /** The source code of the app's Convex functions, at the pinned revision. */
 export interface ConvexFunctionsSourceCode {
-  /** Identifies the source in messages and in the evidence record, such as "16f2e8d… of git@…". */
+  /** Identifies the source in messages and in the move's report, such as "16f2e8d… of git@…". */
   readonly name: string;
   /**
    * Verifies that the functions can be obtained.
@@ -153,10 +153,10 @@ export interface TimescaleMover {
    * only in the target are truncated.
    */
   copy(): Promise<void>;
-  /** Returns each table's row count, and a hash of its rows that is independent of their order. */
+  /** Returns each table's row count and an order-independent hash of its rows, for legacy or the platform. */
   fingerprint(side: CutoverSide): Promise<ReadonlyMap<string, { readonly rows: number; readonly hash: string }>>;
   /**
-   * Backs up the target's tables to a dump file in the legacy checkout. The file is written atomically.
+   * Backs up the platform's Postgres tables to a dump file in the legacy checkout. The file is written atomically.
    * @returns the file's path on the legacy host
    */
   keep(name: string): Promise<string>;
@@ -179,7 +179,7 @@ export interface LegacyTradeStore {
   /** Returns the live orders whose result the app has not recorded. Changes nothing. */
   pendingOrders(): Promise<readonly LegacyOrder[]>;
   /**
-   * Enables the app's kill switch directly in Postgres, bypassing the API, unless it is already latched on.
+   * Enables the app's kill switch directly in Postgres, bypassing the API, unless it is already enabled.
    * @param url URL of the platform's database. Defaults to the current TIMESCALE_URL of legacy's env files
    */
   enableKillSwitch(halt: TradingHalt, url?: string): Promise<void>;

@@ -172,7 +172,7 @@ const SYSTEM_CLOCK: Clock = {
   },
 };
 
-/** Caches the first successful result of `load`, because the move itself changes the values being read. */
+/** Caches the first successful result of `load`, so that callers see the value from before the move changed it. */
 function memoizeSuccess<T>(load: () => Promise<T>): () => Promise<T> {
   let cached: Promise<T> | undefined;
   return () => {

@@ -24,8 +24,8 @@ const ESTIMATE_MULTIPLIER = 3;
 const stepIndex = (id: DataMoveStep["id"]): number => MOVE_STEPS.findIndex((step) => step.id === id);
 
 /**
- * Returns the downtime allowed for a step or its undo. Returns undefined for steps before the worker stops or after its
- * first new write.
+ * Returns the downtime allowed for a step or its undo. Returns undefined for steps that run before the legacy worker is
+ * stopped, or after the restarted worker has written its first row.
  */
 export function allowedDowntime(
   { id }: DataMoveStep,

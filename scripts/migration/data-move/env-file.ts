@@ -1,6 +1,6 @@
 /**
- * Edits values in env files, preserving comments, line order, line endings and the encoding. A file's text has one
- * character per byte, as `LegacyHost.readFile` returns it.
+ * Edits values in env files, preserving comments, line order, line endings and the encoding. File contents are passed
+ * as Latin-1 strings (one character per byte), as `LegacyHost.readFile` returns them.
  */
 import { detectEncoding } from "../../../contracts/text-file";
 import { parseDotenv } from "../../systems/dotenv";

@@ -23,7 +23,7 @@ export const ARCHIVED_TABLES: readonly string[] = TABLES_REPLACED_BY[STORE_SWITC
 export interface DataSize extends ConvexDataSize {
   /** Size of the TIMESCALE_URL database without indexes, or 0 if it is not moved. */
   readonly postgresBytes: number;
-  /** Whether both Convex instances can be exported concurrently for verification, which needs legacy's change log. */
+  /** Whether verification can export both Convex instances concurrently. Requires legacy Convex's change log. */
   readonly concurrentExports: boolean;
   /** Number of rows that each export of legacy's Convex loads more than once. Set only if that Convex uses SQLite. */
   readonly reloadedRows?: number;
@@ -41,7 +41,7 @@ type SizeDependentStep = (typeof SIZE_DEPENDENT_STEPS)[number];
 export interface MoveMeasurement {
   readonly move: string;
   readonly size: DataSize;
-  /** Duration of each step. `trial` is one export of legacy's Convex. */
+  /** Duration of each step, in seconds. `trial` is the duration of one trial export of legacy's Convex. */
   readonly seconds: Readonly<Partial<Record<SizeDependentStep | "trial", number>>>;
 }
 
@@ -49,8 +49,8 @@ export interface StepEstimate {
   readonly step: SizeDependentStep;
   readonly seconds: number;
   /**
-   * The estimate's source: the same step in an earlier move ("move"), a trial export plus reference rates for the rest
-   * of the step ("trial"), or reference rates only ("reference").
+   * The estimate's source: the same step in an earlier move ("move"), a trial export plus built-in benchmark rates for
+   * the rest of the step ("trial"), or those benchmark rates only ("reference").
    */
   readonly basis: "move" | "trial" | "reference";
   /** Id of the move whose measurement the estimate is based on. */
@@ -65,13 +65,13 @@ export interface TradingHaltEstimate {
   readonly seconds: number;
   readonly size: DataSize;
   readonly steps: readonly StepEstimate[];
-  /** The part of `seconds` that does not depend on the data's size. */
+  /** The part of the estimated trading halt that does not depend on the data's size. */
   readonly fixedSeconds: number;
 }
 
 /**
- * Largest factor by which a measurement is scaled up. A measurement of much less data is mostly startup time, which
- * would be multiplied too.
+ * Largest factor by which an earlier move's step duration is extrapolated to more data. A duration measured on very
+ * little data is mostly startup time, which does not grow with the data.
  */
 const MAX_EXTRAPOLATION_FACTOR = 10;
 
@@ -129,12 +129,15 @@ function estimateStep(step: SizeDependentStep, size: DataSize, measurements: rea
   return { step, basis: "reference", seconds: reference(size) };
 }
 
-/** Returns the reference duration of one export of legacy's Convex. */
+/** Estimates the duration of one export of legacy's Convex from the built-in benchmark rates. */
 const referenceExportSeconds = (size: DataSize): number =>
   estimateCostForDataSize(OPERATION_SECONDS_COEFFICIENTS.export, size) +
   (size.reloadedRows ?? 0) * SQLITE_LOAD_COST_PER_ROW.seconds;
 
-/** @param exportSeconds duration of one export of legacy's Convex */
+/**
+ * Estimates a step's duration from the built-in benchmark rates.
+ * @param exportSeconds duration of one export of legacy's Convex
+ */
 function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds: number): number {
   const { imported = size } = size;
   const seconds = (operation: keyof typeof OPERATION_SECONDS_COEFFICIENTS, of: ConvexDataSize = imported): number =>
@@ -152,7 +155,7 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
       return seconds("validateImport");
     case "compare":
       if (size.imported) return seconds("export") + seconds("diffSnapshots");
-      // The two backends export in parallel, but both diffs share this process's thread.
+      // Both Convex instances export in parallel, but the two snapshot comparisons run one after the other.
       if (size.concurrentExports) return exportSeconds + 2 * diff;
       // Assume that the platform's export takes as long as legacy's, unless SQLite slows legacy's by reloading rows.
       return (size.reloadedRows ? seconds("export") : exportSeconds) + diff;
@@ -166,7 +169,7 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
 }
 
 /**
- * Scales the newest usable measurement of a step to `size`.
+ * Extrapolates a step's duration in the newest comparable earlier move to a data set of `size`.
  * @param work returns a value proportional to the step's duration for a given size
  */
 function scaleMeasurement(

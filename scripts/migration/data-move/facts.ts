@@ -1,6 +1,6 @@
 /**
- * The results that each step of a data move stores in the journal, for later steps, the undo and the evidence record.
- * They must not contain secrets.
+ * The results that each step of a data move stores in the journal, for later steps, the undo and the move's final
+ * report. They must not contain secrets.
  */
 import type { ImportBackupResult } from "../../data/convex/import-backup";
 import type { ChangeLogCheckpoint } from "../../data/convex/write-marker";
@@ -25,7 +25,7 @@ export interface DataMoveStepResults {
     readonly targetRows: number;
     /** Names of the environment variables that legacy's Convex has and the platform's lacks. */
     readonly variables: readonly string[];
-    /** The "data-move" gate's verdict and record in Consul before this move. */
+    /** The data move verdict and JSON report that Consul held before this move. */
     readonly evidence: { readonly verdict: string | null; readonly record: string | null };
     readonly timescale: boolean;
     /** Set if `dataMove.archiveMarketData` was enabled at the preflight. Changing it later does not affect the move. */
@@ -56,7 +56,7 @@ export interface DataMoveStepResults {
   readonly erase: { readonly erased: boolean };
   readonly functions: { readonly app: string };
   readonly variables: { readonly set: readonly string[] };
-  /** `stream` is the id of the backup's WAL stream before the import. */
+  /** Result of the disk space check. `stream` identifies the Postgres backup's WAL stream before the import. */
   readonly capacity: { readonly stream?: string };
   readonly announce: { readonly told: boolean };
   readonly "note-trading": {
@@ -81,8 +81,8 @@ export interface DataMoveStepResults {
     readonly documents: number;
     readonly files: number;
     /**
-     * A position in legacy Convex's change log, after which that Convex is known to have matched the snapshot. Later
-     * steps check for writes since then. Unset if the change log cannot be read.
+     * Position in legacy Convex's change log, taken when its data matched the snapshot. Later steps check for writes
+     * after this position. Unset if the change log cannot be read.
      */
     readonly legacyMarker?: ChangeLogCheckpoint;
   };

@@ -11,8 +11,8 @@ export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journa
 }
 
 /**
- * Returns the halt estimate of the trial export, or else that of the preflight. Journals from earlier releases have
- * neither.
+ * Returns the trading halt's duration as estimated after the trial export, or else in the preflight. Returns undefined
+ * for journals from earlier releases, which have neither estimate.
  */
 export function latestHaltEstimate(
   facts: Partial<Pick<DataMoveStepResults, "preflight" | "trial">>,

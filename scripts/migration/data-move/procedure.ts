@@ -153,7 +153,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function planUndo(): Promise<ProcedureStepSequence<UndoResult>> {
     const halts = hasLegacyRestartBegun(journalState) && !journalState.undone.has(UNDO_TRADING_HALT_STEP);
-    // Legacy's own Convex has had no writers since the freeze, so it can be verified before any process is stopped.
+    // Nothing has written to legacy's own Convex since the move exported it, so verify it before stopping any process.
     if (halts) await requireLegacyConvexUnchanged(context);
     if (journalState.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
@@ -178,7 +178,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function recordHalt(): Promise<UndoResult> {
     const halt = await recordPostUndoTradingHalt(context);
-    // If "halt-trading" is already undone, an earlier release may have turned the kill switch off: enable it again.
+    // Enable the kill switch again: an earlier release may have turned it off when it undid the "halt-trading" step.
     if (journalState.undone.has("halt-trading")) await enablePostUndoKillSwitch(context, halt);
     return { halt };
   }
@@ -199,8 +199,8 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 }
 
 /**
- * Runs a procedure while holding the move's claim in Consul. The journal is local, so only the claim excludes other
- * machines until the move has ended.
+ * Runs a procedure while holding the move's lock (claim) in Consul. The journal is local, so only this lock keeps other
+ * machines from running a conflicting command.
  */
 async function runUnderClaim<Result>(
   { clients, journal, say, signal }: MoveRunOptions,
@@ -213,7 +213,7 @@ async function runUnderClaim<Result>(
       claim: () => clients.keys.hold(move),
       onSuccess: requireClaim,
       endState: (failed) => ({ state: failed && isMoveHalfDone(journal.entries()) ? "half-done" : "done" }),
-      // Gives `--json` the same `error` text as an interrupt inside a step.
+      // Match Node's AbortError, so that `--json` reports the same error for an interrupt between steps as inside one.
       interruptMessage: "This operation was aborted",
     },
     { signal, reporter: createStepTitleReporter(say) },
@@ -221,7 +221,7 @@ async function runUnderClaim<Result>(
 }
 
 /**
- * Takes the move's claim, or verifies that it is still held.
+ * Takes the move's lock (claim) in Consul, or verifies that it is still held.
  * @throws UserError if another procedure conflicts, or the claim was lost
  */
 async function requireClaim(scope: LockedWorkContext): Promise<void> {

@@ -5,14 +5,11 @@ import { MOVE_STEPS } from "./plan";
 import type { StepTimestamps } from "./step";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 
-/**
- * Journal id of the step that halts trading again when a move is undone after the legacy processes have restarted (the
- * thaw phase).
- */
+/** Journal id of the step that halts trading again when a move is undone after the legacy processes have restarted. */
 export const UNDO_TRADING_HALT_STEP = "halt-again";
 /**
- * Journal id of the undo step that records a lasting trading halt, if the legacy processes had already restarted on the
- * platform's Convex.
+ * Journal id of the undo step that records a trading halt that outlasts the undo, if the legacy processes had already
+ * restarted on the platform's Convex.
  */
 export const RECORD_POST_UNDO_HALT_STEP = "record-halt";
 
@@ -71,7 +68,7 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
         failure = undefined;
         break;
       case "undone":
-        // Keep `failure`: it explains why a move was refused before it changed anything.
+        // Do not clear the last failure: it explains why a move was refused before it changed anything.
         state = "undone";
         break;
       case "finished":

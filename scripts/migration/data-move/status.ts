@@ -26,7 +26,7 @@ export interface MoveStatus {
   readonly now: { readonly halted: boolean; readonly stopped: boolean };
   /**
    * Duration of the trading halt, so far or in total. If the move was undone after legacy had restarted, this is the
-   * duration of the undo's own halt.
+   * duration of the second halt, which the undo caused.
    */
   readonly haltedSeconds: number | undefined;
   /** How long the legacy worker and API were stopped, so far or in total. */
@@ -63,8 +63,8 @@ export function moveStatus(
     entries.find((entry) => entry.event === "undo-done" && entry.step === step)?.at;
   const undoBegan = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-begin" && entry.step === step)?.at;
-  // An undo after the thaw phase halts trading and stops the processes a second time. The second halt is measured from
-  // the completion of `UNDO_TRADING_HALT_STEP`.
+  // An undo after legacy has restarted halts trading and stops legacy's processes a second time. That halt is measured
+  // from the completion of `UNDO_TRADING_HALT_STEP`.
   const again = { halted: undoneAt(UNDO_TRADING_HALT_STEP), stopped: undoBegan("start") };
   const from = { halted: again.halted ?? freeze.halted, stopped: again.stopped ?? freeze.stopped };
   const until = {

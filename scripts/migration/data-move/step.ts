@@ -81,7 +81,7 @@ export interface DataMoveStepContext {
   rewindHalt(): TradingHalt | undefined;
   /** Returns how many times a step has been started, including the current attempt. */
   attempts(step: keyof DataMoveStepResults): number;
-  /** Returns when each step started and completed, for the evidence record. */
+  /** Returns when each step started and completed, for the move's final report. */
   times(): readonly StepTimestamps[];
   /** Returns the path of a file in the move's local folder. */
   file(name: string): string;
@@ -123,8 +123,8 @@ export interface DataMoveStep<K extends keyof DataMoveStepResults = keyof DataMo
    */
   undo?(context: DataMoveStepContext): Promise<void | "left">;
   /**
-   * Whether to undo this step after the legacy processes have restarted, because its undo is slow and they do not
-   * depend on it.
+   * Whether an undo reverts this step only after it has restarted the legacy processes. Set for steps that are slow to
+   * revert, and that those processes do not depend on.
    */
   readonly undoAfterRestart?: boolean;
 }

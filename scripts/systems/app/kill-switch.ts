@@ -22,9 +22,9 @@ import { tradingAgentConfigSchema } from "./trading";
 
 interface KillSwitchWithPendingOrders extends KillSwitch {
   /**
-   * Age in seconds of each live order that the exchange has not answered yet. Includes every order that passed the kill
-   * switch, because the app stores a trade as "placed" before its last check of the switch, and updates that status
-   * only after the exchange responds.
+   * Age in seconds of each live order that the exchange has not answered yet. No order that is being sent can be
+   * missed, because the app stores a trade as "placed" before its last check of the kill switch, and updates that
+   * status only after the exchange responds.
    */
   readonly pendingAges: readonly number[];
 }

@@ -13,7 +13,7 @@ const APP_MEMORY_REQUIREMENTS = [
   { key: "rlService", neededMib: 32_768 },
 ] as const;
 const DATA_PLANE_RESOURCE_KEYS: readonly string[] = ["postgres", "objectstore", "convex"];
-/** Allowance for the jobs that have no `resources` field: backups, the guardian and metrics. */
+/** Memory set aside for jobs that the environment's `resources` does not cover: backups, the guardian and metrics. */
 const OTHER_JOBS_MEMORY = Size.gibibytes(2);
 const MIB_PER_GIB = 1_024;
 
@@ -21,7 +21,7 @@ export interface MemoryLimit {
   readonly key: (typeof APP_MEMORY_REQUIREMENTS)[number]["key"];
   readonly neededMib: number;
   readonly currentMib: number;
-  /** The limit that fits: as close to `neededMib` as the nodes allow, and never below `currentMib`. */
+  /** The proposed memory limit: as close to `neededMib` as the nodes allow, and never below `currentMib`. */
   readonly fittedMib: number;
 }
 

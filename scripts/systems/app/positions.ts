@@ -56,7 +56,7 @@ export async function readPositions(connection: Connection): Promise<PositionsRe
     );
   });
   const { data } = readingSchema.safeParse(answer);
-  if (!data) throw new Error("the API's reading of the positions has an unknown format");
+  if (!data) throw new Error("the app's API returned the open positions in an unknown format");
   return data;
 }
 

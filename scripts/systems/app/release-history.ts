@@ -60,7 +60,7 @@ export type ReleaseHistory = z.output<typeof historySchema>;
 
 export interface ReleaseHistoryStore {
   read(): Promise<ReleaseHistory>;
-  /** @throws ProblemError if another process has changed the history since this one read or wrote it */
+  /** Stores the history. @throws ProblemError if another process changed it after this one's last read or write */
   write(history: ReleaseHistory): Promise<void>;
 }
 
@@ -94,7 +94,7 @@ export function createReleaseHistoryStore(kv: Pick<ConsulCluster, "read" | "writ
       const [entry, value] = [await kv.read(key), JSON.stringify(history)];
       const unchanged = known.has(entry?.value);
       known.add(value);
-      // If the check-and-set is refused, read the key back: a retry on another server conflicts with its first attempt.
+      // If the check-and-set is refused, read the key back: a retry may have conflicted with its own first attempt.
       if (unchanged && ((await kv.write(key, value, entry)) || (await kv.read(key))?.value === value)) return;
       throw new ProblemError(
         "release-history-changed",
@@ -116,14 +116,14 @@ export function hasSameImages(a: AppDigests, b: AppDigests): boolean {
   return APP_IMAGE_ROLES.every((role) => a[role].digest === b[role].digest);
 }
 
-/** Returns the `source` of a released image: its tag, and the release's commit, which may be later than its build. */
+/** Formats an image's `source` in the lock file: its tag and the release's commit, which may postdate the image. */
 export function formatImageSource(tag: string | undefined, commit: string): string {
   return tag === undefined || tag === commit ? commit : `${tag} ${commit}`;
 }
 
 /**
- * Returns the commit that a lock entry's `source` names, or null. Its last word is the commit, or the tag
- * `gvfx-<commit>-<image id>` that release 67f78c0f wrote.
+ * Extracts the commit from an image's `source` in the lock file, or returns null. The last word of `source` is the
+ * commit, or a tag `gvfx-<commit>-<image id>` as written by platform release 67f78c0f.
  */
 export function parseTagCommit(source: string | null): string | null {
   const [, released, pushed] =

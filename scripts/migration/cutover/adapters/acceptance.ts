@@ -9,16 +9,16 @@ import type { CutoverSettings } from "../settings";
 import type { CutoverClients } from "../clients";
 
 /**
- * Ids of the smoke checks for market data. Both are needed: "fresh" alone would keep passing for minutes after the
- * worker stopped writing.
+ * Ids of the smoke checks for market data. "alive" (new rows arrive) is needed because "fresh" (recent rows exist)
+ * would keep passing for minutes after the worker stopped writing.
  */
 export const FRESH_DATA_CHECK_IDS = ["fresh", "alive"];
 
 const POLL_INTERVAL_MS = 5_000;
 
 /**
- * Repeats the smoke checks while only "fresh" fails. A worker that the data move or a rollback has just started writes
- * trades and open interest only in its first poll.
+ * Repeats the smoke checks while only the data freshness check fails. A worker that the data move or a rollback has
+ * just started writes trades and open interest only in its first poll.
  */
 export async function waitForPolledFeeds(
   runOnce: () => Promise<CheckResult[]>,

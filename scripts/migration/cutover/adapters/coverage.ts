@@ -20,8 +20,8 @@ interface CoverageCommands {
 }
 
 /**
- * Evaluates coverage before the worker handover: the feeds that cannot be backfilled from the exchange, and whether the
- * candles reach back to `coverage.history`.
+ * Checks market data coverage before the worker moves to Nomad: the feeds that cannot be backfilled from the exchange
+ * must pass, and the candles must reach back as far as `coverage.history`.
  */
 export async function judgeFeedsBeforeHandover(
   report: CoverageReport,

@@ -49,8 +49,8 @@ interface UndoDataMoveOptions {
 
 /**
  * Undoes the data move that switched legacy to the platform's Convex, like `gvfx data move undo --give-up-new-writes`.
- * Legacy returns to its own data, and writes since the move are saved to a file. The fact `halted` is set if the
- * undo has left trading halted.
+ * Legacy returns to its own data, and writes since the move are saved to a file. The outcome's `facts.halted` is set if
+ * the undo has left trading halted.
  */
 export async function undoDataMove({
   folder,

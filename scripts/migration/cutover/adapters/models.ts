@@ -18,7 +18,7 @@ export async function checkTradingModelsLoadable(read: AppApiGetter): Promise<Ch
   const list = (models: typeof files): string => models.map((it) => `${it.id} (${it.artifact_uri})`).join(", ");
   if (used.length === 0) return pass(files.length === 0 ? "none" : `unused, and not moved: ${list(files)}`);
   return fail(
-    `the platform cannot read ${list(used)}, so the trading agent's decisions would fail`,
+    `the platform cannot read the model files of ${list(used)}, so the trading agent's decisions would fail`,
     "train and promote a new version, which the app stores in Postgres, and start a new run",
   );
 }

@@ -23,10 +23,10 @@ export interface PreflightOptions {
   /** Sends a read request to the app's API. Omitted if the app's settings disable the trading agent's data store. */
   readonly readApp?: AppApiGetter;
   readonly workers: () => Promise<WorkerInventory>;
-  /** Returns the Consul keys that a cutover or rollback sets but the token may not write. */
+  /** Returns the Consul keys that a cutover or rollback sets but the operator's ACL token may not write. */
   readonly unwritableKeys: () => Promise<readonly string[]>;
   /**
-   * Set only for an adopted Nomad cluster.
+   * Checks for conflicting jobs. Set only if the platform uses a pre-existing (adopted) Nomad cluster.
    * @throws Error if the app already runs there in jobs that the platform does not manage
    */
   readonly requireNoForeignApp?: () => Promise<void>;
@@ -166,10 +166,13 @@ function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): CheckOutcome 
     .filter(({ exchangeSockets }) => exchangeSockets === undefined)
     .map(({ where }) => where);
   if (hidden.length > 0)
-    return inconclusive(`not every machine could be inspected: ${hidden.join("; ")}`, "fix SSH access to it");
+    return inconclusive(
+      `not every machine could be inspected: ${hidden.join("; ")}`,
+      "fix SSH access to those machines",
+    );
   if (withoutSocketCount.length > 0)
     return inconclusive(
-      `the connections of the worker cannot be seen: ${withoutSocketCount.join("; ")}`,
+      `the worker's connections to the exchange cannot be listed: ${withoutSocketCount.join("; ")}`,
       "make that machine resolve the exchange's names; on macOS, make `lsof -i` work in an SSH session",
     );
   return pass(seen.map(({ where }) => where).join("; ") || "no worker runs");

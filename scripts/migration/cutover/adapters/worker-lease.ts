@@ -38,7 +38,7 @@ export function createWorkerLease(sources: LeaseStateApi, commands: LeaseCommand
         case "still-held":
           throw new Error(
             `the owner is nobody, and the lease is still held after ${Math.round(result.waitedMs / 1_000)} s: ` +
-              `its worker stops by its own deadline at the latest; check: ` +
+              `the worker that holds it stops before the lease expires; check: ` +
               `${commands.status}${result.lastError ? ` (${result.lastError.message})` : ""}`,
           );
         case "set-again":

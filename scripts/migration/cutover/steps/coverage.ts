@@ -5,8 +5,8 @@ import type { CutoverClients } from "../clients";
 
 /**
  * Longest time to wait without any market data gap being filled. It covers the worker's first poll, which refreshes
- * funding rates (up to 150 s), and its search for gaps. The whole repair has no time limit: it makes one request a
- * second, and each gap may need its own request.
+ * funding rates (up to 150 s), and its search for gaps. The backfill as a whole has no time limit: it makes one request
+ * a second, and each gap may need its own request.
  */
 export const BACKFILL_STALL_TIMEOUT = Duration.minutes(10);
 const POLL_INTERVAL = Duration.seconds(15);

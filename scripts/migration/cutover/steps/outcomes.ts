@@ -1,4 +1,4 @@
-/** Gate evaluations that several cutover steps share. */
+/** Pass/fail checks of the worker that several cutover steps share. */
 import { fail, inconclusive, type CheckOutcome } from "../../../command/outcome";
 import type { HandoverResult } from "../../../worker/handover";
 import { formatDuration } from "../../../command/format";
@@ -43,7 +43,7 @@ export function judgeWorkerHandover(result: HandoverResult, { commands }: Cutove
   }
 }
 
-/** Passes only if exactly one worker runs, on `side`, and that side holds the lease. */
+/** Passes only if exactly one worker runs, on `side` (legacy or Nomad), and that side holds the worker lease. */
 export function judgeSingleWorker(
   { seen, hidden }: WorkerInventory,
   side: "legacy" | "nomad",

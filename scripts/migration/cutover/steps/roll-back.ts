@@ -54,8 +54,8 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
             await clients.lease.give("legacy", { legacyWorkerStopped: false }, signal),
             settings,
           );
-        // This legacy worker does not use the lease, so check its process instead. The owner key keeps Nomad's worker
-        // from acquiring the lease.
+        // This legacy worker does not use the lease, so check its process instead. Consul's worker-owner key keeps
+        // Nomad's worker from acquiring the lease.
         return running !== undefined && ours
           ? {
               verdict: "pass",
@@ -122,7 +122,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
         const landed = await checkTrafficSwitchTookEffect(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;
         const { clients } = context;
-        // A legacy worker may not use the lease, so a free lease passes too. Only another holder is a failure.
+        // A legacy worker may run without the Consul lease, so the check fails only if someone else holds the lease.
         const holder = await clients.lease.holder();
         const writer = judgeSingleWorker(
           await clients.workers(),

@@ -1,6 +1,7 @@
 /**
- * The cutover's watch step: waits until the guardian's entries show enough healthy time, then checks the worker and its
- * data directly. Throughout, it also checks the worker's report on whether its market data matches the exchange's.
+ * Monitors the platform after the traffic switch (the "watch" step): waits until the guardian's entries show enough
+ * healthy time, then checks the worker and its data directly. Throughout, it also checks the worker's report on whether
+ * its market data matches the exchange's.
  */
 import { Duration } from "../../../../contracts/units";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
@@ -29,14 +30,14 @@ type Context = CutoverStepContext<CutoverClients>;
 const RECHECK_INTERVAL_MS = 10_000;
 
 /**
- * Time allowed after the watch for the worker to compare its market data with the exchange's, which it does every five
- * minutes.
+ * Time allowed after the monitoring period for the worker to compare its market data with the exchange's, which it does
+ * every five minutes.
  */
 export const MARKET_DATA_COMPARISON_TIMEOUT = Duration.minutes(10);
 
 /**
- * Checks that the app exports the functions that the preload needs, and that the market data stored by Nomad's worker
- * matches the exchange's.
+ * Checks that the app exports the functions that the worker's preload script needs, and that the market data stored by
+ * Nomad's worker matches the exchange's.
  */
 export async function checkWorkerMarketDataReport({ clients, signal }: Context): Promise<CheckOutcome> {
   const report = await clients.workerReport(signal);
@@ -62,7 +63,10 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
   const { commands, triggers, guardianSilentAfter: silentAfter } = settings;
   const since = fact("switch-traffic")?.switchedAt;
   if (typeof since !== "string")
-    return inconclusive("the ledger has no time for the traffic switch, so the watch cannot be timed", commands.status);
+    return inconclusive(
+      "the ledger does not record when traffic was switched, so the monitoring period has no start time",
+      commands.status,
+    );
   await clients.recordWatch("none");
   const began = clients.clock.now().getTime();
   let pendingSince: number | undefined;
@@ -131,7 +135,7 @@ function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { comm
   );
 }
 
-/** Returns the outcome that ends the watch early, or undefined if the watch can continue. */
+/** Returns the outcome that ends the post-cutover monitoring early, or undefined if it can continue. */
 function findStopOutcome(
   { breach, pending, outdatedGuardian }: HealthWatchProgress,
   { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
@@ -142,8 +146,8 @@ function findStopOutcome(
       "the guardian is from an older release and does not record whether the worker runs, so the time watched so far does not count",
       `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
     );
-  // Stop if the worker's downtime exceeded `WORKER_DOWNTIME_BUDGET` during this run. An outage from before this run stops the
-  // watch only if the guardian reports no recovery within another `WORKER_DOWNTIME_BUDGET`.
+  // Stop monitoring if worker downtime exceeded `WORKER_DOWNTIME_BUDGET` during this run. If it did so before this run,
+  // give the worker that long again to recover.
   if (breach && (breach.at >= began || (!breach.recovered && now - began > WORKER_DOWNTIME_BUDGET.milliseconds)))
     return (breach.verdict === "fail" ? fail : inconclusive)(
       `no running worker with fresh data for more than the failover budget (${WORKER_DOWNTIME_BUDGET_TEXT}): ${breach.reason}`,

@@ -23,8 +23,8 @@ type PinnedApp = NonNullable<Environment["dataMove"]["app"]>;
 
 interface ConvexFunctionsSourceCodeOptions {
   /**
-   * A local app checkout to use instead of the configured source. It must contain the pinned commit; if none is pinned,
-   * its HEAD is used.
+   * A local app checkout to use instead of the configured source. It must contain the commit that the environment pins;
+   * if none is pinned, its HEAD is used.
    */
   readonly checkout?: string;
   /** Path of the bare Git repository that caches fetched commits. */

@@ -61,7 +61,7 @@ export function createConvexAdminClient(
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {
       if (!(await instance.tables()).includes(INGESTION_RUNS_TABLE)) return undefined;
-      // Skip the query if it would time out on SQLite. The move also compares row counts, which reveal a new run.
+      // Skip the query for the newest ingestion run if it would time out on SQLite. Row counts also reveal a new run.
       if (await isTooLargeToQuery(instance, await instance.count(INGESTION_RUNS_TABLE), "verification"))
         return undefined;
       for await (const { started_at } of instance.documents(INGESTION_RUNS_TABLE, "desc", 1))

@@ -1,6 +1,6 @@
 /**
  * Accesses the Consul keys that a data move uses: the worker's owner, the traffic switch, the trading halt, and the
- * move's evidence.
+ * move's result.
  */
 import type { KvPaths } from "../../../../contracts/kv";
 import {
@@ -14,7 +14,7 @@ import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-permissions";
 import type { DataMoveVerdictAndRecord, MoveConsulKeys } from "../clients";
 
-/** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
+/** Name under which the data move's verdict is stored in Consul. Must match constructs/cutover/evidence.ts. */
 const DATA_MOVE_GATE = "data-move";
 
 /**

@@ -3,9 +3,9 @@
 interface TimescaleDependentObjects {
   /** Hypertables need a separate copy: their rows are stored in chunks in another schema, which pg_dump would omit. */
   readonly hypertables: readonly { readonly name: string; readonly columns: string }[];
-  /** Continuous aggregates, and views that depend on one or on a function of the extension. */
+  /** Timescale's continuous aggregates, and the views that depend on an aggregate or on a Timescale function. */
   readonly views: readonly string[];
-  /** A description of each object that is not copied. */
+  /** Describes each Timescale-dependent object that the data move does not copy. */
   readonly leftBehind: readonly string[];
 }
 

@@ -62,7 +62,7 @@ export function createTimescaleMover({
   const extensionObjects = () => readTimescaleDependentObjects((sql) => psql("legacy", sql), named.schema);
   /**
    * Returns SQL that empties the target database: it drops the tables that the copy recreates, and truncates the
-   * others. Those are not dropped, because a running API creates its tables only once, and fails without them.
+   * others. The others are not dropped, because a running API creates its tables only once, and fails without them.
    */
   const clearTargetSql = async (): Promise<string> => {
     const copied = `ARRAY[${(await psql("legacy", `SELECT c.relname FROM ${tables}`)).map(quoteSqlLiteral).join(", ")}]::name[]`;

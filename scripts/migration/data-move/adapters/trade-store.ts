@@ -5,7 +5,7 @@ import { buildSqlQueryScript } from "../../../systems/legacy/psql";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
 import type { LegacyTradeStore } from "../clients";
 
-/** Selects each trade with an unfinished execution, and whether all of those have the exchange's order id. */
+/** Selects each trade that has unfinished executions, and whether they all have an order id from the exchange. */
 const ORDER_IDS_SQL = `
 SELECT coalesce(jsonb_object_agg(trade_id, known), '{}') FROM (
   SELECT trade_id, bool_and(coalesce(exchange_order_id, '') <> '') AS known FROM trade_executions
@@ -51,7 +51,7 @@ export function createLegacyTradeStore({
         if (error instanceof TradingAgentConfigMissing) return;
         throw new Error(
           `the kill switch could not be enabled in ${url ? "the platform's" : "legacy's"} Postgres (${error.message}), ` +
-            `so the app could trade on outdated trades. Fix: check that database, and repeat this command`,
+            `so the app could trade with outdated trade records. Fix: check that database, and repeat this command`,
         );
       });
     },

@@ -14,7 +14,7 @@ export function selectImportedSnapshot({ fact }: Pick<DataMoveStepContext, "fact
   return fact("export").imported ?? fact("export");
 }
 
-/** Writes the snapshot to import, and verifies that it differs from the complete one only by the archived rows. */
+/** Writes a snapshot without the market data rows, and verifies that it otherwise equals the complete snapshot. */
 export async function createSnapshotWithoutMarketData(
   { clients, file }: DataMoveStepContext,
   complete: ExportedSnapshot,

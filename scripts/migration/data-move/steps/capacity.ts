@@ -23,7 +23,7 @@ export const checkCapacityStep: DataMoveStep<"capacity"> = {
   phase: "prepare",
   readOnly: true,
   async run({ clients, attempts, fact, optionalFact: maybe }) {
-    // An earlier release, which lacked this step, may already have halted trading.
+    // Skip the disk space check if trading is already halted, as in a move begun by a release without this step.
     if (attempts("halt-trading") > 0) return {};
     const exact = maybe("trial")?.estimate?.size;
     const size = exact

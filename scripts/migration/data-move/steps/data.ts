@@ -84,8 +84,8 @@ export const importStep: DataMoveStep<"import"> = {
 };
 
 /**
- * Guards a repeated import, whose first attempt may have been refused because of another client's rows. An import is
- * atomic, so the platform's Convex must be empty, or have the row counts of its backup or of legacy's snapshot.
+ * Throws before a retried import if another client may have written to the platform's Convex. Imports are atomic, so it
+ * must be empty, or have the row counts of its pre-move backup or of legacy's snapshot.
  */
 async function requireKnownTargetCounts({ clients, fact, settings }: DataMoveStepContext): Promise<void> {
   const format = (counts: Iterable<readonly [string, number]>): string =>
@@ -132,9 +132,8 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
 };
 
 /**
- * Verifies the copy. If legacy's Convex has a change log, also verifies at the same time that it still has the exported
- * data. An export proves that only for the moment at which it starts, so without a change log to cover the time since,
- * legacy's export must wait until just before the switch.
+ * Verifies that the platform's Convex matches the imported snapshot. If legacy's Convex has a change log, which reveals
+ * later writes, legacy is compared with the snapshot now too. Otherwise that waits until just before the URL switch.
  */
 export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   id: "compare",
@@ -142,10 +141,10 @@ export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   phase: "freeze",
   async run(context) {
     const { tables, files } = selectImportedSnapshot(context);
-    // With `dataMove.archiveMarketData`, the export step has already marked legacy's change log. That avoids a second
-    // export of legacy's Convex, which would be half of the trading halt.
+    // With `dataMove.archiveMarketData`, the export step has already recorded a position in legacy's change log. Using
+    // it avoids a second export of legacy's Convex, which would take half of the trading halt.
     const earlyMarker = context.fact("export").legacyMarker;
-    // Mark the change log before legacy's export starts, so that every write shows in the export or in the log.
+    // Record the change log's position before exporting legacy, so that every write is in the export or the log.
     const legacyMarker = earlyMarker ?? (await context.clients.source.markWrites());
     await settleAll([
       requireIdenticalCopy(context),
@@ -259,7 +258,7 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
     // Restore the previous tables even if they were empty: the app creates its tables only at startup.
     const before = maybe("keep-target")?.database;
     if (before !== undefined) await timescale.bringBack(before);
-    // The restored tables hold their own kill switch, which Nomad's API reads, so apply the undo's halt there too.
+    // Enable the kill switch in the restored tables too, because Nomad's API reads it from there.
     const halt = context.rewindHalt();
     if (halt) await context.clients.trades.enableKillSwitch(halt, await timescale.targetUrl());
   },

@@ -28,7 +28,7 @@ const POLL_INTERVAL = Duration.seconds(2);
 
 type Variables = ReadonlyMap<string, string>;
 
-/** Decides whether the move may erase the platform's Convex, and whether it does so before its import. */
+/** Decides whether the move may erase the platform's Convex, and whether it does so before importing. */
 export function planTargetConvexErasure(
   source: { readonly variables: Variables },
   target: { readonly variables: Variables; readonly imports: readonly string[] },
@@ -62,7 +62,7 @@ export const eraseTargetConvexStep: DataMoveStep<"erase"> = {
   async undo(context) {
     const { clients, fact, attempts, isTargetLeftInPlace: left } = context;
     if (!fact("preflight").erasure?.beforeImport || attempts("import") > 0 || left()) return;
-    // The step may have been refused because another client wrote to Convex, so never replace existing rows here.
+    // Restore the backup only into an empty Convex: any existing rows may have been written by another client.
     if ((await clients.target.counts()).size > 0) return;
     await deployFunctions(context);
     await restoreVariables(context);
@@ -71,8 +71,8 @@ export const eraseTargetConvexStep: DataMoveStep<"erase"> = {
 };
 
 /**
- * Returns the platform's Convex to its backup, and frees the space of the move's import where that is safe. Leaves it
- * unchanged if the import did not finish and another client has written to it.
+ * Restores the platform's Convex from its pre-move backup, and frees the import's disk space where that is safe. Leaves
+ * Convex unchanged if the import did not finish and another client has written to it.
  */
 export async function undoImport(context: DataMoveStepContext): Promise<void> {
   const { clients, fact, optionalFact: maybe, say, settings } = context;
@@ -93,9 +93,9 @@ export async function undoImport(context: DataMoveStepContext): Promise<void> {
 }
 
 /**
- * Returns whether another client has written rows to the platform's Convex. An import is atomic, so otherwise that
- * Convex holds either legacy's snapshot or nothing beyond its backup. Compares contents, because row counts miss an
- * update in place.
+ * Returns whether another client has written rows to the platform's Convex. Imports are atomic, so otherwise Convex
+ * either equals legacy's snapshot, or has no rows beyond its pre-move backup. Compares contents, because row counts
+ * miss an update in place.
  */
 async function hasRowsOfAnotherClient({ clients, fact, file }: DataMoveStepContext): Promise<boolean> {
   const path = file("target-now.zip");
@@ -144,7 +144,7 @@ async function restoreVariables({ clients, fact }: DataMoveStepContext): Promise
 
 /**
  * Erases the platform's Convex, and waits until it has restarted empty.
- * @returns false if it was left alone, because it has a variable that could not be restored
+ * @returns false if it was left alone, because it has an environment variable that could not be restored
  * @throws UserError if it may be in use, or its backup is unusable
  */
 async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {

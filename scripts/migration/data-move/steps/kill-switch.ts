@@ -66,7 +66,7 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
     const { agents, killSwitch } = fact("note-trading");
     if (!killSwitch) return {};
     const now = await api.killSwitch();
-    // If `gvfx trading halt` enabled the switch, keep its reason throughout the move.
+    // If `gvfx trading halt` enabled the kill switch, keep the reason that it recorded throughout the move.
     const reason = now.enabled && parseKillSwitchReason(now.reason) ? now.reason : formatDataMoveHaltReason(move);
     for (const agent of agents) await api.setKillSwitch(agent, { enabled: true, reason });
     if (!(await api.killSwitch()).enabled)
@@ -129,8 +129,8 @@ export async function restoreKillSwitch({
 
 /**
  * Halts trading and settles open orders before an undo stops any process, if legacy has already restarted on the
- * platform's Convex. Legacy has resumed trading by then, and the undo resets its order records to their state at the
- * move's own halt.
+ * platform's Convex. This is needed because the undo discards the app's records of all orders placed since that
+ * restart.
  * @param byHand the operator has confirmed that trading is halted and no order is open, so failures are only reported
  * @returns an operator's emergency stop, which must stay enabled after the undo
  * @throws UserError if orders stay open, or the API fails to halt trading
@@ -159,9 +159,9 @@ export async function haltTradingForUndo(
   } catch (error) {
     if (signal.aborted) throw error;
     const why = (error as Error).message;
-    // The move keeps its kill switch enabled until "resume-trading", so no trade has happened since the freeze.
+    // No trade can have happened: the move's kill switch stays on until the "resume-trading" step, which has not run.
     if (context.attempts("resume-trading") === 0) {
-      say(`the legacy API does not respond (${why}); trading has been halted since the freeze, and stays halted`);
+      say(`the legacy API does not respond (${why}); the data move has already halted trading, and it stays halted`);
       return emergency;
     }
     if (byHand) {
@@ -188,7 +188,7 @@ async function reenableKillSwitch({
   move,
 }: DataMoveStepContext): Promise<KillSwitchSetting | undefined> {
   const [agents, now] = await Promise.all([api.agents(), api.killSwitch()]);
-  // Keep an existing reason: it distinguishes an operator's emergency stop from the move's own halt.
+  // Keep an enabled kill switch's reason: it distinguishes an operator's emergency stop from the move's own halt.
   const emergency = now.enabled && now.reason !== formatDataMoveHaltReason(move) ? now : undefined;
   for (const agent of new Set([...(maybe("note-trading")?.agents ?? []), ...agents]))
     await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: formatDataMoveHaltReason(move) });

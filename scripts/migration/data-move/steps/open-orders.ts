@@ -7,7 +7,7 @@ import type { DataMoveClients, LegacyOrder } from "../clients";
 
 /** Poll interval for open orders. A market order settles within seconds. */
 const ORDER_POLL_INTERVAL_MS = 5_000;
-/** Each reconciliation queries the exchange for every open order, and adds a row to the app's audit log. */
+/** Minimum time between order reconciliations. Each queries the exchange per open order, and adds an audit log row. */
 const RECONCILE_INTERVAL_MS = 60_000;
 /**
  * Time within which the app sends the order for a new trade. If the app's API dies before that, the trade keeps the
@@ -51,9 +51,9 @@ export async function settleOrders(
     );
     most = Math.max(most, open.length);
     if (open.length === 0) return most;
-    // Reconcile only if every open order has an exchange order id, because a reconciliation cannot skip orders. The app
-    // looks up an order without an id only three times, and then raises an alert at every reconciliation, so leave
-    // those lookups to its worker.
+    // Reconcile only if every open order has an exchange order id, because a reconciliation cannot skip orders. Each
+    // reconciliation would use up one of the app's three lookups for an order without an id, after which the app raises
+    // an alert every time.
     if (open.every(({ stage }) => stage === "accepted") && now() - reconciledAt >= RECONCILE_INTERVAL_MS) {
       await api.reconcile();
       reconciledAt = now();

@@ -1,4 +1,4 @@
-/** The slow steps that can run while legacy is still trading, which keeps the freeze short. */
+/** The slow steps of a data move that can run while legacy is still trading, which keeps the trading halt short. */
 import { rm } from "node:fs/promises";
 import { isYes } from "../../../command/terminal";
 import { estimateTradingHalt, refineDataSize } from "../estimate";
@@ -10,8 +10,8 @@ import { deployFunctions } from "./erase";
 import { findStuckOrderProblems } from "./open-orders";
 
 /**
- * Rehearses the export, which runs twice during the freeze, so that problems such as an outdated Convex backend appear
- * before trading is halted.
+ * Rehearses the export, which runs twice during the trading halt, so that problems such as an outdated Convex backend
+ * appear before trading is halted.
  */
 export const trialExportStep: DataMoveStep<"trial"> = {
   id: "trial",
@@ -19,8 +19,7 @@ export const trialExportStep: DataMoveStep<"trial"> = {
   phase: "prepare",
   readOnly: true,
   async run({ clients, file, attempts, say, optionalFact: maybe, move, settings, measurements = [] }) {
-    // Skip the trial if an earlier release, which lacked this step, started the move and has already reached the
-    // freeze.
+    // Skip the trial export if legacy is already being stopped, as in a move begun by a release without this step.
     if (attempts("stop") > 0) return { seconds: null };
     const path = file("trial.zip");
     const began = clients.clock.now().getTime();
@@ -134,7 +133,7 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
     const deliveryError = await clients.announce(
       `data move ${move} of "${environment}" begins: trading halts now, and the legacy worker and API stop until the data is moved and checked. ${lines.join(" ")}`,
     );
-    if (deliveryError !== undefined) say(`the announcement was not delivered: ${deliveryError}`);
+    if (deliveryError !== undefined) say(`the advance notice of the trading halt was not delivered: ${deliveryError}`);
     return { told: deliveryError === undefined };
   },
 };

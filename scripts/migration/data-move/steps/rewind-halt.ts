@@ -29,7 +29,8 @@ export async function recordPostUndoTradingHalt({ clients, move, say }: DataMove
     reason: `the undo of data move ${move} discarded the trades since the thaw; reconcile with the exchange`,
   };
   const stored = await clients.keys.setHalt(wanted);
-  // Continue without the halt key: a deploy would grant access to it, but deploys are refused until the undo ends.
+  // Continue even if Consul denies access to the trading halt key: only a deploy can grant that access, and deploys are
+  // refused until the undo ends.
   if (!stored)
     say(
       "Consul denies access to the trading halt key, so only the kill switch halts trading. After the undo, deploy all stacks",
@@ -60,6 +61,6 @@ export async function enablePostUndoKillSwitch(
     await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: formatKillSwitchReason(halt) });
   if (!(await api.killSwitch()).enabled)
     throw new Error(
-      "the API did not store the kill switch, so it could trade on outdated trades. Fix: check backend-api.log on the legacy host, and retry",
+      "the API did not store the kill switch, so the app could trade with outdated trade records. Fix: check backend-api.log on the legacy host, and retry",
     );
 }

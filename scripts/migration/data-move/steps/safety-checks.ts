@@ -266,8 +266,8 @@ export async function findTargetDatabaseUsers(
 }
 
 /**
- * Returns a problem if the "data-move" gate's verdict or record in Consul has changed since this move's preflight, as
- * it does when another move has run.
+ * Returns a problem if the data move verdict or report in Consul has changed since this move's preflight, as it does
+ * when another move has run.
  */
 async function findEvidenceChanges({ clients, fact }: DataMoveStepContext): Promise<string[]> {
   const before = fact("preflight").evidence;

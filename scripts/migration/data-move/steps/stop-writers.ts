@@ -47,13 +47,13 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
     const files = await findEnvFilesWithWrongConvexUrl(context);
     if (files.length > 0)
       throw createMoveRefusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
-    // Legacy's own Convex still has the ingestion runs that the freeze interrupted. Left open, they would block
-    // ingestion for half an hour.
+    // Legacy's own Convex still has the ingestion runs that stopping the worker interrupted. Left open, they would
+    // block ingestion for half an hour.
     if ((await clients.host.inspect()).writers.worker.running === undefined)
       await clients.source
         .closeRuns()
         .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
-    // The freeze left the kill switch on in legacy's own database, unless it was turned off before the API stopped.
+    // Enable the kill switch in legacy's own database before the restart: it may be off there despite the move's halt.
     const halt = context.rewindHalt();
     if (halt) await clients.trades.enableKillSwitch(halt);
     await startLegacyWriters(context, running);

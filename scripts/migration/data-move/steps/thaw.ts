@@ -1,5 +1,5 @@
 /**
- * The final steps of a data move: record the evidence, point the legacy processes at the platform's Convex, and restart
+ * The final steps of a data move: record its verdict, point the legacy processes at the platform's Convex, and restart
  * them.
  */
 import { pollUntil } from "../../../command/poll";
@@ -17,8 +17,8 @@ import { requireHostReachesTargetConvex, requireLegacyWritersRunning, startLegac
 const POLL_INTERVAL_MS = 2_000;
 const DISCARDED_WRITES_FILE = "given-up.zip";
 /**
- * How long the comparison in the "evidence" step stays valid. The URL switch normally follows immediately; a move that
- * resumes later repeats the full comparison.
+ * How long the check that legacy's data is unchanged (the "evidence" step) stays valid. The switch of the database URLs
+ * normally follows immediately; a move that resumes later repeats the full check.
  */
 const EVIDENCE_MAX_AGE_MS = 10 * 60_000;
 
@@ -61,7 +61,7 @@ async function requireCurrentEvidence(context: DataMoveStepContext): Promise<voi
   const { clients, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && clients.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
-    // Reading legacy Convex's change log is cheap, so check it again for writes since the "evidence" step.
+    // Reading legacy Convex's change log is cheap, so check it again for writes since the last comparison.
     return fact("compare").legacyMarker
       ? requireUnchangedSinceExport(context, false)
       : requireNoWritesSinceFreeze(context);
@@ -236,7 +236,7 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
       );
       return "left";
     }
-    // Export the platform's Convex before it is replaced: legacy's writes since the switch exist only there.
+    // Export the platform's Convex before it is replaced: legacy's writes since its restart exist only there.
     const path = file(DISCARDED_WRITES_FILE);
     const counts = await clients.target.counts();
     await clients.target.exportTo(path);

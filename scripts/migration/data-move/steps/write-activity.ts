@@ -1,4 +1,4 @@
-/** Verifies that nothing writes to legacy's Convex during the freeze. */
+/** Verifies that nothing writes to legacy's Convex while the data move copies it. */
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { DataMoveClients } from "../clients";
 import { requireLegacyWritersStopped } from "./stop-writers";
