@@ -20,8 +20,8 @@ export function findDeployProblems(seen: ObservedPlatform, hints: CommandHints):
   const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
     "error" in part && part.unchecked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
   );
-  // While legacy owns the worker, skip the worker check unless two workers run: legacy's worker does not depend on this
-  // deploy.
+  // While the legacy deployment runs the trading worker, this deploy does not affect it. Skip the worker check then,
+  // unless two workers are running.
   const isLegacys = "value" in seen.lease && seen.lease.value.owner === "legacy" && seen.lease.value.verdict !== "two";
   const lease = isLegacys ? ({ error: "legacy owns the worker", unchecked: true } as const) : seen.lease;
   return [...findPlatformProblems({ ...seen, lease }, assessJobs(seen), hints), ...unchecked];

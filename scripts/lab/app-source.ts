@@ -11,7 +11,7 @@ import { run } from "../systems/run";
 import { parseList } from "../command/options";
 import { listChromiumBuildArguments } from "../deploy/images/build";
 
-/** Tag of images that were built from a checkout. */
+/** Docker tag of the images that are built from a local checkout of the app. */
 export const APP_SOURCE_TAG = "app-source";
 /** The official Convex backend image. */
 const OFFICIAL_CONVEX_IMAGE = `ghcr.io/get-convex/convex-backend:${TESTED_TAGS.convex}`;
@@ -20,11 +20,11 @@ const CHECKOUT_IMAGE_BY_ROLE = { backend: "backend", frontend: "frontend", rlSer
 /** A checkout of the app, and which of its images replace the test doubles. */
 export interface AppCheckoutSettings {
   readonly checkout: string;
-  /** Names of the images to build from the checkout. @default all three */
+  /** Names of the images to build from the app's checkout. @default backend, frontend and rl-service */
   readonly only?: readonly string[];
   /**
    * Image of the real Convex backend, which runs the checkout's functions.
-   * @default the Convex double, with its built-in functions
+   * @default the test double of Convex, with its built-in functions
    */
   readonly convex?: string;
   /** PEM file of the CAs that the image build must trust behind a TLS-intercepting proxy. */
@@ -111,7 +111,7 @@ export async function buildAppImages(
     "--catalog",
     JSON.stringify({ gold: env.markets.gold, crypto: env.markets.crypto }),
     ...["--api-base-url", serviceUrl(env, "api")],
-    // A lab has no GPU, and may be unable to reach Google Fonts.
+    // Build with CPU-only PyTorch and system fonts, because the lab has no GPU and may not reach Google Fonts.
     ...["--build-arg", "TORCH=cpu", "--build-arg", "FONTS=system"],
     ...listChromiumBuildArguments(env),
     ...(source.caFile ? ["--ca-file", source.caFile] : []),

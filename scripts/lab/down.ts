@@ -67,8 +67,8 @@ export async function tearDownLab(
 }
 
 /**
- * Deletes all Nomad variables. Terraform does not manage the cutover's ledger, and Nomad refuses to delete a namespace
- * that holds variables.
+ * Deletes all Nomad variables, because Nomad refuses to delete a namespace that holds any, and Terraform does not
+ * manage those of the cutover's event log.
  */
 async function removeNomadVariables(env: Environment): Promise<string> {
   if (!readLabAccess(env).nomad) return "nothing to check";
@@ -101,7 +101,7 @@ async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
   if (env.backend.kind === "local") rmSync(env.backend.folder, { recursive: true, force: true });
   for (const file of [env.images.lockFile, env.nomad.rotationFile, env.nomad.caFile])
     if (file) rmSync(file, { force: true });
-  // Data move journals refer to the removed machines, so delete them. Exports and records of past runs are kept.
+  // Delete the local files that refer to the removed machines. Data exports and records of past runs are kept.
   for (const left of [
     ".gvfx/lab/data/move",
     ".gvfx/lab/broken.json",

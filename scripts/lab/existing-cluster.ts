@@ -10,7 +10,7 @@ import { pollUntil } from "../command/poll";
 import { run } from "../systems/run";
 
 export const EXISTING_CONSUL_KEY = "theirs/greeting";
-/** Host path that the job "reports" mounts. The job appends to a log there every second. */
+/** Host path to which the pre-existing sample Nomad job "reports" appends a log line every second. */
 export const EXISTING_JOB_HOST_PATH = "/srv/reports";
 /** Time allowed for Consul and Nomad to elect leaders, which they do only after the tailnet has assigned addresses. */
 const CLUSTER_READY_TIMEOUT = Duration.minutes(3);

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Builds the lab's own images: the node, restic, Prometheus and the doubles. `node scripts/lab/images.mjs [name...]`,
-// default all.
+// Builds the lab's own Docker images: the node, restic, Prometheus and the test doubles. Usage: `node
+// scripts/lab/images.mjs [name...]`. Without names, it builds all of them.
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -29,7 +29,7 @@ async function prepareBuildContext(name) {
   mkdirSync(context, { recursive: true });
   cpSync(join(source, "Dockerfile"), join(context, "Dockerfile"));
   if (existsSync(join(source, "files"))) cpSync(join(source, "files"), context, { recursive: true });
-  // The legacy image's bundle.json refers to the generated worker-lease bundle.
+  // Generate the worker-lease bundle first, because the bundle.json of the legacy host's image includes it.
   if (name === "legacy") bundleFile(root, "worker-lease");
   const bundles = join(source, "bundle.json");
   for (const [target, entry] of existsSync(bundles) ? Object.entries(JSON.parse(readFileSync(bundles, "utf8"))) : []) {

@@ -62,7 +62,7 @@ async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Pr
   return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
 }
 
-/** Returns the ports that the lab must publish, and that something other than its own containers holds. */
+/** Returns the host ports that the lab needs to publish, but that another program already uses. */
 export async function findBusyPorts(
   engine: Pick<DockerClient, "lines">,
   { published }: Pick<Lab, "published">,

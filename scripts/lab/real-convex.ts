@@ -1,4 +1,4 @@
-/** The steps of `gvfx lab up` that the real Convex backend (GVFX_LAB_CONVEX) needs, and its double does not. */
+/** Extra steps of `gvfx lab up` when it runs the real Convex backend (GVFX_LAB_CONVEX) instead of a test double. */
 import type { Environment } from "../../environments/schema";
 import { connect } from "../systems/connect";
 import { createConvexAccess } from "../systems/convex/access";
@@ -19,7 +19,7 @@ export async function buildLegacyImageWithConvex(convexImage: string, onLine: (l
   });
 }
 
-/** Deploys the functions and schema of a checkout of the app to one side's Convex. */
+/** Deploys the Convex functions and schema from a checkout of the app to the legacy or the Nomad Convex instance. */
 export async function deployConvexFunctions(
   env: Environment,
   side: CutoverSide,
@@ -27,7 +27,7 @@ export async function deployConvexFunctions(
   onLine: (line: string) => void,
 ): Promise<void> {
   const access = createConvexAccess(connect(env, {}), side);
-  // Query Convex first: unlike the Convex CLI, this waits while it is starting, and explains a rejected admin key.
+  // Send a test query before running the Convex CLI: it waits for Convex to start, and explains a rejected admin key.
   await new ConvexInstance(access).tables();
   await createConvexCli(access, { variables: process.env, onLine }).deploy(checkout);
 }

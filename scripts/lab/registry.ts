@@ -100,14 +100,14 @@ export class LabRegistry {
       throw new Error(
         `${missing.length} image${missing.length === 1 ? " is" : "s are"} neither in the Docker daemon nor ` +
           `available from a registry: ${missing.join(", ")}\nOn a machine that reaches them: docker pull IMAGE && ` +
-          `docker save IMAGE -o image.tar; here: docker load -i image.tar. Other names: lab.sources ` +
+          `docker save IMAGE -o image.tar; here: docker load -i image.tar. To use other image names, set lab.sources ` +
           `and lab.images in environments/lab.ts`,
       );
   }
 
   /**
-   * Pushes the data-plane images, has the data node pull them, and waits for the ones that a deploy needs first. On a
-   * busy machine, a deployment that waits for an image misses its healthy deadline.
+   * Pushes the data-plane stack's images, has the data node pull them, and waits for the Postgres and MinIO images.
+   * Otherwise, on a busy machine, a slow pull could make a Nomad deployment miss its `healthy_deadline`.
    */
   distributeDataPlaneImages(onLine: (line: string) => void): Promise<string> {
     return this.transfer(onLine, this.inLabRegistry(DATA_PLANE_IMAGES), [this.env.dataPlane.node], STORAGE_IMAGES);
@@ -124,7 +124,7 @@ export class LabRegistry {
     );
   }
 
-  /** Pushes the third-party images under their tested tags, as a mirror would hold them. Pins and pulls nothing. */
+  /** Pushes the third-party images under their tested tags, like a registry mirror. Does not update the lock file. */
   async publish(onLine: (line: string) => void): Promise<void> {
     await this.waitForRegistry();
     for (const role of this.inLabRegistry(IMAGE_ROLES)) {
@@ -134,8 +134,8 @@ export class LabRegistry {
   }
 
   /**
-   * Returns the distinct roles to push. An environment file of an earlier release leaves `images.runtime` on Docker
-   * Hub, where the lab must not push; its jobs run the backend image instead.
+   * Returns which of `roles` to push to the lab's registry. Skips `runtime` if an older environment file still points
+   * it at Docker Hub, where the lab must not push. Jobs then use the backend image instead.
    */
   private inLabRegistry(roles: readonly ImageRole[]): ImageRole[] {
     const { runtime, registry } = this.env.images;
@@ -162,7 +162,7 @@ export class LabRegistry {
       return { engine, done: engine.ready() };
     });
     const needed: Promise<void>[] = [];
-    // Push sequentially: shared layers are sent once, and the nodes have most images by the time the last is pushed.
+    // Push one image at a time, so that shared layers are sent once and the nodes can pull while later images upload.
     for (const role of roles) {
       const image = await this.pushImage(role, before[role], onLine);
       entries.push([role, image]);

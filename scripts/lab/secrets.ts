@@ -15,8 +15,8 @@ import { VaultSecretStore } from "../systems/vault-secret-store";
 import { ConsulClient } from "../systems/consul/client";
 
 /**
- * Secrets that are optional for the app but required by the test doubles: the exchange needs a key and a signature, and
- * the alert sink a token.
+ * Secrets that are optional for the app but required by the test doubles: the fake exchange needs an API key and a
+ * signing key, and the fake alert receiver needs a token.
  */
 const SECRETS_REQUIRED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
 

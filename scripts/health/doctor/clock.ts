@@ -5,7 +5,7 @@ import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outco
 import { formatDuration } from "../../command/format";
 
 /**
- * Evaluates a clock offset. It is inconclusive if the uncertainty spans the limit.
+ * Checks a clock offset against `limit`. The result is inconclusive if the measurement error could change it.
  * @param limit largest acceptable offset
  * @param consequence describes the effect of a larger offset, for the message
  */
@@ -25,7 +25,7 @@ export function checkClockOffset(
     return fail(`${seen}, more than ${limit}: ${consequence}`, fix);
   if (distance + offset.uncertainty > limit.milliseconds)
     return inconclusive(
-      `${seen}: too coarse to tell whether it is within ${limit}`,
+      `${seen}: the measurement is too imprecise to tell whether the clock offset is within ${limit}`,
       `Run gvfx doctor again over a faster connection; ${fix}`,
     );
   return pass(seen);

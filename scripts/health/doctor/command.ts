@@ -1,6 +1,4 @@
-/**
- * `gvfx doctor`: checks, before the first deploy of foundation, that the nodes and services match the environment file.
- */
+/** `gvfx doctor`: checks that the nodes and services match the environment file, before the first deploy. */
 import { Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
@@ -39,7 +37,7 @@ import { createSettingWarningChecks } from "./checks/settings";
 const RUN_TIMEOUT = Duration.seconds(60);
 
 export interface DoctorDependencies extends CommandIo {
-  /** Loads the environment. @default the one that GVFX_ENV names */
+  /** Loads the environment's configuration. @default the environment named by GVFX_ENV */
   readonly environment?: () => Environment;
   /**
    * Finds the placeholder values in an environment.

@@ -1,4 +1,4 @@
-/** The context that all doctor checks share: one client per service, and one cached probe per node. */
+/** State shared by all `gvfx doctor` checks: one client per service, and the cached facts about each node. */
 import type { OperatorCredentials } from "../../systems/credentials";
 import { ConsulClient } from "../../systems/consul/client";
 import { readDockerLogin } from "../../systems/docker-config";
@@ -30,9 +30,9 @@ export interface DoctorContext {
   /** Returns a client for one of `vault.servers`, or by default for `vault.address`. */
   vault(server?: string): VaultClient;
   readonly registry: RegistryClient;
-  /** Whether the operator has a login for `registry`. */
+  /** Whether the operator has credentials for the environment's image registry. */
   hasRegistryLogin(): Promise<boolean>;
-  /** Returns a client for any registry, using the operator's login for it. */
+  /** Returns a client for the image registry at `host`, using the operator's credentials for that host. */
   registryAt(host: string): RegistryClient;
   readonly vultr: VultrClient;
   /** The Tailscale API client; undefined without credentials. */
@@ -48,7 +48,7 @@ export interface DoctorContext {
 export interface DoctorContextOptions {
   /** Aborts every request and SSH session. */
   readonly signal: AbortSignal;
-  /** URLs of the external APIs. @default the public ones */
+  /** URLs of the Tailscale and Vultr APIs. @default their public URLs */
   readonly apis?: ExternalApiUrls;
   /** Environment variables for ssh, Terraform and credential helpers. @default this process's */
   readonly sshVariables?: Readonly<Record<string, string | undefined>>;

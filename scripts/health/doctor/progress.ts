@@ -1,4 +1,4 @@
-/** Shows doctor's progress on a terminal, one line per target. */
+/** Shows the progress of `gvfx doctor` on a terminal, one line per checked node or service. */
 import { listenForNotices } from "../../command/notices";
 import type { DoctorCheck } from "./check";
 import type { DoctorCheckResult } from "./runner";
@@ -64,7 +64,7 @@ export async function startTerminalProgress(checks: readonly DoctorCheck[]): Pro
   };
 }
 
-/** Shows notices in a row below the targets. The row stays hidden until the first notice. */
+/** Shows notices in the last row of the progress display. The row stays hidden until the first notice. */
 async function showNotices(task: { title: string }, until: readonly Promise<void>[]): Promise<void> {
   const notices: string[] = [];
   const stopListening = listenForNotices((text) => {

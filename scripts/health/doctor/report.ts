@@ -91,7 +91,7 @@ export function formatJsonReport(
   return `${formatJson({ environment, verdict: overallVerdict(results), counts: countVerdicts(results), checks, notChecked })}\n`;
 }
 
-/** Removes secrets from a result. The clients never include one, but a server might echo it in an error message. */
+/** Redacts secrets from a check's result, in case a server echoed one in an error message. */
 export function redactSecrets({ check, outcome }: DoctorCheckResult, secrets: readonly string[]): DoctorCheckResult {
   const clean = (text: string): string =>
     secrets.filter((secret) => secret.length > 0).reduce((rest, secret) => rest.replaceAll(secret, "(secret)"), text);

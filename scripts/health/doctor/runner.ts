@@ -13,7 +13,7 @@ export interface DoctorCheckResult {
 }
 
 interface DoctorRunOptions {
-  /** Ends the run; unfinished checks are inconclusive. */
+  /** Aborts the checks. Unfinished ones are reported as inconclusive. */
   readonly signal: AbortSignal;
   /** Called as each check ends. */
   readonly onResult?: (result: DoctorCheckResult) => void;
@@ -62,8 +62,8 @@ async function runCheckSafely(check: DoctorCheck, context: DoctorContext): Promi
 }
 
 /**
- * Returns a signal that aborts after `limit` or when `other` does. `release` also aborts it, which ends requests that
- * checks left open.
+ * Returns a signal that aborts after `limit` or when `other` aborts, and a `release` function that aborts it at once to
+ * cancel any requests that are still open.
  */
 export function createTimeoutSignal(
   limit: Duration,

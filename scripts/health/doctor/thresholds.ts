@@ -2,9 +2,9 @@
 import { Duration, Size } from "../../../contracts/units";
 
 /**
- * Maximum offset between a node's clock and this machine's. The exchange rejects an order whose timestamp is older than
- * BINGX_RECV_WINDOW, 5 s by default. A tenth of that leaves the rest for the network, and keeps two nodes' logs
- * comparable.
+ * Maximum offset between a node's clock and this machine's: a tenth of BINGX_RECV_WINDOW (5 s by default), the age at
+ * which the exchange rejects an order's timestamp. This leaves time for network latency, and keeps the nodes' log
+ * timestamps comparable.
  */
 export const MAX_NODE_CLOCK_SKEW = Duration.ms(500);
 
@@ -20,28 +20,26 @@ export const MAX_SERVER_CLOCK_SKEW = Duration.seconds(30);
  * delay the worker's failover by failover_heartbeat_ttl.
  */
 export const MAX_SYNC_LATENCY_P99 = Duration.ms(10);
-/**
- * Minimum number of writes that must finish within the probe's time limit. Fewer means that the disk is far too slow.
- */
+/** Minimum number of test writes that a disk must finish within the latency test's time limit, or it is too slow. */
 export const MIN_SYNC_WRITE_SAMPLES = 20;
 
 /**
  * Minimum free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk.
- * The app's data size applies instead if it is larger, because a backup run keeps a copy in its allocation directory.
+ * Raised to the size of the app's data if that is larger, because the backup job copies the data to Nomad's directory.
  */
 export const MIN_NOMAD_DISK_SPACE = Size.gibibytes(1);
 /** Free space for a Consul agent's services, checks and logs. */
 export const MIN_CONSUL_DISK_SPACE = Size.gibibytes(1);
 /** Default of `images.expectedSize`. The machine learning image alone is several GiB. */
 export const ASSUMED_IMAGES_SIZE = Size.gibibytes(10);
-/** Free space for Docker images, as a multiple of their size. A canary needs two versions of each. */
+/** Free space required for Docker images, as a multiple of their size. A canary deployment needs two versions. */
 export const IMAGE_SPACE_FACTOR = 2;
 /**
  * Factor by which images need more space in Docker's containerd image store, which also keeps each layer compressed, at
  * up to half of its size.
  */
 export const CONTAINERD_IMAGE_SPACE_FACTOR = 1.5;
-/** Default of `dataPlane.expectedSize`. Doctor runs before the data move, so it cannot measure the data. */
+/** Default of `dataPlane.expectedSize`. Doctor cannot measure the data, because it runs before the data migration. */
 export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
 /**
  * Free space for the data volumes, as a multiple of the data's size: Postgres with its WAL, MinIO, and a snapshot
@@ -73,8 +71,8 @@ export const MIN_EXISTING_CONSUL_VERSION = "1.17.0";
 export const MAX_CONSUL_MINORS_BEHIND = 2;
 
 /**
- * Minimum remaining lifetime of a deploy token. A first deploy waits up to 15 min for the witness and several per node,
- * and an expired token would leave it incomplete.
+ * Minimum remaining lifetime of the Consul and Vault tokens for a first deploy, which must not expire midway. That
+ * deploy waits up to 15 minutes for the witness server's VM, and several minutes for each node.
  */
 export const MIN_TOKEN_LIFETIME = Duration.hours(1);
 /**

@@ -1,4 +1,4 @@
-/** Reads past alerts from Prometheus and from the guardian's ledger. */
+/** Reads past alerts from Prometheus, and from the event log (ledger) of the guardian, the monitoring job. */
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import type { Connection } from "../../systems/connection";
 import { NomadVariablesClient, type VariableItems } from "../../systems/nomad/variables";
@@ -7,7 +7,7 @@ import { queryRange } from "../../systems/prometheus";
 
 interface AlertHistory {
   readonly events: readonly HistoryEvent[];
-  /** The sources that could not be queried, each with its error. */
+  /** The alert sources (Prometheus, the guardian's event log) that could not be queried, each with its error. */
   readonly missing: readonly string[];
 }
 
@@ -40,7 +40,7 @@ async function readPrometheusAlerts({ env, urls }: Connection, since: number, no
     env.nodes.map(({ name, tailnetAddress }) => ({ name, address: tailnetAddress, port })),
   );
   const step = Math.max(MIN_QUERY_STEP_SECONDS, Math.ceil((now - since) / 1_000 / MAX_POINTS_PER_SERIES));
-  // Exclude outage alerts, because they are read from the guardian's ledger, which also records their cause.
+  // Exclude outage alerts here. They are read from the guardian job's event log, which also records their cause.
   const query = `ALERTS{alertstate="firing",alertname!="Outage"}`;
   const series = await queryRange(candidates, query, { start: since / 1_000, end: now / 1_000, step });
   return series.flatMap(({ metric, values }) =>
@@ -69,8 +69,8 @@ function mergeIntoIntervals(times: readonly number[], step: number): { from: num
 }
 
 /**
- * Returns the guardian's ledger entries for rollbacks, kill switches, outages, monitoring gaps and worker count alerts.
- * It skips routine verdicts, of which a night has about a hundred.
+ * Returns the rollbacks, kill switches, outages, monitoring gaps and worker count alerts from the event log (ledger) of
+ * the guardian, the monitoring job. Skips routine check results, of which there are about a hundred per night.
  */
 async function readGuardianEvents(connection: Connection, since: number): Promise<HistoryEvent[]> {
   const variables = new NomadVariablesClient(connection.nomad("reader"));

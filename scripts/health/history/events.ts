@@ -27,7 +27,7 @@ interface Span {
 
 /** Shortest job downtime to report. An in-place restart takes less, and users do not notice it. */
 const MIN_REPORTED_GAP_MS = 1_000;
-/** Job deployments within this window are reported as one deploy. */
+/** Nomad deployments of different jobs within this time window are reported as a single deploy event. */
 const DEPLOY_GROUPING_WINDOW_MS = 120_000;
 
 export function listEvents(past: NomadHistory, since: number, now: number): HistoryEvent[] {
@@ -107,7 +107,7 @@ function allocationRunIntervals({ tasks, status, changedAt }: PastAllocation, no
   return each.reduce((longest, spans) => (length(spans) > length(longest) ? spans : longest), []);
 }
 
-/** Removes the time in which the allocation's node was down, because no client could reach the allocation then. */
+/** Subtracts a node's downtime from an allocation's running intervals, because the allocation was unreachable then. */
 function subtractNodeDowntime(spans: readonly Span[], downtime: readonly Span[]): Span[] {
   return downtime.reduce<Span[]>(
     (left, outage) =>

@@ -1,7 +1,4 @@
-/**
- * `gvfx logs` and `gvfx exec`. They locate a job through Nomad, and reach its node over SSH, as a foundation deploy
- * does.
- */
+/** `gvfx logs` and `gvfx exec`. Both locate a job through Nomad, and connect to its node over SSH. */
 import { Command, Option } from "commander";
 import { quoted } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
@@ -24,7 +21,7 @@ import { selectTask, resolveJobName, runningTasks } from "./tasks";
 export interface LogsAndExecDependencies extends CommandIo {
   /** Whether the session is interactive. @default whether standard input and output are a terminal */
   readonly terminal?: boolean;
-  /** Creates the Nomad client. @default a client with the operator's token for `logs`, and the reader's for `exec` */
+  /** Creates the Nomad client. @default uses the operator's token for `logs`, and the read-only token for `exec` */
   readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations" | "taskLog">;
   /** Creates the client for Nomad's log files. @default a client with the operator's token */
   readonly taskLogs?: (connection: Connection, signal: AbortSignal) => JobSearchContext["nomad"];
@@ -175,8 +172,8 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
 }
 
 /**
- * Returns a script that kills `command` when the SSH connection closes. Otherwise a command that is waiting for new log
- * lines would stay on the node. The braces make the shell read the whole script first, because `cat` shares its
+ * Returns a shell script that runs `command` and kills it when the SSH connection closes, so that a log follower is not
+ * left running on the node. The braces make the shell read the whole script before `cat` starts to consume the same
  * standard input.
  */
 export function killOnDisconnectScript(command: readonly string[]): string {

@@ -33,7 +33,7 @@ export async function printJobLogs<Node extends { readonly name: string }>(
   const allocations = await client.allocations();
   const tasks = runningTasks(allocations, nodes, job);
   const running = new Set(tasks.map(({ allocation }) => allocation));
-  // The last failure is usually the most relevant. Its container no longer exists, so its log comes from Nomad.
+  // Show the last failed allocation's log. Read it from Nomad, because its Docker container no longer exists.
   const ended = allocations
     .filter(({ jobId, id }) => belongsToJob(jobId, job) && !running.has(id))
     .sort((a, b) => b.createdAt - a.createdAt);

@@ -17,7 +17,9 @@ export function parseSince(text: string): Duration {
   try {
     return Duration.parse(text);
   } catch {
-    throw new InvalidArgumentError("It is not a duration.\nFix: write a number and a unit, such as 90s, 1h30m or 2d");
+    throw new InvalidArgumentError(
+      "The value is not a duration.\nFix: write a number and a unit, such as 90s, 1h30m or 2d",
+    );
   }
 }
 

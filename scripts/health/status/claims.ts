@@ -8,8 +8,8 @@ import type { StatusProblem, QueryResult } from "./report";
 export interface ObservedProcedureClaims {
   readonly claims: QueryResult<readonly ProcedureClaimStatus[]>;
   /**
-   * Why the cutover's ledger could not be read. The ledger is the only record of a running cutover that wrote no claim
-   * to Consul.
+   * Why the cutover's event log (ledger) could not be read. That log is the only way to detect a running cutover that
+   * holds no lock (claim) in Consul.
    */
   readonly ledgerError?: string;
 }

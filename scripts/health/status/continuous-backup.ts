@@ -12,8 +12,8 @@ import { formatBytes, formatDuration } from "../../command/format";
 import { type ObservedPlatform, type StatusProblem } from "./report";
 
 /**
- * Age at which the backup stream's report is stale. Allows for a Nomad leader election and for this machine's clock
- * skew.
+ * Age at which the status report of the WAL streaming job counts as stale. Allows for a Nomad leader election and for
+ * this machine's clock skew.
  */
 const STALE_AFTER = Duration.seconds(6 * STREAM_REPORT_SECONDS);
 
@@ -29,7 +29,7 @@ interface BackupReports {
 export interface ContinuousBackupStatus {
   /** State of the continuous backup. `starting` means a new WAL stream whose first base backup is not overdue yet. */
   readonly state: "streaming" | "starting" | "unhealthy";
-  /** The newest recoverable range; `data backups` lists all. Absent until the current stream has a base backup. */
+  /** The newest time range that point-in-time recovery can restore. Absent until the WAL stream has a base backup. */
   readonly range?: { readonly from: Date; readonly until: Date };
   /** Age of the newest recovery point; absent when there is none. */
   readonly lagSeconds?: number;
@@ -50,7 +50,7 @@ export async function readBackupReports(nomad: NomadClient): Promise<BackupRepor
 /** Parses a timestamp. Returns NaN if it is missing or invalid, so that every comparison with it is false. */
 const parseTime = (text: string | undefined): number => Date.parse(text ?? "");
 
-/** Returns a WAL stream's start time, which the receiver encodes in the stream's id. */
+/** Parses a WAL stream's start time from its id, which has the form YYYYMMDDhhmmss. */
 const streamStartTime = (id: string): number =>
   parseTime(id.replace(/^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)$|.*/, "$1-$2-$3T$4:$5:$6Z"));
 
@@ -69,8 +69,8 @@ export function assessContinuousBackup(
   const from = parseTime(runs.recoverableFrom);
   const futureTime = [stream.until, stream.reportedAt].find((text) => isInFuture(parseTime(text), +now));
   const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
-  // If the backup stream's report is fresh, measure the lag as of the report's time instead of now, because the stream
-  // has advanced since then.
+  // If the WAL streaming job's status report is recent, measure the backup lag at the time of that report. Measuring it
+  // now would ignore the WAL that was streamed since.
   const markAge = (isFresh ? reportedAt : +now) - until;
   const lags = [stream.base ? markAge : NaN, +now - stored].filter(Number.isFinite);
   const age = +now - (stream.stream ? streamStartTime(stream.stream) : (deployedAt?.getTime() ?? NaN));
@@ -81,8 +81,8 @@ export function assessContinuousBackup(
     if (futureTime) return [`${JOBS.backupStream} reports ${futureTime}, in the future, so its lag is unknown`];
     if (!stream.reportedAt) return isNew ? undefined : [`${JOBS.backupStream} has never reported`];
     if (!isFresh) return [`${JOBS.backupStream} has not reported since ${stream.reportedAt}`];
-    // Ignore a break in the WAL chain that precedes the current recoverable range: the report keeps the latest break
-    // indefinitely.
+    // Ignore a gap in the WAL that is older than the current recoverable range. The status report keeps listing the
+    // latest gap even after backups have recovered.
     if (!stream.base && stream.brokenAt && !(parseTime(stream.brokenAt) < from))
       return [
         `the WAL chain broke at ${stream.brokenAt} (${stream.broken}), and there is no new base backup yet`,

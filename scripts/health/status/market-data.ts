@@ -11,13 +11,14 @@ import { formatTruncatedList } from "../acceptance/result";
 import { type QueryResult, type StatusProblem } from "./report";
 
 /**
- * Time allowed for a new worker's first market data comparison with the exchange: twice what it takes if rows differ.
+ * Time allowed for a new worker to first compare the stored market data with the exchange's: twice the duration of a
+ * comparison that finds differences.
  */
 const FIRST_COMPARISON_WITHIN = Duration.minutes(3);
 
 export interface MarketDataStatus extends MarketDataReport {
   readonly verdict: "equal" | "differs" | "comparing" | "not-checked";
-  /** The market data verdict as display text, including the age of the worker's last comparison with the exchange. */
+  /** Display text for the result and age of the worker's last comparison of stored market data with the exchange's. */
   readonly text: string;
 }
 
@@ -43,8 +44,8 @@ export function deriveMarketDataStatus(report: MarketDataReport, now: Date): Mar
 }
 
 /**
- * Returns the market data problems and unchecked items for `gvfx status`. A repair in progress is not a problem, and
- * neither are missing rows that the exchange no longer serves.
+ * Returns the market data problems and unchecked items for `gvfx status`. Rows that are still being repaired are not a
+ * problem, and neither are missing rows that the exchange no longer serves.
  */
 export function findMarketDataStatusProblems(
   marketData: QueryResult<MarketDataStatus> | undefined,

@@ -14,7 +14,7 @@ import { readLease, type WorkersWithoutLeaseLister } from "../../worker/read-lea
 import type { LeaseStateApi } from "../../worker/sources";
 import type { ObservedJob, ObservedPlatform, QueryResult } from "./report";
 
-/** Timeout for a request through a gateway, which itself waits 5 s for a free backend. */
+/** Timeout for a request through a node's gateway (HAProxy), which itself waits up to 5 s for a free backend. */
 const GATEWAY_TIMEOUT = Duration.seconds(6);
 
 /** The clients to query. Each factory may throw {@link MissingCredential}. */
@@ -25,7 +25,7 @@ export interface PlatformStatusClients {
   /** Returns the Vault client. Absent in an environment without Vault. */
   readonly vault?: () => VaultClient;
   readonly lease: () => LeaseStateApi;
-  /** Detects workers that run without the lease. */
+  /** Detects trading workers that run without holding the worker lease (a Consul lock). */
   readonly unleased: WorkersWithoutLeaseLister;
   /** The API's address through each node's gateway, or why there is none. */
   readonly gateways: readonly ({ readonly node: string } & ({ readonly url: string } | { readonly problem: string }))[];

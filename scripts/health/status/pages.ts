@@ -1,6 +1,6 @@
 /**
- * Lists the guardian's open pages (unresolved alerts) for `gvfx status`, and reports each as a problem unless the
- * status already includes its condition.
+ * Lists the unresolved alerts (open pages) of the guardian, the monitoring job, for `gvfx status`. Each is reported as
+ * a problem, unless `gvfx status` found the same problem itself.
  */
 import { JOBS } from "../../../contracts/services";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
@@ -23,7 +23,7 @@ export function findOpenAlertProblems(
 ): { problems: StatusProblem[]; unchecked: string[] } {
   if ("error" in pages) return { problems: [], unchecked: [`the open pages could not be read: ${pages.error}`] };
   const found = listFoundConditions(status);
-  // Also match by text, because the guardian and `gvfx status` word most conditions identically.
+  // Also detect duplicates by message text, because most alerts use the same wording as `gvfx status`.
   const isFound = ({ id, summary }: OpenPage): boolean =>
     found.includes(id) || status.problems.some(({ what }) => summary.toLowerCase().includes(what.toLowerCase()));
   const problems = pages.value
@@ -62,7 +62,7 @@ export function formatOpenAlertsSection({ pages, silences = [], environment }: P
   return rows.length === 0 ? [] : ["", "Pages", ...formatTable(rows), ...(isAudible ? [advice] : [])];
 }
 
-/** Returns the ids of the guardian's alerts whose conditions `status` already reports with different wording. */
+/** Returns the ids of the alerts that would duplicate a differently worded problem in `status`. */
 function listFoundConditions(status: PlatformStatus): string[] {
   const { nomad, consul, vault, lease, jobs, ages, ends, storage, continuousBackup, agent, at, problems } = status;
   const hasProblem = (start: string): boolean => problems.some(({ what }) => what.startsWith(start));

@@ -21,7 +21,7 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly claims: ObservedProcedureClaims["claims"];
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly storage: QueryResult<StorageStatus>;
-  /** Status of the recovery kit. A missing or stale kit is only a warning, because the platform runs without one. */
+  /** Whether the recovery kit (encrypted Terraform states and secrets) is up to date. If not, it is only a warning. */
   readonly kit: KitFreshnessStatus;
   /**
    * The trading halt's state; absent if Consul records no halt. A halt that is fully in effect is not reported as a
@@ -30,21 +30,21 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly trading?: TradingHaltState;
   readonly agent?: TradingAgentStatus;
   readonly positions?: PositionsStatus;
-  /** The commit of the app that runs. Absent if Nomad cannot be read, or the app is not deployed. */
+  /** The app's deployed git commit. Absent if Nomad cannot be read, or the app is not deployed. */
   readonly release?: ReleaseStatus;
   /** Warning about a vulnerable image in the lock file, with its fix. It does not make the platform unhealthy. */
   readonly imageAdvisory?: string;
   /**
-   * The worker's market data report: whether the stored rows match the exchange's, and the progress of their repair.
-   * Absent if no worker runs on Nomad.
+   * The worker's report on whether the stored market data matches the exchange's, and on its progress in correcting
+   * differences. Absent if no worker runs on Nomad.
    */
   readonly marketData?: QueryResult<MarketDataStatus>;
   /**
-   * The guardian's open pages (unresolved alerts). Each is added to `problems`, unless that already reports its
-   * condition.
+   * The unresolved alerts of the guardian (the monitoring job). Each also appears in `problems`, unless it would be a
+   * duplicate.
    */
   readonly pages: QueryResult<readonly OpenPage[]>;
-  /** The alert silences that the guardian applies. Absent if its open pages could not be read. */
+  /** The active alert silences. Absent if the unresolved alerts could not be read. */
   readonly silences?: OpenPagesResponse["silences"];
   readonly undeliveredAlerts?: OpenPagesResponse["undelivered"];
   readonly problems: readonly StatusProblem[];

@@ -1,4 +1,4 @@
-/** Evaluates and formats the comparison of positions for `gvfx status`. */
+/** Reports in `gvfx status` whether the app's trading positions match the exchange's. */
 import { findPositionFaults, formatPositionTable, type PositionsStatus } from "../../trading/positions";
 import type { StatusProblem } from "./report";
 

@@ -22,15 +22,15 @@ import type { StatusProblem } from "./report";
 import { STATUS_REQUEST_OPTIONS } from "./sources";
 
 export interface ReleaseStatus {
-  /** The commits that allocations run: one, or two during a deploy. `commit` is null if no tag names it. */
+  /** The app's running git commits: one, or two during a deploy. `commit` is null if an image's commit is unknown. */
   readonly running: readonly {
     readonly commit: string | null;
     readonly subject?: string;
     readonly jobs: readonly string[];
   }[];
   /**
-   * Whether this machine's image lock file pins the images that the app's jobs are registered with in Nomad; null if
-   * the lock file is invalid.
+   * Whether the app's Nomad jobs use the images that are pinned in this machine's image lock file; null if the lock
+   * file is invalid.
    */
   readonly pinned: boolean | null;
   /** Describes an app release that has started but not finished, if there is one. */
@@ -38,7 +38,7 @@ export interface ReleaseStatus {
 }
 
 export interface ObservedRelease {
-  /** Absent if the app is not deployed, or its jobs could not be read. */
+  /** The app's release status. Absent if the app is not deployed, or its jobs could not be read. */
   readonly release?: ReleaseStatus;
   /** Warning about a vulnerable image in the lock file, with its fix. */
   readonly imageAdvisory?: string;
@@ -84,7 +84,7 @@ export function assessRelease(
 ): ReleaseStatus {
   const { pending, releases = [] } = history ?? {};
   const recorded = [...releases, ...(pending ? [pending] : [])];
-  // An unchanged image belongs to several releases. The last match wins, so list the serving release last.
+  // An unchanged image belongs to several releases, and the lookup takes the last match, so list the live release last.
   const current = [pending, history && findServingRelease(history)].flatMap((release) => release?.images ?? []);
   const candidates = [...releases.map(({ images }) => images), lock ?? UNPINNED_IMAGES, ...current];
   const running = new Map<string | null, Set<string>>();
@@ -109,7 +109,7 @@ export function assessRelease(
   };
 }
 
-/** An unfinished release is a problem once its process has exited, because nothing will roll it back. */
+/** Reports an unfinished app release as a problem if its command has exited, because nothing will roll it back. */
 export function findReleaseProblems(
   release: ReleaseStatus | undefined,
   claims: ObservedProcedureClaims["claims"],

@@ -18,7 +18,7 @@ export type QueryResult<T> =
 
 export interface ObservedJob {
   readonly id: string;
-  /** Undefined if the job is not registered in Nomad. */
+  /** The job as registered in Nomad; undefined if it is not registered. */
   readonly job: NomadJob | undefined;
   readonly allocations: readonly NomadAllocation[];
 }
@@ -42,14 +42,14 @@ export interface ObservedPlatform {
    * report.
    */
   readonly gateways: readonly { readonly node: string; readonly problem: string | undefined }[];
-  /** Which side (legacy or Nomad) may run the worker, and which one does. */
+  /** Which deployment (legacy or Nomad) is allowed to run the trading worker, and which one is running it. */
   readonly lease: QueryResult<LeaseStatus>;
   /** The servers, clients and jobs that the environment should have. */
   readonly expected: {
     readonly namespace: string;
     readonly nomadServers: number;
     readonly nodes: readonly string[];
-    /** Whether the cluster was adopted, and so may have clients besides `nodes`. @default false */
+    /** Whether the Nomad cluster predates the platform, and so may have clients besides `nodes`. @default false */
     readonly otherClients?: boolean;
     readonly consulServers: number;
     /** Names of the jobs that the environment defines. */
@@ -127,9 +127,7 @@ function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: CommandHi
   return missing.length === 0 ? [] : [{ what: `${missing.join(", ")}: ${NOT_DEPLOYED}`, help: deploy }];
 }
 
-/**
- * Reports services whose replicas are all on one node, as happens after a node loss until the guardian rebalances them.
- */
+/** Reports services whose replicas are all on one node, as happens after a node failure until they are rebalanced. */
 function colocatedReplicaProblems(
   { nomad, expected }: ObservedPlatform,
   jobs: readonly JobStatus[],
@@ -151,9 +149,9 @@ function colocatedReplicaProblems(
 }
 
 /**
- * Returns the command to suggest for an unhealthy job. If a healthy node lacks the job's allocation, the command forces
- * a job evaluation, in case the guardian is down or was not allowed to request one. An unhealthy node is reported
- * separately, and gets its allocation when it recovers.
+ * Returns the command to suggest for an unhealthy job. If a healthy node lacks the job's allocation, suggests forcing a
+ * Nomad evaluation, in case the guardian (the monitoring job) could not request one. Unhealthy nodes are ignored here,
+ * because they are reported separately.
  */
 function suggestJobFix(
   { id, kind, dead, allocations }: JobStatus,
@@ -295,7 +293,7 @@ function nomadProblems({ nomad, expected }: ObservedPlatform, help: CommandHints
   const alive = servers.filter((server) => server.alive);
   const wanted = nodes.filter(({ name }) => expected.nodes.includes(name));
   const down = wanted.filter(({ status, eligible, draining }) => status !== "ready" || !eligible || draining);
-  // An unexpected client that is down is ignored: Nomad garbage-collects it after a day.
+  // Report an unexpected Nomad client only if it is ready. Nomad garbage-collects a down client after a day.
   const unwanted = nodes.filter(
     ({ name, status }) => !expected.otherClients && !expected.nodes.includes(name) && status === "ready",
   );
@@ -335,7 +333,7 @@ function gatewayProblems({ gateways }: ObservedPlatform, help: CommandHints): St
 }
 
 function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints): StatusProblem[] {
-  // A Consul outage is already reported as a problem of its own.
+  // Report no worker lease problem while Consul is down, because the Consul outage is reported separately.
   if ("error" in consul || !consul.value.leader) return [];
   if ("error" in lease) return failedQueryProblems("the worker's lease", lease, help.lease);
   const { owner, healthy, verdict, mayRun, runs, next } = lease.value;
@@ -367,8 +365,8 @@ export interface DataFreshness {
   /** Time of the newest item; undefined if there is none. */
   readonly since: Date | undefined;
   /**
-   * When the first row or backup is due, if the job that produces it is new and has not failed. Until then, having none
-   * is not a problem.
+   * Deadline for the first feed row or backup, set if the job that produces it is new and has not failed. Missing data
+   * is not a problem before this time.
    */
   readonly firstDue?: Date;
   readonly atMost: Duration;

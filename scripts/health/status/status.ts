@@ -53,7 +53,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const { env } = connection;
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
-  // Reading the guardian's open pages takes two sequential requests: to Nomad, then to the guardian's allocation.
+  // Double the timeout, because reading the unresolved alerts takes two requests: to Nomad, then to the guardian job.
   const signal = AbortSignal.timeout(2 * STATUS_REQUEST_OPTIONS.responseTimeout.milliseconds);
   const pages = tryQuery(() => readOpenPagesAndSilences(connection, signal));
   const marketData = tryQuery(() => readMarketDataReport(connection, signal));
@@ -69,7 +69,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readTradingAgentStatus(connection),
     readReleaseStatus(connection),
-    // Reading the feeds' ages is the slowest query, so start it after reading only the worker's owner and lease keys.
+    // The query for the age of the market data feeds is slowest, so start it once Consul shows a worker on Nomad.
     tryQuery(async () => {
       const { owner, lease } = await sources.lease().readKeys();
       return owner?.value === "nomad" && lease.session ? readFeedAges(connection, help) : undefined;
@@ -107,7 +107,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   });
 }
 
-/** Returns whether the feeds should be fresh. Until Nomad's worker holds the lease, the platform receives no rows. */
+/** Returns whether the worker on Nomad holds the worker lease. Until it does, no market data is ingested. */
 function holdsLeaseOnNomad({ lease }: ObservedPlatform): boolean {
   return "value" in lease && lease.value.owner === "nomad" && lease.value.verdict === "held";
 }
@@ -118,8 +118,8 @@ async function readFeedAges(connection: Connection, help: CommandHints): Promise
 }
 
 /**
- * Verifies that Convex's admin key is readable. Nomad's reader token cannot read secrets; with that token, the feeds
- * are listed as unchecked instead of as a problem.
+ * Verifies that Convex's admin key is readable. Nomad's read-only token cannot read secrets; with that token, the age
+ * of the market data feeds is reported as unchecked instead of as a problem.
  */
 async function requireAdminKey(connection: Connection): Promise<void> {
   connection.secrets("read Convex's admin key, which is needed to check the feeds' ages");
@@ -193,8 +193,8 @@ export function assembleStatus(
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
     ...(nomadAnswers && appImagesError ? [appImagesError] : []),
-    // The release history is in the same Consul folder as the claims. If those are unreadable too, their error already
-    // reports the outage or missing token.
+    // Report an unreadable release history only if the command locks (claims) in the same Consul folder were readable.
+    // Otherwise the same outage or missing token would be reported twice.
     ...("value" in claims && releaseHistoryError ? [releaseHistoryError] : []),
   ];
   const status: PlatformStatus = {

@@ -1,6 +1,6 @@
 /**
- * Failed runs, restore rehearsals and disk forecasts for `gvfx status`. They are not part of `findPlatformProblems`,
- * because deploys and recoveries wait for those to clear.
+ * Reports failed periodic jobs, restore tests and disk usage forecasts for `gvfx status`. These are kept out of
+ * `findPlatformProblems`, because any problem listed there blocks deploys and recoveries.
  */
 import { selectMonitoredJobs, storageSettings } from "../../../constructs/jobs/guardian-storage";
 import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";

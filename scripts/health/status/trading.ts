@@ -1,4 +1,4 @@
-/** Evaluates and formats a trading halt and the trading agent's runs for `gvfx status`. */
+/** Evaluates and formats the trading halt's state and the automated trading agent's runs for `gvfx status`. */
 import { judgeTradingHalt, type TradingHaltState } from "../../trading/state";
 import { formatHaltHeadline, listUnconfirmedHaltMechanisms } from "../../trading/format-halt";
 import type { StatusProblem } from "./report";

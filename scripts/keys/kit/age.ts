@@ -32,8 +32,8 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
 }
 
 /**
- * Encrypts data, and returns the ciphertext with a key that decrypts it. For recipients, that key is an extra identity
- * that exists only in memory.
+ * Encrypts data with age, and returns the ciphertext with a key that decrypts it. When encrypting to public keys, the
+ * returned key is an additional, temporary private key that exists only in memory.
  */
 export async function encryptWithAge(
   plain: Uint8Array,

@@ -22,7 +22,10 @@ const manifestSchema = z.object({
 
 /** Secret values, by their path in the secret catalog and then by field. */
 export type KitSecrets = Readonly<Record<string, Readonly<Record<string, string>>>>;
-/** Saved cutover state: the switches and evidence by Consul key, and the ledger's entries by Nomad variable path. */
+/**
+ * Saved state of the cutover from legacy: its Consul keys (traffic routing, worker owner, check results), and its event
+ * log (ledger) entries by Nomad variable path.
+ */
 export type CutoverRecords = z.infer<typeof cutoverSchema>;
 
 export interface RecoveryKit {

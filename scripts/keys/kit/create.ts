@@ -38,8 +38,8 @@ export async function collectKitContents(connection: Connection, now: Date): Pro
     );
   const cutover = await readCutoverRecords(connection);
   const revision = await readGitRevision();
-  // Check that the kit's files have not changed since they were read. Terraform or cdktf, if run directly, bypasses the
-  // CLI's lock in Consul and may have modified them.
+  // Verify that the kit's files have not changed since they were read. Terraform or cdktf could have modified them if
+  // run directly, because that bypasses this CLI's lock in Consul.
   if (!isDeepStrictEqual(files, readCompleteFiles(env)))
     throw incompleteKitError(
       "the files changed while they were being read",

@@ -1,6 +1,7 @@
 /**
- * Saves and restores the cutover's switches, evidence and ledger. They are written at run time, so no deploy recreates
- * them. Without them, a rebuilt platform sends its users to legacy, and refuses `legacy.retired`.
+ * Saves and restores the state of the cutover from legacy: its Consul keys (traffic routing, worker owner, check
+ * results) and its event log (ledger). No deploy recreates this state. Without it, a rebuilt platform routes users to
+ * the legacy host, and rejects the `legacy.retired` setting.
  */
 import { EVIDENCE_GATES } from "../../../contracts/evidence";
 import { kvPaths } from "../../../contracts/kv";
@@ -44,8 +45,8 @@ export async function readCutoverRecords(connection: Connection): Promise<Cutove
 }
 
 /**
- * Recreates the missing cutover keys and ledger entries, without changing existing ones. A failure of Consul does not
- * stop the ledger.
+ * Recreates the cutover's missing Consul keys and event log (ledger) entries, without changing existing ones. The log
+ * entries are restored even if Consul fails.
  * @returns a message for each change, and for each part that failed
  */
 export async function restoreCutoverRecords(
@@ -70,11 +71,11 @@ export async function restoreCutoverRecords(
 
 async function restoreKey(connection: Connection, savedKey: string, savedValue: string): Promise<string | undefined> {
   const { namespace } = connection.env.nomad;
-  // A key starts with the namespace, which may have changed since the kit was created.
+  // Replace the saved Consul key's namespace prefix, which may have changed since the kit was created.
   const key = savedKey.replace(/^[^/]+/, namespace);
   if (!listCutoverKeys(connection).includes(key)) return `not restored, because this release has no such key: ${key}`;
-  // Restore the worker's owner key as "nobody": no worker may start before the operator has restored the data, and
-  // checked that no other worker runs.
+  // Set the Consul key that says who may run the trading worker to "nobody". No worker may start until the operator has
+  // restored the data, and checked that no other worker runs.
   const value = key === kvPaths(namespace).workerOwner ? "nobody" : savedValue;
   if (!(await openConsul(connection).write(key, value, undefined))) return undefined;
   return `created in Consul: ${key}${key.endsWith(".record") ? "" : ` = ${value}`}`;

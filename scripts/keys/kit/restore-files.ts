@@ -1,4 +1,4 @@
-/** Writes a kit's files. All conflicts are found before the first write. */
+/** Restores a recovery kit's files to disk. Checks for conflicts with existing files before writing any. */
 import { copyFileSync, chmodSync, constants, existsSync, readFileSync } from "node:fs";
 import { basename, isAbsolute } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
@@ -80,7 +80,7 @@ export function restoreFiles(
   );
 }
 
-/** Names the restored files that the environment does not read, because it was edited after the kit was created. */
+/** Lists the restored files that are no longer used, because the environment file changed after the kit was made. */
 function describeUnusedFiles(kit: RecoveryKit, paths: readonly string[], environment: () => Environment): string[] {
   let env: Environment;
   try {

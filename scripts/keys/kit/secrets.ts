@@ -14,7 +14,7 @@ const readAllSecretPaths = async (env: Environment, store: SecretStore) =>
   new Map(await Promise.all(listSecretPaths(env).map(async (path) => [path, await store.read(path)] as const)));
 
 /**
- * Reads every field of every secret path, including fields outside the catalog, such as former backup keys.
+ * Reads every field of every secret path, including undeclared fields, such as previous backup encryption keys.
  * @returns the secrets, and the names of the missing ones that jobs need in order to start
  * @throws SecretAccessDenied
  */
@@ -35,7 +35,7 @@ export async function readSecrets(
 export interface SecretRestoreResult {
   /** Status lines, which name fields but never values. */
   readonly lines: readonly string[];
-  /** The kit's secrets that were left out, because the environment has no path for them. */
+  /** The kit's secrets that were not restored, because the environment no longer declares them. */
   readonly undeclared: readonly string[];
   /** The secrets that could not be stored, by path and with the reason. */
   readonly failures: readonly string[];
@@ -44,8 +44,8 @@ export interface SecretRestoreResult {
 type FieldsByPath = Map<string, Record<string, string>>;
 
 /**
- * Assigns a kit's secrets to the paths that they have now. A field outside the catalog, such as the former backup keys,
- * stays at its path if that is still in use.
+ * Maps a kit's secrets to their current paths in the secret store. An undeclared field, such as the previous backup
+ * encryption keys, keeps its saved path if that path is still in use.
  */
 function locateSecrets(env: Environment, secrets: KitSecrets): { located: FieldsByPath; undeclared: string[] } {
   const catalog = secretsOf(env);
@@ -104,7 +104,7 @@ export async function restoreSecrets(
 
   const written: string[] = [];
   for (const { path, fields, before, wanted } of plans) {
-    // Create a path even if it has no fields, because a job's template blocks until the path exists.
+    // Create a secret path even if it has no fields, because a Nomad job's template blocks until the path exists.
     if (wanted.length === 0 && before && !before.deleted) continue;
     try {
       await store.write(path, Object.fromEntries(wanted.map((field) => [field, fields[field]])), before);
@@ -135,7 +135,7 @@ export async function restoreSecrets(
   };
 }
 
-/** Names the secrets that the environment requires after a restore, such as those declared after the kit was created. */
+/** Lists the required secrets that are still missing after a restore, such as ones newer than the kit. */
 async function describeRemainingSecrets(env: Environment, store: SecretStore): Promise<string | undefined> {
   const gvfx = gvfxInvocation(env.name);
   try {

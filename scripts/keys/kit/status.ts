@@ -68,8 +68,8 @@ function digestSecrets(secrets: KitSecrets): string {
 }
 
 /**
- * Hashes the paths of the cutover ledger's entries. The guardian's entries are excluded, because they do not warrant a
- * new kit.
+ * Hashes the paths of the cutover's event log (ledger) entries. Entries written by the guardian (the monitoring job)
+ * are excluded, so that they do not make the recovery kit stale.
  */
 const digestLedger = (paths: readonly string[]): string =>
   sha256(
@@ -102,8 +102,8 @@ export const kitCreateCommandLine = ({ name }: Pick<Environment, "name">): strin
   `${gvfxInvocation(name)} kit create FILE`;
 
 /**
- * Compares the recorded kit with the current files, secrets and ledger. Never throws: unreadable items are reported as
- * unchecked.
+ * Compares the last recovery kit's saved digests with the current files, secrets and cutover event log. Never throws:
+ * unreadable items are reported as unchecked.
  */
 export async function readKitStatus(connection: Connection): Promise<KitFreshnessStatus> {
   const { env } = connection;

@@ -37,7 +37,7 @@ export function createAclBootstrapClient(
         throw new Error(
           "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +
             "because an earlier rotation was killed: a management token was created but not stored. " +
-            "Fix: run the same command again, which closes the bootstrap first and deletes that token at the end",
+            "Fix: run the same command again, which first disables further bootstrapping and deletes that token at the end",
         );
       const index = /reset index: (\d+)/.exec(text)?.[1];
       if (index === undefined)
@@ -47,15 +47,15 @@ export function createAclBootstrapClient(
       return Number(index);
     },
     async open(index, token) {
-      // Move Nomad's leadership to an app node if necessary, because the reset file is written on the leader over SSH.
-      // The environment has no SSH login for the witness server, whose host key the deploy generates.
+      // Move Nomad's leadership to an app node if necessary. The ACL bootstrap reset file must be written on the leader
+      // over SSH, and the environment has no SSH login for the third server (the witness).
       const nomad = new NomadOperatorClient(await endpoint(token));
       const servers = await nomad.servers();
       if (!appNodes.includes(servers.find(({ leader }) => leader)?.name ?? "")) {
         const next = servers.find(({ name }) => appNodes.includes(name));
         if (!next)
           throw new Error(
-            "none of the servers is an app node, so the ACL bootstrap cannot be reset on the leader; nothing was done",
+            "none of the Nomad servers is an app node with SSH access, so the ACL bootstrap cannot be reset on the leader; nothing was done",
           );
         await nomad.transferLeadership(next.id);
       }

@@ -1,4 +1,4 @@
-/** Issues every node a new key and certificate from the same CA, also after the old ones have expired. */
+/** Issues every node a new Nomad TLS key and certificate from the same CA. Works even if the old ones expired. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { requireNoUndeployedChanges } from "./shared-keys";
 interface CertificateRotationOptions {
   readonly deployer: TerraformDeployOperations;
   readonly say: (line: string) => void;
-  /** When the first of the nodes' certificates expires, if that is known. */
+  /** The earliest expiry among the nodes' Nomad certificates; undefined if unknown. */
   readonly expiry: Date | undefined;
 }
 
@@ -26,7 +26,10 @@ export function describeDueRenewal(env: Environment, expiry: Date | undefined, n
   return `Warning: Nomad's certificates are valid until ${day}, and a release does not renew them.\nFix: ${formatCertificateRenewalCommand(env)}`;
 }
 
-/** @throws Error if Nomad is reachable, and foundation has undeployed changes other than a due renewal */
+/**
+ * Returns the steps that replace every node's Nomad key and certificate.
+ * @throws Error if Nomad is reachable, and the foundation stack has undeployed changes other than a due renewal
+ */
 export async function planCertificateRotation({
   deployer,
   say,
@@ -39,7 +42,7 @@ export async function planCertificateRotation({
       say(
         `the certificates expired at ${expiry.toISOString()}, so the Nomad agents restart at once, with this checkout's configuration`,
       );
-      // The rest of foundation cannot be planned, because Terraform rejects Nomad's certificate.
+      // Apply only the node resources: planning the whole stack would fail on Nomad's expired certificate.
       await deployer.apply("foundation", { replace, targets: deployer.addresses("foundation", /\/nodes\/turn-/) });
       say(`${replace.length} nodes received a new key and certificate, and Nomad has a leader`);
     };

@@ -27,7 +27,7 @@ import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 const SHARED_KEYS_BY_NAME = Object.fromEntries(SHARED_KEYS.map((key) => [sharedKeyCliName(key), key])) as Readonly<
   Record<string, SharedKey>
 >;
-/** The released name of `ca`, as a command and as an argument of `rotate`. */
+/** Deprecated alias of `ca`, still accepted as a command and as an argument of `rotate`. */
 export const DEPRECATED_CA_COMMAND_NAME = "authority";
 const ROTATION_TARGETS = [
   "certificates",
@@ -44,7 +44,7 @@ interface RotationDependencies extends CommandIo {
   readonly syncCaFile?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
   /** Returns whether the CA file exists and differs from foundation's CA certificate. */
   readonly isCaFileStale?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
-  /** Returns whether the legacy worker holds the worker lease. */
+  /** Returns whether the trading worker on the legacy host holds the worker lease (a Consul lock). */
   readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
   readonly certificateExpiry?: typeof readEarliestExpiry;
 }

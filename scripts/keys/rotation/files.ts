@@ -1,4 +1,4 @@
-/** The files that a rotation updates: the record of key generations in use, and the CA certificate. */
+/** Reads and writes the files that a key rotation updates: the key versions in use, and Nomad's CA certificate. */
 import { existsSync } from "node:fs";
 import { FIRST_GENERATIONS, parseRotation, pemOf } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";

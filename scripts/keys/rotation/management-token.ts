@@ -1,7 +1,7 @@
 /**
- * Rotates Nomad's management token, which is its ACL bootstrap secret. Nomad accepts a new bootstrap while the file
- * `acl-bootstrap-reset` exists on its leader. The new secret is applied first, because Terraform needs it to plan
- * everything else.
+ * Rotates Nomad's management token by bootstrapping its ACLs again, which Nomad allows while the file
+ * `acl-bootstrap-reset` exists on its leader. The new token is deployed first, because Terraform needs it to plan the
+ * other resources.
  */
 import type { Rotation } from "../../../contracts/rotation";
 import type { ProcedureStepSequence } from "../../procedure/step";
@@ -63,8 +63,8 @@ export async function planManagementTokenRotation({
 
   async function bootstrap(): Promise<void> {
     if (!(await bootstrapClient.isManagementToken(before))) return;
-    // Remove any reset file that a killed run left. With it in place, querying the reset index would bootstrap the
-    // ACLs.
+    // Remove any `acl-bootstrap-reset` file left by a killed run. While it exists, the request that reads the reset
+    // index would bootstrap Nomad's ACLs instead.
     await bootstrapClient.close();
     await bootstrapClient.open(await bootstrapClient.resetIndex(), before);
     try {
@@ -100,8 +100,8 @@ function currentSecretAddresses(deployer: TerraformDeployOperations): readonly s
 }
 
 /**
- * Returns whether an earlier rotation selected a new management token in the rotation file, but did not finish
- * deploying it.
+ * Returns whether an earlier rotation recorded a new version of the management token, but was interrupted before it
+ * finished deploying that token.
  */
 async function wasInterrupted(deployer: TerraformDeployOperations): Promise<boolean> {
   const deployed = (await deployer.deployed("foundation")).filter((address) =>

@@ -1,7 +1,7 @@
 /**
- * Rotates the keys that all nodes share: the CA and the gossip key. This takes three deploys of foundation, each of
- * which moves one node at a time to keys that all other nodes already accept. The rotation file records the last step,
- * so the same command resumes after a crash, or after another operator's deploy.
+ * Rotates the keys that all nodes share: the CA and the gossip key. This takes three deploys of the foundation stack,
+ * so that a node only ever uses a key that all other nodes already accept. Progress is saved in the rotation file, so
+ * the same command resumes after a crash, or after another operator's deploy.
  */
 import { nextOf, SHARED_KEYS, stepOf, type Rotation, type SharedKey, type Step } from "../../../contracts/rotation";
 import type { ProcedureStepSequence } from "../../procedure/step";
@@ -17,7 +17,7 @@ interface SharedKeyRotationOptions {
   readonly deployer: TerraformDeployOperations;
   readonly file: KeyGenerationsFile;
   readonly say: (line: string) => void;
-  /** Whether to only write the next step to the rotation file, so that a pull request can deploy it. @default false */
+  /** Whether to record the next rotation step without deploying it, for use in a pull request. @default false */
   readonly writeOnly?: boolean;
   /** Called after each deploy, because the CA may have changed. @default no-op */
   readonly deployed?: () => Promise<void>;
@@ -56,7 +56,7 @@ export async function planSharedKeyRotation(
     return planDeploys(rotating);
   }
   say(`resuming ${inProgress.map((key) => `${sharedKeyCliName(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
-  // Repeat the deploy of the last step in the rotation file, which may be undeployed or only partly deployed.
+  // When resuming, deploy the last recorded rotation step again, because its deploy may not have finished.
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
   /**

@@ -5,7 +5,7 @@ import { requireNoUndeployedChanges } from "./shared-keys";
 
 interface TokenHolder {
   readonly stack: StackId;
-  /** Matches the construct paths of the ACL token resources that are replaced for this token holder. */
+  /** Matches the CDKTF construct paths of the ACL token resources to replace. */
   readonly paths: RegExp;
   /** Returns instructions for distributing the new token. */
   readonly then: (deployer: TerraformDeployOperations) => string;
@@ -85,8 +85,8 @@ interface TokenRotationOptions {
    */
   readonly legacyHolds: () => Promise<boolean>;
   /**
-   * Receives the cutover operator's new Consul token. This command may have taken its claim with the old token, which
-   * is now revoked.
+   * Receives the new Consul token for cutover operations. This command may have acquired its Consul lock (claim) with
+   * the old token, which is now revoked.
    */
   readonly onOperatorToken: (token: string) => void;
 }

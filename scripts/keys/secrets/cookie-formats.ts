@@ -2,7 +2,7 @@
 import { isRecord, parseJson } from "../../command/json";
 
 export interface ExportedCookie {
-  /** Position in the file, such as "cookie 3" or "line 5". */
+  /** The cookie's position in the exported file, such as "cookie 3" or "line 5". */
   readonly place: string;
   /** The unvalidated fields, named as in Chrome's extension API. Undefined if the entry is not a cookie. */
   readonly fields: Readonly<Record<string, unknown>> | undefined;
@@ -18,7 +18,7 @@ export function readExportedCookies(text: string): ExportedCookie[] | undefined 
   }));
 }
 
-/** Returns the entries of a list, or of an object with `cookies`, such as Playwright's storage state. */
+/** Returns the cookies in a JSON export: an array, or an object with `cookies`, like Playwright's storage state. */
 export function listJsonCookies(json: unknown): unknown[] | undefined {
   const list = isRecord(json) ? json.cookies : json;
   return Array.isArray(list) ? list : undefined;
@@ -48,7 +48,7 @@ function readNetscapeCookies(text: string): ExportedCookie[] | undefined {
   return entries.some(({ fields }) => fields) ? entries : undefined;
 }
 
-/** A terminal or an editor may have turned the tabs into spaces, and trimmed the one before an empty value. */
+/** Parses a cookies.txt line. Accepts spaces for tabs, and a missing last tab, because editors may alter them. */
 function parseNetscapeLine(line: string): ExportedCookie["fields"] {
   const separator = line.includes("\t") ? "\t" : " ";
   const [host, subdomains, path, secure, expires, name, ...value] = line.split(separator === " " ? / +/ : separator);

@@ -1,6 +1,6 @@
 /**
  * Converts an exported cookies file to the JSON that the app passes to Playwright. One invalid cookie makes Playwright
- * reject them all. Messages name a cookie by its position, because even a name could be part of a misread value.
+ * reject them all. Errors identify a cookie by position, because a misparsed name could contain part of a secret.
  */
 import { isIP } from "node:net";
 import { z } from "zod";
@@ -14,10 +14,10 @@ type SameSite = "Strict" | "Lax" | "None";
 interface PlaywrightCookie {
   readonly name: string;
   readonly value: string;
-  /** With a leading dot, the cookie is also sent to subdomains. */
+  /** The cookie's domain. With a leading dot, the cookie is also sent to subdomains. */
   readonly domain: string;
   readonly path: string;
-  /** Unix time in seconds. Undefined for a session cookie. */
+  /** Expiry as Unix time in seconds. Undefined for a session cookie. */
   readonly expires?: number;
   readonly httpOnly?: true;
   readonly secure?: true;
@@ -29,11 +29,11 @@ interface PlaywrightCookie {
 const LOGIN_COOKIE = "sessionid";
 const HOST_NAME = /^\.?[\w-]+(\.[\w-]+)*$/;
 const TRADINGVIEW_DOMAIN = /(^|\.)tradingview\.com$/i;
-/** Playwright's latest expiry, the end of the year 9999. A larger number is in milliseconds. */
+/** The latest cookie expiry that Playwright accepts (year 9999). Larger values are read as milliseconds. */
 const MAX_EXPIRY_SECONDS = 253_402_300_799;
-/** Chromium's limit for a name and its value together. */
+/** Chromium's size limit for a cookie's name and value combined. */
 const MAX_COOKIE_BYTES = 4096;
-/** Chromium rejects a cookie with such a name unless it has the attributes that the prefix promises. */
+/** Cookie name prefixes for which Chromium requires certain attributes, such as Secure for `__Secure-`. */
 const SECURE_PREFIX = /^__(Secure|Host|Http)-/i;
 const HOST_PREFIX = /^__Host-/i;
 const HTTP_PREFIX = /^__(Host-)?Http-/i;
@@ -49,7 +49,7 @@ const SAME_SITE: Readonly<Record<string, SameSite | undefined>> = {
 };
 
 const flag = z.union([z.boolean(), z.stringbool()]).nullish();
-/** Unix time in seconds or milliseconds. 0 and less mean a session cookie. */
+/** Schema of a cookie's expiry: Unix time in seconds or milliseconds. Zero or less means a session cookie. */
 const expiry = z
   .union([
     z.number(),
@@ -108,8 +108,8 @@ const exportedCookieSchema = z.object({
 });
 
 /**
- * Returns the unexpired cookies of a file as compact JSON. Drops local storage, because a Nomad variable holds only 64
- * KiB. If the file has TradingView's cookies, drops all others: a browser's export holds all of its logins.
+ * Returns a file's unexpired cookies as compact JSON. Drops local storage, because a Nomad variable holds only 64 KiB.
+ * If the file has TradingView cookies, drops those of other sites, so that unrelated logins are not stored.
  */
 export function convertCookiesFile(file: string, nowMs: number = Date.now()): string {
   const text = file.replace(/^\uFEFF+/, "");
@@ -130,8 +130,8 @@ export function convertCookiesFile(file: string, nowMs: number = Date.now()): st
 }
 
 /**
- * Returns why the app cannot log in with a stored value, or undefined if it can. The login may have expired since, and
- * an earlier release or a recovery kit may have stored an export unconverted.
+ * Returns why the app cannot log in to TradingView with the stored cookies, or undefined if it can. They may have
+ * expired, or an earlier release or a recovery kit may have stored them in an unconverted export format.
  */
 export function findStoredCookiesProblem(stored: string | undefined, nowMs: number = Date.now()): string | undefined {
   if (stored === undefined) return undefined;
@@ -163,7 +163,7 @@ function isAcceptedAsStored(entry: unknown): entry is Record<string, unknown> {
   return playwrightFieldsSchema.safeParse(entry).success;
 }
 
-/** Returns a cookie in Playwright's form, or what is wrong with it. */
+/** Converts an exported cookie to Playwright's format. Returns an error message if the cookie is invalid. */
 function convertCookie(fields: unknown): PlaywrightCookie | string {
   if (fields === undefined) return "not a cookie";
   const { data, error } = exportedCookieSchema.safeParse(fields);
@@ -189,7 +189,7 @@ function convertCookie(fields: unknown): PlaywrightCookie | string {
     ...(time > 0 && { expires: time > MAX_EXPIRY_SECONDS ? Math.min(time / 1000, MAX_EXPIRY_SECONDS) : time }),
     ...((data.httpOnly || HTTP_PREFIX.test(name)) && { httpOnly: true }),
     ...(secure && { secure: true }),
-    // Firefox exports no_restriction for a cookie without the attribute. Chromium would drop it unless it is secure.
+    // Omit SameSite=None unless the cookie is Secure, or Chromium drops it. Firefox exports unset SameSite as None.
     ...(sameSite && (secure || sameSite !== "None") && { sameSite }),
     ...(secure &&
       /^https?:\/\/[\w.-]+$/.test(site) && {
@@ -199,14 +199,14 @@ function convertCookie(fields: unknown): PlaywrightCookie | string {
   };
 }
 
-/** A file without a cookie of TradingView is kept whole, because the profile's URL can name another host. */
+/** Keeps only TradingView cookies. If there are none, keeps all: TRADINGVIEW_PROFILE_URL may name another site. */
 function dropOtherSites(entries: readonly ExportedCookie[]): readonly ExportedCookie[] {
   const hosts = entries.map(({ fields: { domain, url } = {} }) => {
     if (typeof domain === "string" && HOST_NAME.test(domain)) return domain;
     return typeof url === "string" && URL.canParse(url) ? new URL(url).hostname : "";
   });
   if (!hosts.some((host) => TRADINGVIEW_DOMAIN.test(host))) return entries;
-  // An entry without a valid host stays, so that it is reported.
+  // Keep a cookie without a valid host, so that validation reports it.
   return entries.filter((_, index) => hosts[index] === "" || TRADINGVIEW_DOMAIN.test(hosts[index]));
 }
 
@@ -214,7 +214,7 @@ function isLive({ expires = Infinity }: PlaywrightCookie, nowMs: number): boolea
   return expires * 1000 > nowMs;
 }
 
-/** Returns whether the login cookie has expired or, in a file without one, every cookie. */
+/** Returns whether the `sessionid` cookie has expired or, if there is none, whether all cookies have. */
 function isLoginExpired(cookies: readonly PlaywrightCookie[], nowMs: number): boolean {
   const logins = cookies.filter(({ name }) => name === LOGIN_COOKIE);
   return cookies.length > 0 && !(logins.length > 0 ? logins : cookies).some((cookie) => isLive(cookie, nowMs));

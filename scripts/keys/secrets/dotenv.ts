@@ -3,8 +3,8 @@ import { type Secret, type SecretDeclarations, secretsOf } from "../../../contra
 import type { DotenvAssignment, ParsedDotenvFile } from "../../systems/dotenv";
 
 /**
- * Extracts the app's secrets and the operator-supplied secrets from a .env file. API_TOKEN is included, so that clients
- * of legacy's API keep working. Data-plane passwords are not, because legacy's belong to other users on other servers.
+ * Extracts the app's secrets and the operator-supplied secrets from a .env file. API_TOKEN is included, so that
+ * existing API clients keep working. Database and object store passwords are skipped: they are for the legacy servers.
  * @param file the file's name, for messages
  * @param say receives warnings about skipped lines and repeated keys
  * @throws Error for a value that dotenv parsers would read differently

@@ -25,7 +25,7 @@ export type MissingSecretSupplier = (secret: Secret, required: boolean) => Promi
 interface FillSecretsResult {
   /** Fields that were written, in the order of the catalog. */
   readonly written: readonly string[];
-  /** Paths that were created without fields, because job templates block until their path exists. */
+  /** Secret paths that were created empty, because a Nomad job's template blocks until its path exists. */
   readonly emptyPaths: readonly string[];
 }
 
@@ -123,7 +123,7 @@ export async function putSecrets(
   return written.map(({ field }) => field);
 }
 
-/** Passwords that every job except Postgres receives inside a connection URL. */
+/** Database passwords that client jobs receive inside a connection URL. */
 const URL_PASSWORDS: readonly string[] = ["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD"];
 
 /**
@@ -161,8 +161,8 @@ function refuseDeleted(deleted: readonly (readonly [path: string, undelete: stri
 }
 
 /**
- * Returns the field that preserves the previous backup keys when BACKUP_KEY is replaced. The repository and its S3 copy
- * use the old key until the next backup run.
+ * Returns the secret field that keeps the old backup encryption keys when BACKUP_KEY is replaced. The restic repository
+ * and its S3 copy stay encrypted with the old key until the next backup run.
  */
 function previousBackupKeysField({ field }: Secret, at: SecretPathReadResult): (readonly [string, string])[] {
   const fields = at === undefined || at === "unreadable" ? {} : at.fields;

@@ -11,11 +11,11 @@ import { fillMissingSecrets, type MissingSecretSupplier } from "./fill";
 import { inputDisplayName, type SecretValueSource } from "./value-source";
 import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./state";
 
-/** The values that an operator supplies. */
+/** The secret values that an operator supplies, in a .env file or at prompts. */
 export interface OperatorSuppliedSecrets {
   /** The .env file's name, for messages. */
   readonly file: string;
-  /** Fields that the file sets. */
+  /** Names of the secrets that the .env file sets. */
   readonly fieldsInFile: readonly string[];
   /** Secret values by field, from the file and from earlier prompts. */
   readonly values: ReadonlyMap<string, string>;
@@ -44,7 +44,7 @@ export function readSecretInput(
 /** Lists the .env file's non-secret settings that differ from the platform's. They are not imported. */
 export function describeDotenvSettingDifferences(env: Environment, { dotenv }: OperatorSuppliedSecrets): string[] {
   if (!dotenv || env.legacy.retired) return [];
-  // Compare only the keys that the file sets: it may be only one of legacy's .env files, or hold only secrets.
+  // Compare only the keys that this .env file sets, because the legacy host's other settings may be in other files.
   return formatDifferences(compareSettings(dotenvVariables(dotenv), env, { partial: true }));
 }
 

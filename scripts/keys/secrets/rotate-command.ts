@@ -96,8 +96,8 @@ async function createNewValueReader(
         "Fix: remove it from the input",
     );
   const inFile = read && extractSecrets(read, inputDisplayName(dotenv!), logError, env);
-  // Read the value before the procedure traps interrupts, so that Ctrl-C still ends the command while it waits for
-  // input.
+  // Read the new secret before the rotation installs its signal handlers, so that Ctrl-C still exits the command while
+  // it waits for input.
   const fromFile = file === undefined ? undefined : await given.value(fields[0], { file });
   if (inFile) {
     const lacking = named.filter(({ field, origin }) => origin === "operator" && !inFile.has(field));
@@ -138,7 +138,7 @@ export function addRestartCommand(
         });
         logError(
           restarted.length === 0
-            ? "nothing was restarted: none of them runs, or they read their secrets at every run"
+            ? "nothing was restarted: the named jobs are not running, or they read their secrets at every run"
             : `done: restarted ${restarted.join(", ")}`,
         );
         return EXIT_CODE.ok;

@@ -29,9 +29,7 @@ export interface JobRestarter {
   isRunInProgress(job: JobName): Promise<boolean>;
   /** Stops an allocation. Nomad replaces it, and the replacement reads the current secrets. */
   stop(replica: string): Promise<void>;
-  /**
-   * Returns the id of the allocation that holds the worker lease, or undefined if the lease is free or held by legacy.
-   */
+  /** Returns the id of the allocation that holds the worker lease; undefined if nobody or the legacy host holds it. */
   leaseHolder(): Promise<string | undefined>;
   /** Forces a run of a periodic job, and waits until it ends. @throws Error if the run fails */
   runNow(job: JobName): Promise<void>;
@@ -39,8 +37,8 @@ export interface JobRestarter {
 }
 
 /**
- * The worker is last, so that its handover finds a healthy API and data plane. Periodic jobs are omitted: they read
- * their secrets at every run.
+ * Order in which jobs are restarted. The worker is last, so that its replacement starts against a healthy API and
+ * databases. Periodic jobs are omitted: they read their secrets at every run.
  */
 const RESTART_ORDER: readonly JobName[] = JOB_RECORDS.filter(({ runs }) => runs !== "periodic")
   .map(({ job }) => job)
@@ -48,8 +46,8 @@ const RESTART_ORDER: readonly JobName[] = JOB_RECORDS.filter(({ runs }) => runs 
 const isPeriodic = (job: JobName): boolean => !RESTART_ORDER.includes(job);
 
 /**
- * Maps each user name or key id to its password. Names are not rotated: a new one would create a second user and leave
- * the old one.
+ * Maps each secret that holds a user name or key id to the secret that holds its password. User names are not rotated,
+ * because that would create a second user and leave the old one active.
  */
 const PASSWORD_FIELD_BY_USER_FIELD: Readonly<Record<string, string>> = {
   MINIO_ROOT_USER: "MINIO_ROOT_PASSWORD",
@@ -62,7 +60,7 @@ export const ROTATABLE_SECRETS: readonly Secret[] = SECRETS.filter(
   ({ field, origin }) => origin !== "derived" && !Object.hasOwn(PASSWORD_FIELD_BY_USER_FIELD, field),
 );
 
-/** Time for Postgres and MinIO to stop, start and pass their checks, with a margin. */
+/** Time allowed for a restarted job to become healthy. Long enough for Postgres and MinIO, with a margin. */
 const HEALTHY_WITHIN_MS = 180_000;
 const POLL_INTERVAL_MS = 1_000;
 
@@ -81,7 +79,7 @@ interface RotateOptions extends RestartOptions {
 interface RotationResult {
   readonly written: readonly string[];
   readonly restarted: readonly JobName[];
-  /** Periodic jobs, which pick up the new value at their next run. */
+  /** Periodic jobs that read a rotated secret. They are not restarted, and get the new value at their next run. */
   readonly scheduled: readonly JobName[];
 }
 
@@ -132,7 +130,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
     );
     backupPending = written.includes("BACKUP_KEY");
   };
-  // Run the backup now instead of on schedule: until it has changed the repository's key, a restore needs the old key.
+  // Run the backup job now to switch the repository to the new BACKUP_KEY. Until then, restores need the old key.
   const runBackup = async (): Promise<void> => {
     backupPending = false;
     readers = readers.filter((job) => job !== JOBS.backup);
@@ -223,7 +221,7 @@ export function restartJobs(jobs: readonly JobName[], options: RestartOptions): 
 interface Replica {
   readonly job: JobName;
   readonly id: string;
-  /** The round in which this replica is restarted, from 1 to `count`. */
+  /** The round of the rolling restart in which this replica is restarted, from 1 to `count`. */
   readonly round: number;
   readonly count: number;
 }
@@ -248,7 +246,7 @@ class RollingRestart {
       for (const [index, { id }] of replicas.filter((replica) => replica.id !== "").entries())
         this.replicas.push({ job, id, round: index + 1, count: replicas.length });
     }
-    // The sort is stable, so each round keeps RESTART_ORDER.
+    // Sort by round, with the worker last. The sort is stable, so jobs stay in RESTART_ORDER within a round.
     this.replicas.sort((a, b) => Number(a.job === JOBS.worker) - Number(b.job === JOBS.worker) || a.round - b.round);
     return this.replicas.map(({ job, id, round, count }) => ({
       id,

@@ -31,7 +31,7 @@ export interface SecretStoreState {
   readonly missingPaths: readonly string[];
   /** Soft-deleted paths, each with the command that restores it. Their secrets count as missing. */
   readonly deletedPaths: ReadonlyMap<string, string>;
-  /** Why the app cannot log in with TradingView's stored cookies, if that is so. */
+  /** Why the app cannot log in to TradingView with the stored cookies; undefined if no problem was found. */
   readonly cookiesProblem?: string;
 }
 
@@ -53,7 +53,7 @@ function secretsRequiredByFeatures(env: Environment): ReadonlySet<string> {
  */
 export type SecretPathReadResult = StoredSecret | undefined | "unreadable";
 
-/** A deleted path blocks even the readers of an optional declared secret, because Vault still lists it. */
+/** Whether jobs block on this secret's path. A soft-deleted Vault path blocks them even for an optional secret. */
 const blocksReaders = (secret: Secret, at: SecretPathReadResult): boolean =>
   secret.readers.length > 0 && (at === undefined ? !mayHaveNoPath(secret) : at !== "unreadable" && at.deleted === true);
 

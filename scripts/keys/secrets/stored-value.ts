@@ -1,13 +1,13 @@
-/** Turns a value that the operator supplies into the one to store. */
+/** Validates and converts a secret value that the operator supplies, before it is stored. */
 import { ProblemError } from "../../../contracts/problem";
 import { quoteEnvFileValue } from "../../../contracts/escaping";
 import { TRADINGVIEW_COOKIES } from "../../../contracts/tradingview";
 import { convertCookiesFile } from "./cookies";
 
-/** Nomad reads a line of an env file, with its key, into 64 KiB. */
+/** Maximum size of a quoted secret value. Nomad limits an env file's line, including the key, to 64 KiB. */
 const MAX_QUOTED_BYTES = 65_000;
 
-/** @throws ProblemError if the secret's readers could not start with the value */
+/** Returns the value to store for a secret. @throws ProblemError if jobs could not start with that value */
 export function prepareSecretValue(field: string, value: string): string {
   if (field === TRADINGVIEW_COOKIES) return convertCookiesFile(value);
   const reason = value.includes("\0")

@@ -8,7 +8,7 @@ import type { SecretPathReadResult } from "./state";
 
 interface UndeclaredSecret {
   readonly path: string;
-  /** Set if the path is declared, and only this field is not. */
+  /** Name of the undeclared field. Set only if the secret path that contains it is declared. */
   readonly field?: string;
   /** The command that removes the undeclared secret. */
   readonly remove: string;
@@ -16,11 +16,11 @@ interface UndeclaredSecret {
 
 export interface UndeclaredSecrets {
   readonly undeclared: readonly UndeclaredSecret[];
-  /** Folders and paths that may hold further undeclared secrets. */
+  /** Secret store folders and paths that could not be listed, and so may hold more undeclared secrets. */
   readonly unlisted: SecretListing["unlisted"];
 }
 
-/** @param stored the contents of the declared paths */
+/** Finds the stored secrets that are not declared. @param stored the contents of the declared secret paths */
 export async function findUndeclaredSecrets(
   env: Environment,
   store: SecretStore,
@@ -29,7 +29,7 @@ export async function findUndeclaredSecrets(
   const catalog = secretsOf(env);
   const isDeclared = (path: string, field: string): boolean =>
     catalog.some((one) => one.path === path && one.field === (field === BACKUP_KEY_BEFORE ? "BACKUP_KEY" : field));
-  // In an existing Vault mount, list only the folder of declared secrets, because the rest belongs to others.
+  // In a Vault mount shared with other applications, list only the folder for `app.secrets`.
   const { paths, unlisted } = await store.list(env.vault?.existingKvMount ? DECLARED_SECRETS_FOLDER : "");
   const fields = [...stored].flatMap(([path, at]) =>
     Object.keys(at === "unreadable" ? {} : (at?.fields ?? {}))
@@ -62,7 +62,7 @@ function buildRemoveCommand({ vault, nomad }: Environment, path: string, field?:
   }
   const target = `-namespace=${nomad.namespace} ${secretVariable(path)}`;
   if (field === undefined) return `nomad var purge ${target}`;
-  // Nomad refuses a variable without items.
+  // Add a placeholder item when deleting the field, because Nomad rejects a variable without items.
   const filter = `del(.Items[${JSON.stringify(field)}]) | .Items.PLACEHOLDER = "empty"`;
   return `nomad var get -out=json ${target} | jq ${quoted(filter)} | nomad var put -in=json -out=none -`;
 }

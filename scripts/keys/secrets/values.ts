@@ -10,7 +10,7 @@ const FORMAT_GENERATORS: Readonly<Record<string, () => string>> = {
   // The Convex backend requires 32 bytes, in hex.
   INSTANCE_SECRET: () => randomBytes(32).toString("hex"),
   MINIO_ROOT_USER: () => `gvfx-${randomBytes(6).toString("hex")}`,
-  // MinIO requires 3 to 20 characters.
+  // MinIO requires an access key id of 3 to 20 characters.
   AWS_ACCESS_KEY_ID: () => randomBytes(10).toString("hex").toUpperCase(),
   BACKUP_STORE_KEY_ID: () => randomBytes(10).toString("hex").toUpperCase(),
 };

@@ -42,7 +42,7 @@ const faultRecordSchema = z.object({
    */
   group: z.string().optional(),
   container: z.string(),
-  /** For a task: the node container whose Docker daemon runs `container`. */
+  /** If the fault targets a Nomad task: the lab node (itself a container) whose Docker daemon runs `container`. */
   within: z.string().optional(),
   since: z.iso.datetime(),
   /** Time at which the fault is planned to end. It is only displayed. */
@@ -53,8 +53,8 @@ export type FaultRecord = z.output<typeof faultRecordSchema>;
 const activeFaultsSchema = z.object({ version: z.literal(1), broken: z.array(faultRecordSchema) });
 
 /**
- * Age at which the fault ledger's lock is assumed to be left over from a crash. An update holds the lock only for
- * milliseconds.
+ * Age at which the lock on the active faults file is assumed to be left over from a crash. An update holds the lock
+ * only for milliseconds.
  */
 const STALE_LOCK_AGE = Duration.seconds(5);
 const LOCK_RETRY_INTERVAL = Duration.ms(20);
@@ -62,7 +62,7 @@ const LOCK_RETRY_INTERVAL = Duration.ms(20);
 export class ActiveFaults {
   constructor(readonly file = ".gvfx/lab/broken.json") {}
 
-  /** Returns the recorded faults. @throws Error when the file is not a valid ledger */
+  /** Returns the recorded faults. @throws Error when the active faults file is invalid */
   read(): FaultRecord[] {
     let text: string;
     try {
@@ -81,7 +81,7 @@ export class ActiveFaults {
     return parsed.data.broken;
   }
 
-  /** Adds faults to the ledger. A fault that is already recorded keeps its start time. */
+  /** Records faults as active. A fault that is already recorded keeps its start time. */
   async add(entries: readonly FaultRecord[]): Promise<void> {
     await this.change((all) => [...all, ...entries.filter((entry) => !all.some((other) => isSameFault(other, entry)))]);
   }

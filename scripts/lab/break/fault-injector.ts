@@ -74,15 +74,15 @@ interface FaultInjectionOptions {
 }
 
 /**
- * Default packet delay of the `slow` fault. It is a worst case: only a tailnet that is relayed through another
- * continent has more latency.
+ * Default packet delay of the `slow` fault. It is a pessimistic value: in production, only traffic that Tailscale
+ * relays through another continent is slower.
  */
 export const DEFAULT_PACKET_DELAY = Duration.ms(200);
 
 const FREEZE_ATTEMPTS = 4;
 const FREEZE_RETRY_INTERVAL = Duration.ms(500);
 
-/** A planned fault injection. A fault that lasts until it is reverted also has an entry for the list of active faults. */
+/** A fault that is about to be injected. `record` is set if the fault stays active until it is reverted. */
 interface Injection {
   readonly title: string;
   readonly record?: FaultRecord;
@@ -145,7 +145,7 @@ export class FaultInjector {
       throw new Error(
         failed.map(({ injection, error }) => `${injection.title} did not work: ${error.message}`).join("\n") +
           (failed.length < fresh.length
-            ? "\nThe rest worked and is recorded; undo it with: npm run gvfx -- lab heal"
+            ? "\nThe other faults were injected and recorded; revert them with: npm run gvfx -- lab heal"
             : ""),
       );
     return fresh.flatMap(({ record }) => record ?? []);
@@ -421,8 +421,8 @@ export class FaultInjector {
   }
 
   /**
-   * Whether a recorded fault is still in effect; an operator may have started the machine manually. Always false for
-   * network faults, so that they are injected again: a restart clears them silently.
+   * Returns whether a recorded fault is still in effect, because an operator may have undone it manually. Always false
+   * for network faults, so that they are injected again: a container restart clears them unnoticed.
    */
   private async isFaultActive({ fault, container, within }: FaultRecord): Promise<boolean> {
     const [state] = await (within ? this.props.engine.inside(within) : this.props.engine).inspect([container]);
@@ -444,8 +444,8 @@ export class FaultInjector {
     } else if (fault === "stop" || fault === "kill") {
       if (!state.running) await engine.text(["start", container]);
     } else if (state.running) {
-      // The remaining faults need reverting only in a running container: stopping a container discards its network
-      // namespace, and any fault in it.
+      // Revert crash and network faults only if the container is running, because stopping a container already clears
+      // them.
       if (isCrashFault(fault))
         await engine.text(["exec", container, "systemctl", "start", ...UNITS_BY_CRASH_FAULT[fault]]);
       else

@@ -25,12 +25,12 @@ export const FORCE_RELAY_IPTABLES_CHAIN = "GVFX-RELAY";
 /** iptables chain that silently drops large packets, simulating a path MTU black hole. */
 export const MTU_BLACK_HOLE_IPTABLES_CHAIN = "GVFX-SMALL";
 /**
- * Packets above this size in bytes are dropped. A full WireGuard packet in a tailnet has 1,340 bytes; handshakes still
- * pass.
+ * Packet size in bytes above which the MTU black hole fault drops packets. Full-size WireGuard packets (1,340 bytes)
+ * are dropped, while handshakes still pass.
  */
 export const MAX_PACKET_BYTES = 1_200;
 
-/** Built-in chains to hook into. Tasks' packets traverse FORWARD; agents' packets traverse INPUT and OUTPUT. */
+/** Built-in iptables chains that jump to a fault's chain: FORWARD for tasks, INPUT and OUTPUT for agents. */
 const BUILT_IN_CHAINS = ["INPUT", "OUTPUT", "FORWARD"];
 const NETEM_MISSING = "gvfx: no netem";
 

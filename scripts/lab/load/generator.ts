@@ -15,7 +15,7 @@ interface LoadTestOptions {
   readonly rate: number;
   /** How long to send requests. @default until `signal` is aborted */
   readonly duration?: Duration;
-  /** Paths for GET requests, used in rotation. @default ["/health"] */
+  /** Paths for GET requests, used round-robin. @default ["/health"] */
   readonly reads?: readonly string[];
   /** A non-idempotent POST request, and its share of all requests, from 0 to 1. @default none */
   readonly write?: { readonly path: string; readonly body: (id: string) => unknown; readonly share: number };
@@ -67,7 +67,7 @@ export function startLoadTest(options: LoadTestOptions): RunningLoadTest {
     );
   if (!(rate > 0) || reads.length === 0)
     throw new Error(
-      "a load needs a rate above 0 requests a second and a path to read; for example --rate 200 --read /health",
+      "a load test needs a rate above 0 requests a second and a path to read; for example --rate 200 --read /health",
     );
   const run = `load-${randomBytes(4).toString("hex")}`;
   const tally = new RequestTally(run, rate);

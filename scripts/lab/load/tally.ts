@@ -51,8 +51,8 @@ export interface LoadTestResult extends RequestCounts {
 }
 
 /**
- * Delay after which a request counts as sent late: four send intervals at the usual 200 requests per second. With
- * shorter delays, requests still arrive evenly spaced.
+ * How far behind schedule a request must be sent to count as late: four send intervals at the usual 200 requests per
+ * second. Shorter delays do not distort the load.
  */
 export const LATE_SEND_THRESHOLD_MS = 20;
 /** Number of failures listed individually; enough to show a pattern. */

@@ -19,7 +19,7 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
 interface OutagesCommandDependencies extends CommandIo {
-  /** Creates the operations that an outage test runs against. @default the local lab */
+  /** Creates the operations with which an outage test injects faults and checks health. @default uses the local lab */
   readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageTestOperations>;
 }
 

@@ -18,7 +18,7 @@ import { findLastTemplateRetryTime } from "./template-retries";
 const REQUESTS_PER_SECOND = 5;
 /** Paths to request: one that the API serves by itself, and one that queries Convex. */
 const READ_PATHS = ["/health", "/ops/ingestion/runs?page_size=1"];
-/** Journal lines to search: twenty minutes of output from a Nomad agent that logs errors continuously. */
+/** Number of systemd journal lines to search: twenty minutes' worth if the Nomad agent logs errors continuously. */
 const JOURNAL_LINES = 20_000;
 /**
  * Number of template retry messages to parse from the Nomad agent's log: more than all templates on a node can log
@@ -41,7 +41,7 @@ export async function createLabOutageOperations(
     throw new Error(
       "the jobs are not deployed, so an outage test would be inconclusive; bring the lab up with: npm run lab",
     );
-  // Read the token now: it is unavailable while OpenBao is down.
+  // Read the app's API token before the outage, because secrets cannot be read while OpenBao is down.
   const token = await readSecretValue(connect(env), "API_TOKEN");
   const faultsByOutage = new Map<OutageTarget, Awaited<ReturnType<typeof breaker.break>>>();
 

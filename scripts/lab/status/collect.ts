@@ -46,8 +46,8 @@ export async function collectLabStatus(
       ),
       broken: activeFaults.read(),
     });
-  // Run the machines' health checks only if no other problem was found. Drills poll an unhealthy lab, and the checks'
-  // processes would slow its recovery without changing the verdict.
+  // Run the machines' health checks only if no other problem was found. Failure drills poll this status while the lab
+  // recovers, and the extra processes would slow that recovery without changing the result.
   const status = derive(states);
   return status.problems.length > 0
     ? status

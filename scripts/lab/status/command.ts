@@ -17,12 +17,12 @@ export interface StatusDependencies extends CommandIo {
 }
 
 /**
- * Returns the lab's status together with the claims (locks in Consul) of operator commands. Drills call `collectLabStatus`
- * instead, because claims must not affect their wait for a healthy platform.
+ * Returns the lab's status plus the Consul locks (claims) held by running operator commands. Failure drills call
+ * `collectLabStatus` instead, so that those locks do not affect their wait for a healthy platform.
  */
 async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ObservedProcedureClaims>> {
   const status = await collectLabStatus(env, lab);
-  // Claims cannot be read while Consul is unreachable, and the status already reports that as a problem.
+  // Skip reading the command locks (claims) while Consul is unreachable. The status already reports that outage.
   if ("error" in status.consul) return status;
   const { claims } = await readClaims(connect(env));
   return { ...status, claims, problems: [...status.problems, ...findClaimProblems(claims, createCommandHints(env))] };
@@ -44,7 +44,7 @@ export function registerLabStatusCommand(
       run(async ({ env, printResult }) => {
         if (env.lab?.existing)
           throw new UserError(
-            "this lab's platform is deployed from its laptop, which alone has the state and the tokens.\n" +
+            "this lab's platform is deployed from its simulated operator laptop, which alone has the Terraform state and the tokens.\n" +
               "Fix: check its status on that machine (docs/guides/lab.md#existing-machines)",
           );
         const status = await collect(env, requireLab(env));

@@ -11,9 +11,9 @@ export interface S3AccessKey {
 
 export interface S3ProbeResponse {
   readonly ok: boolean;
-  /** HTTP status, or 0 without a response. */
+  /** HTTP status of the S3 response, or 0 if there was no response. */
   readonly status: number;
-  /** S3's error code, or curl's error. */
+  /** The error code that S3 returned, or curl's error message. */
   readonly code: string;
   /** Id of the object version or delete marker. Empty if there is none. */
   readonly version: string;
@@ -44,7 +44,7 @@ export class BucketProbe {
     return `send ${[name, (await signer.sign()).url.href, "--request", method, ...options].map(quoted).join(" ")}`;
   }
 
-  /** Runs a script of signed commands. Returns a function that finds a response by the name of its request. */
+  /** Runs a script of presigned S3 requests on the backup node. Returns a lookup from request name to response. */
   async run(script: string): Promise<(name: string) => S3ProbeResponse> {
     const rows = (await this.onNode(`${SEND_FUNCTION}{ ${script}; } || true\n`)).map((line) => line.split("\t"));
     return (name) => {

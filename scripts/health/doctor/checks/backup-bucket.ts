@@ -56,7 +56,8 @@ export async function createBackupBucketCheckOrSkip(
 }
 
 /**
- * Lists the repository's folder, writes a small object there, deletes it, and tries to erase its version.
+ * Tests the off-site backup bucket: lists the restic repository's folder, writes a test object there, deletes it, and
+ * tries to erase its S3 version.
  * @param onNode runs a shell script on the backup node
  */
 export async function checkBucket(
@@ -99,7 +100,7 @@ export async function checkBucket(
       "Create it, or correct dataPlane.backup.s3.repository: the bucket follows the host",
     );
   const detail = `the stored key cannot ${failed} ${bucket}: ${`${status} ${code}`.trim()}`;
-  if (status >= 500) return inconclusive(detail, "The provider failed: run gvfx doctor again");
+  if (status >= 500) return inconclusive(detail, "The S3 provider returned a server error: run gvfx doctor again");
   return fail(
     detail,
     `Check dataPlane.backup.s3.region, and that ${KEY_FIELDS.join(" and ")} may list, write and delete there`,
@@ -125,14 +126,14 @@ async function checkHistory(
   const versionUrl = (id: string): string => `${object}?versionId=${encodeURIComponent(id)}`;
   const [deleteVersion, deleteMarker, overwrite, purge, deleteAgain] = await Promise.all([
     probe.sign("version", "DELETE", versionUrl(version)),
-    // Object Lock's retention protects a new version, but no delete marker. The marker therefore shows whether the key
-    // can delete the repository's older files, whose retention has ended.
+    // Also try to delete the S3 delete marker. Object Lock protects the new test object but never a marker, so this
+    // shows whether the S3 key can delete older backup files, whose retention period has ended.
     probe.sign("marker", "DELETE", versionUrl(marker)),
     // MinIO allows overwriting a version and force-deleting an object even without permission to delete versions.
     probe.sign("overwrite", "PUT", versionUrl(version)),
     probe.sign("purge", "DELETE", object, { "x-minio-force-delete": "true" }),
-    // Delete the test object again, in case an attempt restored it. Success also shows that the attempts were not
-    // refused merely for an expired signature.
+    // Delete the test object again, in case one of the requests above restored it. If this succeeds, those requests
+    // were not refused merely because their presigned URLs had expired.
     probe.sign("again", "DELETE", object),
   ]);
   const responseTo = await probe.run(
@@ -141,7 +142,8 @@ async function checkHistory(
   const attempts = ["version", "marker", "overwrite", "purge"].map(responseTo);
   const [deleted, unmarked, overwritten, purged] = attempts;
   if (deleted.ok || unmarked.ok) return warn("the stored key can delete versions");
-  // A provider that ignores MinIO's extensions responds with the id of a new version or delete marker.
+  // An S3 provider without MinIO's overwrite and force-delete features just adds a version or delete marker, so check
+  // the returned version id to see whether data was destroyed.
   if (overwritten.ok && overwritten.version === version) return warn("the stored key can overwrite versions");
   if (purged.ok && !purged.version) return warn("the stored key can purge versions");
 

@@ -1,4 +1,4 @@
-/** Checks of the existing Consul. */
+/** `gvfx doctor` checks of the operator's existing Consul cluster. */
 import { consulAuthMethod } from "../../../../contracts/identity";
 import { kvPaths } from "../../../../contracts/kv";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
@@ -35,8 +35,8 @@ export function consulChecks(env: Environment): DoctorCheck[] {
         return inconclusive(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX);
       if (id !== "answers") return checkService(describeConsulService(context), () => run(context), "consul.answers");
       const outcome = await checkService(describeConsulService(context), () => run(context));
-      // On failure, suggest fixing the nodes' Consul agents first, because by default an agent listens on loopback
-      // only.
+      // If Consul is unreachable, suggest first reconfiguring the nodes' Consul agents, which by default listen only on
+      // loopback.
       return outcome.verdict === "fail" && onNodes
         ? { ...outcome, fix: `Apply the settings of the nodes' Consul agents first. Otherwise: ${outcome.fix}` }
         : outcome;
@@ -93,8 +93,8 @@ async function checkAuthMethod({ consul, env }: DoctorContext): Promise<CheckOut
 }
 
 /**
- * Checks that Consul's autopilot does not remove a stopped server. A removed server first rejoins as a non-voter, so
- * losing another node at that time would stop Consul, and with it the worker.
+ * Checks that Consul's autopilot does not remove a stopped server. A removed server rejoins as a non-voter, so a second
+ * failure at that time would cost Consul its quorum, which stops the trading worker.
  */
 async function checkAutopilot({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const { length } = env.consul.servers;
@@ -192,12 +192,15 @@ async function checkDeployToken({ consul }: DoctorContext): Promise<CheckOutcome
     (await consul.isAuthorized("acl", "write")) ?? (own.policies.includes("global-management") || undefined);
   if (mayWrite === undefined)
     return inconclusive(
-      "accepted; whether it may write ACLs could not be determined",
+      "the Consul token is accepted, but whether it may write ACLs could not be determined",
       `Check its permissions: consul acl token read -self; foundation needs ${REQUIRED_TOKEN_DESCRIPTION}`,
     );
   return mayWrite
     ? pass("accepted, may write ACLs")
-    : fail("may not write ACLs, which foundation does (policies, roles, the workload auth method)", SET_TOKEN_FIX);
+    : fail(
+        "may not write ACLs, which the foundation stack needs to create policies, roles and an auth method",
+        SET_TOKEN_FIX,
+      );
 }
 
 async function withServers(

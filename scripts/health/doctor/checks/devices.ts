@@ -12,11 +12,11 @@ export interface ExpectedDevice {
   readonly addresses: readonly string[];
   /** The full tailnet name that the device must have. Unset if this entry describes a group of devices. */
   readonly name?: string;
-  /** The tags by which the policy's grants refer to the device. */
+  /** The Tailscale tags that the device needs, because the tailnet policy's grants refer to them. */
   readonly tags: readonly string[];
   /** Whether the foundation stack tags the device and disables its Tailscale key expiry. */
   readonly managed: boolean;
-  /** Whether the device keeps its user's identity instead of being tagged. */
+  /** Whether the device stays logged in to Tailscale as a user, instead of being tagged. */
   readonly personal?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** Checks, from this machine, that each image is in its registry for the nodes' platform. */
+/** Checks that each container image exists in its registry, built for the nodes' OS and CPU architecture. */
 import {
   APP_IMAGE_ROLES,
   RUNTIME_IMAGE,
@@ -63,8 +63,8 @@ export function imageChecks(env: Environment): DoctorCheck[] {
 }
 
 /**
- * Checks that one image exists in its registry for the nodes' platform.
- * @param reference the image's digest, or the tag that the first deploy pins
+ * Checks that an image exists in its registry for the nodes' OS and CPU architecture.
+ * @param reference the image's digest, or the tag that the first deploy resolves to a digest
  */
 async function checkImage(
   context: DoctorContext,
@@ -79,7 +79,7 @@ async function checkImage(
   if (needsLogin(env, host) && !(await context.hasRegistryLogin())) return missingLoginOutcome(host);
   const pinned = reference.startsWith("sha256:");
   const name = `${image}${pinned ? "@" : ":"}${reference}`;
-  const denied = fail(`${image} was removed, or needs other credentials`, fix);
+  const denied = fail(`${image} was removed from its registry, or needs other credentials`, fix);
   try {
     const platforms = await registry.platforms(repository, reference);
     const wanted = nodePlatform(env);

@@ -50,8 +50,8 @@ const TERRAFORM_CHECK: DoctorCheck = {
 };
 
 /**
- * Checks local disk space for the data move's exports, so that a shortage shows before the first deploy instead of
- * during the move.
+ * Checks that this machine has disk space for the exports of the data migration from the legacy host, so that a
+ * shortage is found before the first deploy.
  */
 function diskSpaceChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy">): DoctorCheck[] {
   if (legacy.retired) return [];

@@ -41,10 +41,13 @@ function checkUnfixableProblems(
   { config }: InspectedConsulAgent,
 ): CheckOutcome | undefined {
   if (config.DevMode)
-    return fail("runs with -dev, so a restart loses the lease and every token", `On ${name}: start it without -dev`);
+    return fail(
+      "runs with -dev, so restarting Consul loses the worker's lease and every token",
+      `On ${name}: start it without -dev`,
+    );
   if (compareVersions(config.Version, MIN_EXISTING_CONSUL_VERSION) < 0)
     return fail(
-      `Consul ${config.Version} has no DNS token`,
+      `Consul ${config.Version} does not support a DNS token`,
       `Upgrade Consul to ${MIN_EXISTING_CONSUL_VERSION} or later, servers first`,
     );
   if (config.Datacenter !== consul.datacenter)
@@ -64,7 +67,7 @@ function checkUnfixableProblems(
 export function consulTokensOutcome(node: Node, agent: ConsulAgentInspectionResult): CheckOutcome {
   if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const enforced = isAclDefaultDeny(agent.config);
-  // Unless Consul's ACLs deny by default, every token appears to have every permission, so no token counts as verified.
+  // Trust the agent's tokens only if Consul's ACLs deny by default. Otherwise any token passes a permission test.
   const stored = enforced ? agent.storedTokens : [];
   const missing = (["agent", "dns"] satisfies ConsulAgentTokenRole[]).filter((role) => !stored.includes(role));
   if (missing.length === 0) return pass("agent and DNS tokens are stored");
@@ -103,7 +106,7 @@ function unreadableAgentOutcome(
   switch (state) {
     case "absent":
       return fail(
-        "no Consul agent is running, and the environment says that the node has its own",
+        "no Consul agent is running, but the environment file says that this node already runs one",
         `On ${name}: sudo systemctl start consul; or correct consul.servers or consul.existingAgents in the environment file`,
       );
     case "no-api":

@@ -115,8 +115,8 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
   const forecast = forecastSpace(env, node, needed);
   const outgrown = measured.flatMap(({ disk, paths }) => {
     const bytes = paths.reduce((sum, path) => sum + forecast.get(path)!, 0);
-    // On a deployed node, the platform's data already occupies part of the forecast space, so count used space too.
-    // `gvfx status` tracks the disk's growth from then on.
+    // If the platform is already deployed on the node, count used space as available, because the forecast includes the
+    // data that is already stored.
     const available = disk.freeBytes + (facts.marked ? disk.usedBytes : 0);
     const has = `${formatBytes(available)} ${facts.marked ? "in total" : "free"}`;
     return available < bytes ? `${has} for ${paths.join(", ")}, forecast to need ${formatBytes(bytes)}` : [];

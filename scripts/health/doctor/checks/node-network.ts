@@ -33,7 +33,7 @@ export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }:
     return fail("Tailscale does not respond", `On ${node.name}: systemctl enable --now tailscaled; tailscale status`);
   const { keyExpiry, online } = tailscale.self;
   if (!online) return fail("is not online in the tailnet", `On ${node.name}: tailscale status; tailscale up`);
-  // Foundation's first deploy disables key expiry, but only on devices whose tailnet name is configured.
+  // An expiring Tailscale key passes before the first deploy, which disables key expiry if `tailnetName` is set.
   if (keyExpiry && !marked && node.tailnetName !== undefined)
     return pass(`expires at ${keyExpiry.toISOString()}; foundation disables that`);
   if (keyExpiry)
@@ -45,12 +45,15 @@ export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }:
 }
 
 /**
- * Checks that a node reaches its required endpoints. Timeouts are only inconclusive on a tailnet, whose policy may
- * block them until foundation is deployed.
+ * Checks that a node can connect to its required endpoints. On a tailnet, a timeout is inconclusive instead of a
+ * failure, because the tailnet policy may block the connection until the foundation stack is deployed.
  */
 export function checkNodeReachesEndpoints(env: Environment, node: ProbedNode, { reach }: NodeFacts): CheckOutcome {
   if (!reach)
-    return inconclusive("connections could not be tried", `On ${node.name}: apt-get install -y bash coreutils`);
+    return inconclusive(
+      "outbound connections could not be tested",
+      `On ${node.name}: apt-get install -y bash coreutils`,
+    );
   const seen = requiredEndpoints(env, node).map(({ endpoint, purpose }) => ({
     purpose,
     at: `${endpoint.host}:${endpoint.port}`,
@@ -81,7 +84,7 @@ export function checkNodeReachesEndpoints(env: Environment, node: ProbedNode, { 
   );
 }
 
-/** Checks that the public address of the node's API and worker is on the allowlist of the exchange's API key. */
+/** Checks that the public IP address from which the node calls the exchange is on the exchange API key's allowlist. */
 export function checkPublicAddressAllowlisted(
   { addresses, addressServices, exitNodes }: NonNullable<Environment["egress"]>,
   node: ProbedNode,
@@ -90,7 +93,7 @@ export function checkPublicAddressAllowlisted(
   if (publicAddress === undefined)
     return exitNodes
       ? inconclusive(
-          "no exit node responds: foundation configures one",
+          "no exit node responds; this is expected until the foundation stack has configured one",
           `If foundation has been deployed: on ${node.name}, journalctl -u gvfx-egress -n 20`,
         )
       : inconclusive("no public IP lookup service responded", `On ${node.name}: curl ${addressServices[0]}`);
@@ -105,7 +108,7 @@ export function checkPublicAddressAllowlisted(
 const DNS_NOERROR = 0;
 const DNS_NXDOMAIN = 3;
 
-/** Checks that Consul's recursors respond. Once Consul is the node's resolver, all other names go through them. */
+/** Checks that Consul's recursors (upstream DNS servers) respond. Nodes resolve all non-Consul names through them. */
 export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, queriedName: string): CheckOutcome {
   if (!recursors)
     return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);

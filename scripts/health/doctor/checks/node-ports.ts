@@ -1,4 +1,4 @@
-/** Checks that the ports for the platform's agents and jobs are free on a node, and that legacy does not use them. */
+/** Checks that the ports that the platform needs on a node are free, and not used by the legacy deployment. */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
@@ -22,7 +22,7 @@ interface RequiredPort {
 const NOMAD_PROGRAMS = ["nomad"];
 const CONSUL_PROGRAMS = ["consul"];
 /**
- * The program that listens on the ports that Docker publishes. On a node that runs Nomad, its ports are assumed to
+ * Process name of the listener on ports that Docker publishes. On a node that runs Nomad, such ports are assumed to
  * belong to Nomad jobs.
  */
 const DOCKER_PROXY_PROGRAMS = ["docker-proxy"];
@@ -111,7 +111,10 @@ export function checkRequiredPortsFree(
     const programs = `On ${node.name}: ss -lntup 'sport = :${taken[0].use.port}', then stop and disable what listens`;
     const detail = [...new Set(seen)].join("; ");
     if (!root && taken.every(({ listener }) => listener.program === undefined))
-      return inconclusive(`${detail}: perhaps the platform's own`, `${GRANT_SUDO_FIX}, then run gvfx doctor again`);
+      return inconclusive(
+        `${detail}: the listening program is unknown, and may be part of the platform`,
+        `${GRANT_SUDO_FIX}, then run gvfx doctor again`,
+      );
     if (foreign?.length) return fail(detail, FOREIGN_AGENT_FIX);
     return fail(
       detail,

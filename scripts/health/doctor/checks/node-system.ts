@@ -24,8 +24,8 @@ export function hostKeyType(hostKey: string): string {
 }
 
 /**
- * Checks that the pinned host key is the one that Terraform will be offered. OpenSSH requests the pinned type, but
- * Terraform takes the first type that the node has, so a deploy could fail where doctor succeeds.
+ * Checks that the SSH host key in the environment file is the one that the node will present to Terraform. OpenSSH
+ * requests the configured key type but Terraform does not, so a deploy could fail although doctor can log in.
  */
 export function hostKeyOutcome(
   { name, hostKey, host }: Pick<ProbedNode, "name" | "hostKey" | "host">,
@@ -50,8 +50,8 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
 };
 
 /**
- * The x86-64-v2 level, as /proc/cpuinfo names it (`pni` is SSE3). The C library in Silo's image requires it, and Bun's
- * baseline build requires its SSE4.2.
+ * CPU flags of the x86-64-v2 level, as named in /proc/cpuinfo (`pni` is SSE3). The object store's image (Silo) requires
+ * all of them, and Bun requires SSE4.2.
  */
 const X86_64_V2_FLAGS = ["cx16", "lahf_lm", "popcnt", "pni", "ssse3", "sse4_1", "sse4_2"];
 
@@ -177,7 +177,7 @@ export function nodeClockOutcome(node: ProbedNode, { clock, synchronized }: Node
   const outcome = checkClockOffset(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", fix);
   if (outcome.verdict !== "pass" || synchronized !== false) return outcome;
   return fail(
-    `${outcome.detail}, but no time service synchronizes it: it will drift`,
+    `${outcome.detail}, but no time service synchronizes the clock: it will drift`,
     `On ${node.name}: apt-get install -y systemd-timesyncd; timedatectl set-ntp true`,
   );
 }

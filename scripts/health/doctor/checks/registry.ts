@@ -98,7 +98,7 @@ export function checkImagePullAccess(
   const refused = of("refused");
   if (refused && open)
     return fail(
-      `${host} requires credentials to pull ${refused}, and the environment says that none are needed`,
+      `${host} requires credentials to pull ${refused}, but the environment file configures anonymous pulls`,
       'Set images.registry.credentials in the environment file to how the nodes get them ("node-file" or "credential-helper")',
     );
   if (refused)

@@ -1,6 +1,6 @@
 /**
- * Checks for tailnet problems that would stop foundation: missing API permissions, and conflicting rules in the
- * operator's policy.
+ * Checks for Tailscale problems that would fail a deploy of the foundation stack: missing API permissions, and
+ * conflicting rules in the operator's tailnet policy.
  */
 import { z } from "zod";
 import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
@@ -43,7 +43,7 @@ export async function checkOAuthClientCanTag(
       `the OAuth client does not have ${tag}`,
       `${CREATE_OAUTH_CLIENT_FIX} with that tag, or correct tailnet.oauthClientTag in the environment file`,
     );
-  // The API replaces all of a device's tags at once, so the client must also be able to assign the existing ones.
+  // Tailscale's API replaces all of a device's tags at once, so the OAuth client must also own the existing tags.
   const [devices, live] = await Promise.all([tailscale.devices(), tailscale.policy()]);
   const owners = z.record(z.string(), z.array(z.string()).nullable()).parse(candidatePolicy(env, live).tagOwners);
   const present = taggedByFoundation(env).flatMap((tagging) => currentDeviceTags(tagging, devices));

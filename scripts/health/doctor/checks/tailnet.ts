@@ -114,8 +114,8 @@ async function checkDeviceTags(
 ): Promise<CheckOutcome> {
   const devices = await context.devices(tailscale);
   const outcome = checkRequiredDeviceTags(expected, devices, () => true);
-  // The legacy host's tag may not be defined until foundation deploys its tailnet policy. Only the data move needs that
-  // tag.
+  // Tolerate a missing tag on the legacy host while the tailnet policy does not define that tag. The foundation stack
+  // defines it, and only the later data migration needs it.
   if (outcome.verdict === "pass" || expected.id !== "legacy") return outcome;
   const live = JSON.stringify(await tailscale.policy());
   return checkRequiredDeviceTags(expected, devices, (tag) => live.includes(`"${tag}":`));
@@ -134,8 +134,8 @@ async function checkSshAfterTagging(
 }
 
 /**
- * Checks the key expiry of any witness devices. There may be several, because each machine that foundation creates has
- * a unique name, and the tailnet keeps removed machines.
+ * Checks the Tailscale key expiry of the witness (the third Nomad server). Several devices may match, because each
+ * recreated witness gets a unique name and the old devices stay in the tailnet.
  */
 function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]): CheckOutcome {
   const found = devices.filter(
@@ -158,7 +158,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
   const live = await tailscale.policy();
   if (allowsAllImplicitly(live))
     return fail(
-      'has neither "grants" nor "acls", so every device reaches every other; the platform\'s grants would end that',
+      'has neither "grants" nor "acls", so every device reaches every other; adding the platform\'s grants would block all other traffic',
       'In the admin console (Access controls) add grants for what other devices need; if they need nothing, add "grants": []',
     );
   if (hasAllowAllRule(live))
@@ -171,13 +171,13 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
   return faults.length === 0
     ? pass("Tailscale accepts it, and all its tests pass")
     : fail(
-        `Tailscale refuses it: ${faults.join("; ")}`,
+        `Tailscale rejects the policy with the platform's rules added: ${faults.join("; ")}`,
         "In the admin console (Access controls) narrow rules that open the platform's tags, " +
           "and define the tags and groups that the environment names (tailnet.consulTag, vaultTag, exitNodeTag, userGroup)",
       );
 }
 
-/** Checks that the Consul domain has no other split DNS resolvers, which foundation would overwrite. */
+/** Checks that the Consul domain has no other split DNS resolvers, which the foundation stack would overwrite. */
 function splitDnsOutcome(
   { consul, nodes }: Pick<Environment, "consul" | "nodes">,
   domains: Readonly<Record<string, readonly string[]>>,

@@ -1,4 +1,4 @@
-/** Checks of the existing Vault (or OpenBao). */
+/** `gvfx doctor` checks of the operator's existing Vault (or OpenBao). */
 import { JOBS } from "../../../../contracts/services";
 import { vaultRole } from "../../../../contracts/identity";
 import type { Environment } from "../../../../environments/schema";
@@ -146,7 +146,7 @@ export function checkVaultUnsealed(
     );
   if (apart !== undefined)
     return fail(
-      `is unsealed, and ${apart}: it serves no other request`,
+      `is unsealed, and ${apart}: this server responds only to health requests`,
       `VAULT_ADDR=${address} vault status; then its log, and port 8201 between Vault's servers`,
     );
   return pass(standby ? "unsealed, standby" : "unsealed, active");
@@ -165,9 +165,7 @@ export function checkVaultVersion(server: string, { version }: VaultHealth): Che
     : pass(version);
 }
 
-/**
- * Returns the paths that foundation writes, with the capabilities for each. Enabling an auth method also needs sudo.
- */
+/** Returns the Vault paths that the foundation stack writes, each with the capabilities that its token needs there. */
 function requiredCapabilities(vault: Vault, namespace: string): CapabilitiesByPath {
   return {
     ...(vault.existingKvMount ? {} : { [`sys/mounts/${vault.kvMount}`]: ["create", "update"] }),
@@ -193,7 +191,7 @@ async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorCon
   const has = await vault().capabilities(Object.keys(needed));
   if (!has)
     return inconclusive(
-      "accepted; its permissions could not be determined",
+      "the Vault token is accepted, but its permissions could not be determined",
       `Check that it can write: vault token capabilities ${Object.keys(needed)[0]}`,
     );
   const lacking = Object.entries(needed)
@@ -201,7 +199,7 @@ async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorCon
     .map(([path]) => path);
   return lacking.length > 0
     ? fail(
-        `may not write ${lacking.join(", ")}, which foundation does`,
+        `may not write ${lacking.join(", ")}, which the foundation stack needs to write`,
         `${SET_TOKEN_FIX}; a policy needs create, update, and sudo for sys/auth/*`,
       )
     : pass("accepted, may write what foundation writes");

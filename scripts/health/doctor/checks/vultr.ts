@@ -1,4 +1,4 @@
-/** Checks the Vultr plan, operating system and API key that are used to create the witness. */
+/** Checks the Vultr plan, operating system and API key for the VM of the witness (the third Nomad server). */
 import type { Environment } from "../../../../environments/schema";
 import type { DoctorCheck } from "../check";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
@@ -54,13 +54,13 @@ async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vult
       );
 }
 
-/** Checks that exactly one operating system has the configured name, because Terraform looks it up by name. */
+/** Checks that Vultr offers exactly one operating system with the configured name, which Terraform looks up. */
 export function checkOperatingSystemOffered(wanted: string, offered: readonly string[]): CheckOutcome {
   const found = offered.filter((name) => name === wanted).length;
   if (found === 1) return pass(wanted);
   const similar = [...new Set(offered.filter((name) => name.split(" ")[0] === wanted.split(" ")[0]))].join(", ");
   return fail(
-    `${found === 0 ? "none" : `${found} systems`} with the name "${wanted}"`,
+    `${found === 0 ? "no operating system" : `${found} operating systems`} with the name "${wanted}"`,
     `Set vultr.os in the environment file to a name that Vultr lists once: ${similar || VULTR_CURL_HINTS.operatingSystems}`,
   );
 }

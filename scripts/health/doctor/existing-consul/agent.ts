@@ -12,7 +12,7 @@ import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../probe/markers";
 
 const addressListSchema = z.array(z.string());
 
-/** `DebugConfig` of /v1/agent/self: the effective configuration, with every secret hidden. */
+/** Schema of a Consul agent's effective configuration (`DebugConfig` of /v1/agent/self), with secrets redacted. */
 const configSchema = z.object({
   NodeName: z.string(),
   Datacenter: z.string(),

@@ -43,8 +43,8 @@ export function buildSettingsFixCommands(
   );
   const notes = [
     "node_name" in settings && `To keep the name ${config.NodeName}, rename the node in the environment file instead.`,
-    // After a Consul server is renamed, the other servers need a restart: when the old name expires, they drop its
-    // address, although the renamed server still uses it.
+    // After a Consul server is renamed, restart the other servers. When the old name expires, they forget its IP
+    // address, although the renamed server still uses that address.
     "node_name" in settings &&
       config.ServerMode &&
       "After renaming a server, wait until consul members no longer lists the old name, then restart the others in turn.",
@@ -64,8 +64,8 @@ export function buildSettingsFixCommands(
 }
 
 /**
- * Returns commands that write a new config file. It sorts last, so it overrides the operator's files without replacing
- * any.
+ * Returns commands that write a new Consul config file. Its name sorts last, so its settings override those in the
+ * operator's files.
  */
 function writeConfigCommands({ configDir, configFiles }: ConsulAgentProcess, hcl: readonly string[]): string[] {
   const dir = (configDir ?? "/etc/consul.d").replace(/\/+$/, "");

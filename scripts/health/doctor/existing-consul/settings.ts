@@ -1,5 +1,6 @@
 /**
- * The settings that the operator's Consul agent still lacks. docs/guides/adopt.md#consul-on-the-same-machines gives the reason for each.
+ * Finds the settings that the platform needs and the operator's Consul agent lacks. Each is explained in
+ * docs/guides/adopt.md#consul-on-the-same-machines.
  */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
@@ -74,8 +75,8 @@ export function isAclDefaultDeny({ ACLsEnabled, ACLResolverSettings }: ConsulAge
 }
 
 /**
- * Returns the largest `raft_multiplier` at which a Consul election ends before the worker is stopped for a missed lease
- * renewal.
+ * Returns the largest `raft_multiplier` at which a Consul leader election finishes before the trading worker is stopped
+ * for failing to renew its lease (a Consul lock).
  */
 function maxRaftMultiplier({ lease }: Pick<Environment, "lease">): number {
   const tolerated = lease.terminateAfter.seconds - lease.requestTimeout.seconds;

@@ -25,7 +25,7 @@ export function buildFirewallAllowCommands(
         : ["# Let /etc/ufw/before.rules and DOCKER-USER accept forwarded packets that are RELATED or ESTABLISHED."];
     case "firewalld":
       if (!from) return ["# Remove the rule that drops forwarded replies: firewall-cmd --direct --get-all-rules"];
-      // Docker adds its bridges to the zone `docker`, and fails if one of them is in another zone.
+      // Docker adds its bridges to the firewalld zone `docker`, and fails if one of them is in another zone.
       return isBridge
         ? [
             "sudo firewall-cmd --permanent --get-zones | grep -qw docker || " +
@@ -50,7 +50,7 @@ export function buildFirewallAllowCommands(
       const chain = hook === "forward" && chains.has("DOCKER-USER") ? "DOCKER-USER" : name;
       const match = from ? `-i ${from}${only("-d")}` : "-m conntrack --ctstate RELATED,ESTABLISHED";
       const rule = `-I ${chain} ${match} -j ACCEPT`;
-      // Add only this rule to the rules file: iptables-save would also persist Docker's rules for current containers.
+      // Append the rule to the saved iptables rules directly: iptables-save would also save Docker's temporary rules.
       return [
         `# If your rules for ${chain} are not loaded from ${IPTABLES_FILE} at boot, add these to their file instead.`,
         `sudo iptables ${rule}`,

@@ -118,8 +118,8 @@ function matchAnyOf(selector: unknown, elements: readonly unknown[]): PacketMatc
 }
 
 /**
- * Returns the packet's values for a selector: empty if the selector is for another protocol, undefined if it is
- * unsupported.
+ * Returns the packet's values for an nftables selector, such as `tcp dport`: empty if the selector is for another
+ * protocol, undefined if the selector is unsupported.
  */
 function selectPacketValues(selector: unknown, packet: SimulatedPacket): readonly (string | number)[] | undefined {
   if (!isRecord(selector)) return undefined;

@@ -10,7 +10,7 @@ export interface SimulatedPacket {
   readonly source: string;
   readonly destination: string;
   readonly inInterface: string;
-  /** Set for a packet that the node forwards. */
+  /** The outgoing network interface. Set only for a packet that the node forwards. */
   readonly outInterface?: string;
   /**
    * Set for a container's forwarded packet: "published" if the connection is to a published port, "outbound" if the
@@ -31,7 +31,7 @@ export interface NetfilterRule {
   readonly action: FirewallAction;
 }
 
-/** A base chain. A packet must pass every base chain of its hook: an accept in one does not skip the others. */
+/** A netfilter base chain. A packet must be accepted by every base chain that is attached to the same hook. */
 export interface BaseChain {
   readonly manager: "ufw" | "firewalld" | "nftables" | "iptables";
   readonly hook: "input" | "forward";
@@ -113,7 +113,7 @@ export function conntrackStatesOf({ container, isReply }: SimulatedPacket): stri
   return [isReply ? "established" : "new", ...(container === "published" ? ["dnat"] : [])];
 }
 
-/** The firewall mark that tailscaled's rules set on packets forwarded from tailscale0, and then accept. */
+/** The firewall mark that Tailscale sets on packets forwarded from tailscale0. Its rules accept marked packets. */
 export const TAILSCALE_FORWARD_MARK = 0x4_0000;
 export const hasTailscaleForwardMark: PacketMatcher = ({ inInterface, outInterface }) =>
   outInterface !== undefined && inInterface === "tailscale0";
@@ -125,6 +125,6 @@ export const hasTailscaleForwardMark: PacketMatcher = ({ inInterface, outInterfa
 export function ruleForDockerChain(chain: string): NetfilterRule | undefined {
   if (chain === "DOCKER" || chain === "DOCKER-FORWARD")
     return { matches: [({ container }) => container !== undefined], action: "accept" };
-  // Ignore bridge isolation: a Docker version that isolates bridges relays such connections through docker-proxy.
+  // Skip Docker's bridge isolation chain: Docker versions that have it relay traffic between bridges via docker-proxy.
   return chain === "DOCKER-ISOLATION-STAGE-1" ? { matches: [], action: "continue" } : undefined;
 }

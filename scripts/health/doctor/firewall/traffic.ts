@@ -54,8 +54,8 @@ export function listPacketsFirewallMustAccept(
   const containers = Object.keys(SAMPLE_ADDRESS_BY_DOCKER_BRIDGE)
     .filter((bridge) => bridge !== EGRESS_NETWORK || exits)
     .map((bridge) => ({ source: containerAddress(bridge, interfaces), inInterface: bridge }));
-  // A container reaches a published port of its own node through docker-proxy (the input hook) or, in newer engines,
-  // through DNAT (the forward hook). Both must be open, so that an upgrade of Docker changes nothing.
+  // A container reaches a published port on its own node via docker-proxy (input hook) or, in newer Docker versions,
+  // via DNAT (forward hook). Require the firewall to allow both paths, so that a Docker upgrade breaks nothing.
   const toOwnNode = containers.flatMap((container) =>
     [...agents.filter(({ port }) => AGENT_PORTS_FOR_TASKS.includes(port)), ...published].map((service) => ({
       ...container,
@@ -98,7 +98,7 @@ function containerAddress(bridge: string, interfaces: NodeFacts["interfaces"]): 
   return own?.replace(/\d+$/, (last) => `${Number(last) + 1}`) ?? SAMPLE_ADDRESS_BY_DOCKER_BRIDGE[bridge];
 }
 
-/** Adds the reply to each forwarded packet, because it passes the same chains. */
+/** Adds a reply packet for each forwarded packet, because replies pass through the same firewall chains. */
 function withReplies(packets: readonly SimulatedPacket[]): SimulatedPacket[] {
   const replies = packets.flatMap((packet) => {
     const { source, destination, inInterface, outInterface } = packet;

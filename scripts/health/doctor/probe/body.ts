@@ -1,4 +1,4 @@
 import { loadShellScript } from "../../../../constructs/shell-script";
 
-/** The part of the probe script that is the same on every node. script.ts prepends each node's settings and lists. */
+/** The shared body of the shell script that collects facts on a node. script.ts prepends each node's variables. */
 export const PROBE_SCRIPT_BODY = loadShellScript("scripts/health/doctor/probe/body.sh");

@@ -19,7 +19,8 @@ export type FileFacts =
   | { readonly state: "hidden" }
   | {
       readonly state: "present";
-      /** Permission bits. */ readonly mode: number;
+      /** The file's Unix permission bits. */
+      readonly mode: number;
       readonly owner: string;
       readonly isFolder: boolean;
       readonly size: number;
@@ -46,7 +47,7 @@ export type DockerFacts =
       readonly insecureRegistries: readonly string[];
       /** Whether Docker is installed as a snap package, and therefore confined. */
       readonly isSnap?: boolean;
-      /** Whether images are kept in the containerd store. */
+      /** Whether Docker uses the containerd image store. */
       readonly usesContainerdStore?: boolean;
     };
 
@@ -76,7 +77,7 @@ export interface NodeFacts {
   /** Total memory; undefined when it could not be read. */
   readonly memoryMib: number | undefined;
   readonly login: string;
-  /** Output that the login shell printed before the script ran. */
+  /** Text that the login shell's startup files printed before the probe script ran. */
   readonly startupOutput?: string;
   /** Whether the script ran as root, directly or through sudo. */
   readonly root: boolean;
@@ -99,7 +100,7 @@ export interface NodeFacts {
   readonly tailscale: TailscaleFacts | undefined;
   /** Listening sockets; undefined if they could not be listed. */
   readonly listeners: readonly ListeningSocket[] | undefined;
-  /** Whether foundation has deployed to this node. */
+  /** Whether the foundation Terraform stack has been deployed to this node. */
   readonly marked: boolean;
   /**
    * Nomad or Consul agents, units and files that the platform did not install; undefined if they could not be checked.
@@ -114,14 +115,14 @@ export interface NodeFacts {
   readonly credentialHelpers: ReadonlyMap<string, CredentialHelperState>;
   /** Result of each TCP connection attempt, by `host:port`; undefined if the node lacks bash or timeout. */
   readonly reach: ReadonlyMap<string, ConnectionAttemptResult> | undefined;
-  /** Header bytes of each recursor's DNS response; undefined if the node lacks bash or timeout. */
+  /** Header bytes of each upstream DNS server's response; undefined if the node lacks `bash` or `timeout`. */
   readonly recursors: ReadonlyMap<string, readonly number[]> | undefined;
   /** The node's public address as reported by external services; undefined if none responded or none was queried. */
   readonly publicAddress: string | undefined;
   readonly disks: readonly DiskFacts[];
   /**
-   * Duration of each synchronous write in seconds, by path; empty if writing was denied. A disk is listed only under
-   * the first of its paths.
+   * Measured duration of each synchronous test write in seconds, by path; empty if writing was denied. If several paths
+   * share a disk, only the first is listed.
    */
   readonly syncs: ReadonlyMap<string, { readonly folder: string; readonly seconds: readonly number[] }>;
 }

@@ -28,6 +28,6 @@ export class ParsedProbeOutput {
 
   readonly all = (name: string): string[] => this.facts.get(name) ?? [];
   readonly one = (name: string): string | undefined => this.all(name)[0];
-  /** Returns every value of a fact, each split at `|`. */
+  /** Returns the values of all `name=value` lines with this name, each split at `|`. */
   readonly parts = (name: string): string[][] => this.all(name).map((value) => value.split("|"));
 }

@@ -87,7 +87,7 @@ function firewallFacts({ all, one }: ParsedProbeOutput): BaseChain[] | undefined
   const nftables = ruleset === undefined ? [] : parseNftables(parseJson(ruleset));
   if (one("firewall") !== "known" || !nftables) return undefined;
   const iptables = parseIptables(all("iptables"));
-  // Drop the chains that iptables-save also reported: nft lists them too, but cannot decode iptables extensions.
+  // For a chain that both nft and iptables-save report, use the latter: nft cannot decode iptables extensions.
   const native = nftables.filter(({ name }) => !iptables.some((chain) => name === `ip filter ${chain.name}`));
   return [...parseIptables(all("iptables_legacy")), ...iptables, ...native];
 }

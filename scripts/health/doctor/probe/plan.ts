@@ -12,7 +12,7 @@ export interface ProbedNode extends SshTarget {
   readonly role: "app" | "witness";
   /** Tailnet address that the node must have. */
   readonly address: string;
-  /** The node's full tailnet name. The environment may omit it for the witness. */
+  /** The node's full Tailscale DNS name. Optional for the witness (the third Nomad server). */
   readonly tailnetName?: string;
   readonly holdsData: boolean;
 }
@@ -30,7 +30,7 @@ export interface ProbePlan {
   readonly syncPaths: readonly string[];
   /** Files whose mode and owner are collected. */
   readonly files: readonly string[];
-  /** PEM files whose certificates are collected. These are public. */
+  /** PEM files whose certificates the probe script prints. Certificates are not secret. */
   readonly certificates: readonly string[];
   readonly gossipKeyFile?: string;
   readonly registryHost: string;
@@ -44,21 +44,21 @@ export interface ProbePlan {
   /** DNS resolvers to test with a query for `resolvedName`. */
   readonly recursors: readonly TcpEndpoint[];
   /**
-   * The services that report the node's public address, and the interface to reach them through. Omitted if any address
-   * is allowed.
+   * The external services that report the node's public IP address, and the interface to reach them through. Omitted if
+   * the environment has no IP allowlist.
    */
   readonly publicAddress?: { readonly addressServices: readonly string[]; readonly by?: string };
-  /** The name that is queried at each recursor. */
+  /** The host name to resolve when testing each upstream DNS server (recursor). */
   readonly resolvedName: string;
 }
 
 /**
- * Tools that the rollout script uses on a node (constructs/cluster/apply). If one is missing, the first deploy fails
- * halfway.
+ * Programs that a node needs for the script that installs Nomad and Consul (constructs/cluster/apply). If one is
+ * missing, the first deploy fails halfway.
  */
 const ROLLOUT_TOOLS = ["curl", "unzip", "sha256sum", "cmp", "systemctl"] as const;
 
-/** Returns the app nodes, and the witness if it exists before the first deploy. */
+/** Returns the app nodes, plus the witness (the third Nomad server) if its machine exists before the first deploy. */
 export function listNodesToProbe(env: Environment): ProbedNode[] {
   const { witness } = env;
   return [
@@ -115,8 +115,8 @@ export function consulUsesTls(env: Environment): boolean {
 }
 
 /**
- * Returns whether the node needs Consul's gossip key and CA files, either for the Consul agent that foundation installs
- * or as the source from which a new witness gets them.
+ * Returns whether the node needs Consul's gossip key and CA files: either for a Consul agent that the platform installs
+ * there, or to be copied from there to a newly created witness server.
  */
 export function needsConsulFiles(env: Environment, node: ProbedNode): boolean {
   const onlySource = env.vultr.enabled && env.nodes.every(({ name }) => hasExistingConsul(env, name));
@@ -152,7 +152,7 @@ export function requiredEndpoints(
   ];
 }
 
-/** A nonexistent name to query when the environment has only IP addresses. It shows only that a recursor responds. */
+/** A nonexistent host name for testing that a DNS resolver responds, used if the environment has no host names. */
 export const NONEXISTENT_DNS_NAME = "gvfx.invalid";
 
 /** Returns a host name to test the recursors with: one that nodes must resolve anyway, for downloads or image pulls. */
@@ -181,7 +181,7 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
   const registryFile = isApp && registry.credentials.delivery === "node-file" ? registry.credentials.path : undefined;
   return {
     diskPaths: [env.nomad.dataDir, ...(installsConsul ? [env.consul.dataDir] : []), ...(volumes ? [volumes] : [])],
-    // The backup disk is not timed: backups are written in the background, so nothing waits for it.
+    // Skip the write latency test on the backup disk, because backups are written in the background.
     syncPaths: [env.nomad.dataDir, ...(volumes && node.holdsData ? [volumes] : [])],
     files: [
       ...(consulFiles ? [env.consul.gossipKeyFile] : []),

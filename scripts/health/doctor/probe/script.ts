@@ -17,14 +17,15 @@ import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./markers";
 const CLOCK_SAMPLE_COUNT = 5;
 /** Number of synchronous writes to time: the fewest that yield a 99th percentile. */
 export const SYNC_WRITE_SAMPLES = 100;
-/** Time limit for the write test. A disk that needs longer has already proven too slow. */
+/** Time limit for measuring a disk's write latency. A disk that needs longer is too slow anyway. */
 const SYNC_LIMIT_SECONDS = 8;
 /** Timeout for a command that may hang. */
 const COMMAND_TIMEOUT_SECONDS = 8;
 /** Timeout for a network request whose packets may be dropped. */
 const NETWORK_TIMEOUT_SECONDS = 4;
 /**
- * The line that the script prints to start a clock round trip. It then reads a line and responds with its current time.
+ * The line that the probe script prints when it is ready for a clock sample. The script then waits for a line of input,
+ * and responds with the node's current time.
  */
 export const CLOCK_SAMPLE_PROMPT = "@clock?";
 

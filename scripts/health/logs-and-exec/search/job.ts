@@ -72,7 +72,7 @@ export class JobLogSearch {
       write(formatLine(task, text, time));
     for (const log of logs) this.describeLimits(log);
     if (lines.length === 0 && this.query.tail > 0) this.notes.add("No matching line was found.");
-    // Print the notes last, where they do not scroll away.
+    // Print the notices about missing or uncertain log lines last, so that they do not scroll away.
     for (const note of this.notes) this.context.note(note);
   }
 

@@ -17,7 +17,8 @@ export async function searchJournal(
   { run, write, note }: JournalSearchContext,
 ): Promise<void> {
   const journal = ["journalctl", "--no-pager", "--unit", unit];
-  // Continue by time and not by cursor: in systemd 252, `--show-cursor` fails when the period has no entries.
+  // `--follow` resumes from this timestamp instead of a journal cursor, because journalctl's `--show-cursor` fails in
+  // systemd 252 when the period has no entries.
   const now = toJournalTime(Date.now());
   const period = [
     ...(query.since === undefined ? [] : [`--since=${toJournalTime(query.since)}`]),

@@ -58,7 +58,7 @@ export class MatchingLogLineBuffer {
     this.isMatch = createLineMatcher(query.grep);
   }
 
-  /** The last matching lines. */
+  /** The last `--tail` log lines that match the query. */
   get lines(): readonly SelectedLine[] {
     return this.kept.slice(Math.max(0, this.kept.length - this.query.tail));
   }
@@ -74,8 +74,8 @@ export class MatchingLogLineBuffer {
   }
 
   /**
-   * Adds the log's next line. A line without a timestamp is dropped only once a later line shows that it precedes
-   * `--since`.
+   * Adds the log's next line. A line without a timestamp is kept until a later line's timestamp proves that it was
+   * written before `--since`.
    */
   add(text: string, time?: number): void {
     const { since = 0, tail } = this.query;
@@ -90,7 +90,7 @@ export class MatchingLogLineBuffer {
       this.matches = 0;
     } else if (isMatch) {
       this.matches++;
-      // Trim in batches, because removing one line at a time would move the whole array each time.
+      // Discard old lines in batches, because removing one line at a time would shift the whole array each time.
       if (this.kept.push({ text, time, notBefore: this.notBefore }) > 2 * tail) this.kept = [...this.lines];
     }
   }
