@@ -39,7 +39,7 @@ export class AppStack extends PlatformStack {
     const deploy = { preventDestroy: false, requireImageDigests: environment.requireImageDigests };
     const afterVariables = { ...deploy, dependsOn: variables };
 
-    // Pre-pulls all images, including the data plane's. It has no dependencies, and nothing depends on it.
+    // This job pre-pulls the container images of all stacks onto the nodes. It is independent of the other jobs.
     new NomadJob(this, "images", { job: imagesJob(environment, images), ...deploy });
     new NomadJob(this, "rl-service", { job: rlServiceJob(environment, images), ...afterVariables });
     const api = new NomadJob(this, "api", { job: apiJob(environment, images), ...afterVariables });
@@ -48,7 +48,7 @@ export class AppStack extends PlatformStack {
       job: workerJob(environment, images),
       ...deploy,
       // Deploy the worker after the API. Both recreate Postgres indexes at startup, and if they do so concurrently, the
-      // worker repeats the resulting error until it restarts.
+      // worker keeps failing until it is restarted.
       dependsOn: [...variables, api.resource],
       preventDestroy: environment.protect,
     });
@@ -62,7 +62,7 @@ export class AppStack extends PlatformStack {
       new NomadJob(this, "binance-backfill", { job: binanceBackfillJob(environment, images), ...deploy });
     }
 
-    // The operator's own jobs: single-container services in contracts/services.ts, and the environment's `app.jobs`.
+    // User-defined jobs: single-container services in contracts/services.ts, and the environment's `app.jobs`.
     for (const job of [...containerJobs(environment, images), ...declaredJobs(environment, images)])
       new NomadJob(this, job.id.replace("gvfx-", ""), { job, ...deploy });
   }

@@ -1,7 +1,7 @@
 /**
  * The cutover stack, which supports the reversible migration from the legacy host to Nomad. It creates the Consul keys
- * that switch the worker and the traffic, the guardian job, the cutover's ACL tokens, and preconditions on the cutover
- * gates' verdicts.
+ * that select where the worker runs and traffic goes, the watchdog job (the guardian), the cutover's ACL tokens, and
+ * Terraform preconditions that require the cutover's checks (gates) to have passed.
  */
 import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
@@ -55,8 +55,8 @@ export class CutoverStack extends PlatformStack {
       job: guardianJob(environment, images),
       preventDestroy: false,
       requireImageDigests: environment.requireImageDigests,
-      // Automatic rollback requires a completed data move: until legacy and Nomad share one Convex database, a rollback
-      // to legacy loses data.
+      // Automatic rollback requires a completed data migration: until legacy and Nomad share one Convex database, a
+      // rollback to legacy loses data.
       preconditions:
         environment.cutover.guardianMode === "act"
           ? evidence.requires("data-move", 'Letting the guardian act (cutover.guardianMode = "act")')

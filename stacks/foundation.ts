@@ -48,8 +48,8 @@ export class FoundationStack extends PlatformStack {
       protect,
     });
     this.nomadCaPem = pki.caCertPem;
-    // Always export the CA certificate as a cross-stack output. Once the CA file is saved, the other stacks stop
-    // referencing the output, and its removal would leave this stack with a pending change.
+    // Always export the CA certificate as a cross-stack output. Otherwise cdktf would drop the output once the other
+    // stacks read the CA from its saved file, and this stack's next plan would show a change.
     for (const attribute of pki.caCertAttributes()) this.registerOutgoingCrossStackReference(attribute);
 
     const agentTokens = new ConsulAgentTokens(this, "consul-agents", {
@@ -108,8 +108,8 @@ export class FoundationStack extends PlatformStack {
       acl.managementToken,
       "Nomad management token, for emergencies only",
     );
-    // Update the output only after Nomad has accepted the new token, so that an interrupted rotation resumes with a
-    // valid one. This is an override because cdktf's dependsOn emits an expression here, which Terraform rejects.
+    // Update the management-token output only after Nomad has accepted the new token, so that an interrupted rotation
+    // resumes with a valid one. Use addOverride, because cdktf's dependsOn emits an expression that Terraform rejects.
     management.addOverride("depends_on", [acl.address]);
   }
 }

@@ -111,12 +111,12 @@ export class LabStack extends PlatformStack {
       image: builtImageId("exchange"),
       aliases: [OUTSIDE_NAME],
       env: {
-        // Set even when it is empty (any address allowed), because the Docker provider would keep the old value if the
-        // variable were omitted.
+        // Always set the mock exchange's IP allowlist, even if empty (any address allowed): the Docker provider would
+        // keep the old value if the variable were omitted.
         KNOWN_ADDRESSES: allowedAddresses.join(" "),
-        // According to its documentation, BingX would reject the app's default symbol and its closing orders, and
-        // numeric order IDs would be rounded. The exchange's test double is lenient, because the lab's tests need
-        // orders that settle.
+        // Make the mock exchange accept the app's orders, so that they settle in the lab's tests. The real BingX API,
+        // as documented, would reject the app's default symbol and closing orders, and returns numeric order IDs that
+        // the app would round.
         EXCHANGE_LENIENT: "true",
       },
     });

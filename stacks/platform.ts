@@ -1,4 +1,4 @@
-/** The platform: its four stacks in the order of their deployment, and the guardrails over all of them. */
+/** Declares the platform's four Terraform stacks in deployment order, with their policy checks (guardrails). */
 import { Annotations, type App } from "cdktf";
 import { Guardrails } from "../constructs/guardrails/guardrails";
 import { requireSecretsDelivered } from "../constructs/jobs/secret-delivery";

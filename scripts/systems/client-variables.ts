@@ -84,7 +84,7 @@ function readCaFolder(folder: string, readFile: ReadFile): string {
     .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile())
     .map((path) => readFile(path))
     .filter((text) => text.includes("-----BEGIN CERTIFICATE-----"));
-  if (certificates.length === 0) throw new Error("it contains no PEM certificate");
+  if (certificates.length === 0) throw new Error("the CA path contains no PEM certificate");
   return certificates.join("\n");
 }
 

@@ -11,14 +11,14 @@ import { refuseExampleEnvironment } from "./example-guard";
 export interface CommandContext extends ResolvedCommandIo {
   readonly env: Environment;
   readonly connection: Connection;
-  /** Aborted by an interrupt, if the command sets the `interrupt` option. */
+  /** Aborted when the process is interrupted (Ctrl-C), if the command sets the `interrupt` option. */
   readonly signal: AbortSignal;
 }
 
 export type CommandHandler<Args extends unknown[]> = (context: CommandContext, ...args: Args) => HandlerResult;
 export type CommandOptions = ActionOptions<CommandContext>;
 
-/** Wraps a handler for Commander's `action()`. */
+/** Turns a command handler into a callback for `action()` of the Commander CLI library. */
 export type CommandActionFactory = <Args extends unknown[]>(
   handler: CommandHandler<Args>,
   options?: CommandOptions,

@@ -49,12 +49,12 @@ export interface NetworkProbeHost extends Party {
 }
 
 export interface Connection {
-  /** The environment, including the SSH host keys that are known only once a lab is up. */
+  /** The environment's configuration. For a running lab, it includes the machines' SSH host keys. */
   readonly env: Environment;
   /** The process environment. A secret that is set here overrides the secret store. */
   readonly variables: ProcessEnvVariables;
   /**
-   * Returns the available credentials, which have deploy permissions.
+   * Returns the credentials that the operator deploys with. Any of them may be missing.
    * @throws Error when a variable names a file that cannot be read
    */
   credentials(): OperatorCredentials;
@@ -102,7 +102,7 @@ export interface Connection {
    * @throws Error when the environment has no tailnet
    */
   probeHosts(): readonly NetworkProbeHost[];
-  /** Reads the JSON at a path of an allocation's own port, bypassing the gateway. */
+  /** Fetches JSON over HTTP directly from a Nomad allocation's port, bypassing the gateway. */
   readAllocation(allocation: AllocationAddress, path: string, signal?: AbortSignal): Promise<unknown>;
 }
 
@@ -116,33 +116,33 @@ export function openClientIfCredentialsSet<T>(open: () => T): T | undefined {
   }
 }
 
-/** Commands that messages suggest to the operator, for one environment. */
+/** Command lines that error and status messages suggest to the operator of an environment. */
 export interface CommandHints {
   readonly deploy: string;
   readonly deployStack: (stack: string) => string;
-  /** Shows what deploying a stack would change. */
+  /** Returns the command line that shows what deploying a stack would change. */
   readonly diffStack: (stack: string) => string;
   readonly status: string;
   readonly lease: string;
-  /** Explains why a job is unhealthy. */
+  /** Returns the command line that explains why a job is unhealthy. */
   readonly job: (id: string) => string;
-  /** Shows a job's logs. */
+  /** Returns the command line that shows a job's logs. */
   readonly log: (job: string) => string;
-  /** Shows a stopped allocation's logs. */
+  /** Returns the command line that shows a stopped allocation's logs. */
   readonly allocation: (job: string, id: string) => string;
-  /** Forces a new evaluation of a job. */
+  /** Returns the command line that forces a new Nomad evaluation of a job. */
   readonly evaluation: (job: string) => string;
-  /** Stops an allocation, so that Nomad reschedules it. */
+  /** Returns the command line that stops an allocation, so that Nomad reschedules it. */
   readonly reschedule: (allocation: string) => string;
-  /** Shows the logs of a machine or one of its units. */
+  /** Returns the command line that shows the logs of a machine or one of its systemd units. */
   readonly machine: (name: string, unit?: "nomad") => string;
-  /** Diagnoses Consul's servers. @param name an unhealthy server's name */
+  /** Returns the command line that diagnoses Consul's servers. @param name an unhealthy server's name */
   readonly consul: (name?: string) => string;
   readonly vault: string;
   readonly sealed: string;
-  /** Lists Nomad's configuration files on a node. */
+  /** Returns the command line that lists Nomad's configuration files on a node. */
   readonly configuration: (node: string) => string;
-  /** Runs a shell command on the legacy host. @param command must not contain single quotes */
+  /** Returns the command line that runs `command` on the legacy host. @param command must not contain single quotes */
   readonly onLegacy: (command: string) => string;
   /** Product name for messages: "Vault" or "OpenBao". */
   readonly vaultName: string;

@@ -24,9 +24,9 @@ export function readDockerContextVariables(variables: ProcessEnvVariables = proc
   if (!context) return {};
   return {
     DOCKER_HOST: context.Endpoints.docker.Host,
-    // Unset it: Terraform's Docker provider looks the context up only in ~/.docker, and fails for "default".
+    // Unset DOCKER_CONTEXT: Terraform's Docker provider finds contexts only in ~/.docker, and fails for "default".
     DOCKER_CONTEXT: undefined,
-    // The default context takes its TLS settings from variables that are inherited anyway.
+    // For the default Docker context, keep the inherited DOCKER_CERT_PATH and DOCKER_TLS_VERIFY.
     ...(context.Name !== "default" && {
       DOCKER_CERT_PATH: context.TLSMaterial?.docker && join(context.Storage.TLSPath, "docker"),
       DOCKER_TLS_VERIFY: context.TLSMaterial?.docker && "1",

@@ -93,7 +93,7 @@ export class DockerClient {
 
   /**
    * Runs a Docker command and returns its result, whatever the exit status.
-   * @throws EngineError when the CLI is missing or the daemon does not respond
+   * @throws DockerError when the CLI is missing or the daemon does not respond
    */
   async call(args: readonly string[], { signal, input }: DockerCallOptions = {}): Promise<DockerCommandResult> {
     const [program, ...before] = this.command;
@@ -119,7 +119,7 @@ export class DockerClient {
 
   /**
    * Runs a Docker command and returns its standard output.
-   * @throws EngineError with Docker's message, when the command fails
+   * @throws DockerError with Docker's message, when the command fails
    */
   async text(args: readonly string[], options: DockerCallOptions = {}): Promise<string> {
     const { status, output, stderr } = await this.call(args, options);

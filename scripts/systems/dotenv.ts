@@ -1,4 +1,4 @@
-/** The parser of hand-written .env files, for secrets, settings and the data move. */
+/** Parses hand-written .env files, such as those with the app's secrets and settings. */
 
 export interface DotenvAssignment {
   readonly key: string;
@@ -60,7 +60,7 @@ export function dotenvVariables({ assignments }: ParsedDotenvFile): Readonly<Rec
  */
 const NEXT_ASSIGNMENT = /^\s*(?:export\s+)?[A-Z][A-Z0-9_]*\s*=(?!=?\s*$)/;
 
-/** Returns a value up to its comment, with its further lines if it is quoted. Undefined if a quote is never closed. */
+/** Returns a raw value, which may span lines if quoted, without its comment. Undefined if a quote is never closed. */
 function readClosedValue(text: string, following: readonly string[]): string | undefined {
   for (const line of following) {
     if (CLOSED_VALUE.test(text) || !OPENING_QUOTE.test(text) || NEXT_ASSIGNMENT.test(line)) break;
@@ -69,7 +69,7 @@ function readClosedValue(text: string, following: readonly string[]): string | u
   return CLOSED_VALUE.exec(text)?.[1];
 }
 
-/** Joins the parts of a value as a shell does, because the app's scripts source their env files. */
+/** Removes a value's quotes and escapes as a shell does, because the app's scripts source their env files. */
 function removeQuotes(written: string): string {
   return written.replace(
     QUOTED_PART,

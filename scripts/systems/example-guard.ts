@@ -14,7 +14,7 @@ import { fullSubcommandName } from "../command/invocation";
  * placeholders instead of connecting, and `lab` requires a lab environment.
  */
 const EXEMPT_COMMAND_PATTERN = /^(preview|render|docs|review|images|hcp|doctor|lab)\b/;
-/** Commands that connect through Docker, and so bypass the check in the HTTP and SSH transports. */
+/** Commands that connect through Docker, which bypasses the HTTP and SSH clients' check for placeholder addresses. */
 const IMAGE_PUSH_COMMANDS = ["images push", "images mirror"];
 
 const guardedCommands = new WeakSet<Command>();
@@ -27,7 +27,10 @@ export function addExampleEnvironmentGuard(program: Command): Command {
   return program.hook("preAction", (_, command) => void guardedCommands.add(command));
 }
 
-/** Returns the environment if the command may use it. @throws ProblemError that lists what to fill in */
+/**
+ * Returns `env`, unless it still has placeholder addresses that the command would connect to.
+ * @throws ProblemError that lists what to fill in
+ */
 export function refuseExampleEnvironment(command: Command, env: Environment): Environment {
   if (!guardedCommands.has(command)) return env;
   const [name, file] = [fullSubcommandName(command), environmentFilePath(env.name)];

@@ -1,7 +1,4 @@
-/**
- * Tracks the example configuration's hosts that are still in the environment file. The HTTP and SSH transports refuse
- * to connect to them.
- */
+/** Blocks HTTP and SSH connections to the example's placeholder hosts that remain in the environment file. */
 import { ProblemError } from "../../contracts/problem";
 import { findPlaceholderHosts, extractHosts } from "../../environments/placeholders";
 
@@ -28,7 +25,7 @@ export function refuseExampleHost(address: string): void {
       throw new ProblemError(
         "worked-example",
         { file: blocked.file, paths: [path] },
-        `${host} is an address of the worked example, so it was not contacted: it may be someone else's machine.\n` +
+        `${host} is a placeholder address from the example configuration, so it was not contacted: it may be someone else's machine.\n` +
           `Fix: set ${path} and the related values in ${blocked.file}; npm start lists what is left`,
       );
   }

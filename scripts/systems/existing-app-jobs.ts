@@ -1,4 +1,4 @@
-/** Detects whether an adopted Nomad cluster already runs the app outside the platform's namespace. */
+/** Detects whether a pre-existing (adopted) Nomad cluster already runs the app outside the platform's namespace. */
 import { z } from "zod";
 import { APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "../../constructs/cluster/adopt/app-jobs";
 import type { Environment } from "../../environments/schema";
@@ -8,7 +8,7 @@ import { NomadApi, type NomadEndpoint } from "./nomad/api";
 const jobsSchema = z.array(z.object({ ID: z.string(), Namespace: z.string(), Status: z.string() }));
 
 /**
- * Refuses to continue if an adopted cluster already runs the app. Does nothing unless the environment adopts a cluster.
+ * Throws if a pre-existing Nomad cluster already runs the app. Does nothing unless `nomad.adopt` is set.
  * @param nomad endpoint whose token may list the jobs of all namespaces
  * @throws UserError when one of the app's own jobs is pending or running
  */

@@ -78,7 +78,7 @@ async function findMarkedComments(pull: PullRequest, marker: string): Promise<Co
   );
 }
 
-/** Login of the token's owner; undefined for tokens of jobs and apps, for which GitHub names no user. */
+/** Returns the username of the token's owner; undefined for GitHub Actions and GitHub App tokens, which have none. */
 async function readTokenOwner(pull: PullRequest): Promise<string | undefined> {
   const response = await send(pull, "GET", "/user");
   return response.status === 200

@@ -1,6 +1,6 @@
 /**
- * Reads the guardian's open alerts and the worker's market data report directly from their allocations' ports. Nomad's
- * reader token is enough. Also reads and writes the guardian's alert silences.
+ * Reads the open alerts of the guardian (the watchdog job) and the worker's market data report directly from their
+ * allocations' ports. Nomad's reader token is enough. Also reads and writes the guardian's alert silences.
  */
 import { z } from "zod";
 import type { MarketDataReport } from "../../contracts/market-data-report";
@@ -73,7 +73,7 @@ const conditionsSchema = z.record(
   z.string(),
   z.object({ severity: z.enum(["critical", "warning"]), level: z.number() }),
 );
-/** The guardian's report of open pages (alerts). Release 1.2.0 omits the conditions and the silences. */
+/** The guardian job's list of open alerts. In platform release 1.2.0, it has no alert conditions or silences. */
 const pageReportSchema = z.object({
   pages: z.array(
     z.object({
@@ -109,9 +109,9 @@ async function locateAllocations(
 }
 
 /**
- * Returns the running worker's current report. It asks the worker itself, so it needs no guardian.
+ * Fetches the market data report directly from the running worker, so it works while the guardian job is down.
  * @returns undefined if no worker runs on Nomad, as while its allocation waits for the lease
- * @throws Error if the report cannot be read, or the worker has none: in its first seconds, or if it predates reports
+ * @throws Error if the report cannot be read, or the worker has none because it just started or is too old
  */
 export async function readMarketDataReport(
   connection: AllocationAccess,
@@ -122,7 +122,9 @@ export async function readMarketDataReport(
     if (childPid === null) return undefined;
     const { marketData } = workReportSchema.parse(await connection.readAllocation(worker, WORK_REPORT_PATH, signal));
     if (marketData) return marketData;
-    throw new Error("the worker has no market data report: it is starting, or an earlier version deployed it");
+    throw new Error(
+      "the worker has no market data report: it is still starting, or was deployed by a platform version without such reports",
+    );
   };
   const results = await Promise.allSettled((await locateAllocations(connection, JOBS.worker, { signal })).map(read));
   // Only the worker that holds the lease has a report, so ignore errors from the other allocations if one is found.
@@ -153,14 +155,14 @@ export async function readOpenPagesAndSilences(
   return report;
 }
 
-/** Returns the stored silences, including expired ones. */
+/** Returns the alert silences (muted alerts) stored in a Nomad variable, including expired ones. */
 export async function readSilences(connection: Pick<Connection, "nomad">): Promise<Silence[]> {
   const variables = new NomadVariablesClient(connection.nomad("reader"), "the reader's or the operator's token");
   return parseSilences((await variables.find(SILENCES_VARIABLE))?.items);
 }
 
 /**
- * Changes the stored silences with check-and-set.
+ * Updates the stored alert silences (muted alerts) with check-and-set.
  * @param change returns undefined to change nothing
  * @returns whether they were changed
  */

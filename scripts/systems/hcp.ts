@@ -54,7 +54,7 @@ export interface HcpWorkspace {
 
 interface RunTrigger {
   readonly id: string;
-  /** ID of the workspace whose apply triggers a run. */
+  /** ID of the run trigger's source workspace. An apply there queues a run in this workspace. */
   readonly sourceId: string;
 }
 
@@ -219,7 +219,7 @@ export class HcpClient {
       ...this.transport,
       headers: at.origin === this.address ? this.authHeader() : {},
     });
-    // The storage URL is signed, so the token is not sent there.
+    // Follow a redirect to the state file without the API token: its download URL is pre-signed.
     const file =
       first.headers.location === undefined
         ? first
@@ -230,8 +230,8 @@ export class HcpClient {
 
   /**
    * Uploads a state as the workspace's current version. HCP Terraform rejects it if the current state is newer or has a
-   * different lineage. Proceeds if the workspace is already locked: the lock may be from an interrupted call, and only
-   * its holder can upload a state.
+   * different lineage. Proceeds if the workspace is already locked: an interrupted call may have left the lock, and HCP
+   * Terraform rejects the upload if another user holds it.
    */
   async writeState(
     id: string,

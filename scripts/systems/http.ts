@@ -143,8 +143,8 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
   return new Promise((resolve, reject) => {
     refuseExampleHost(host);
     const proxy = findProxy(new URL(url));
-    // Abort the proxy connection separately: until the tunnel is open the request has no socket, so destroying it would
-    // leave that connection open.
+    // The connection to the proxy needs its own abort signal. Until the CONNECT tunnel is established, the request has
+    // no socket, so destroying the request would not close that connection.
     const tunnel = new AbortController();
     const agent = proxy
       ? new HttpsProxyAgent(proxy, { ...limits, signal: tunnel.signal })
@@ -235,7 +235,7 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
 
 interface FailoverOptions extends RequestOptions {
   /**
-   * Whether to try the next server despite this response. It is returned if no server gives a better one.
+   * Returns true for a response that should cause a failover. That response is still used if no server does better.
    * @default never
    */
   readonly skip?: (response: HttpResponse) => boolean;
@@ -272,8 +272,8 @@ const HEDGE_AFTER = Duration.ms(300);
 
 /**
  * Like {@link requestWithFailover}, but for small reads: tries the next server after a short delay instead of waiting
- * for a timeout. While a request is pending, each server is also asked a second time, because one that has forwarded
- * the first request to a dead leader answers only a new one.
+ * for a timeout. If there is still no response, each server gets the request a second time, because the first one hangs
+ * if the server forwarded it to a failed leader.
  * @returns the first response, and the address that gave it
  */
 export function requestHedged(

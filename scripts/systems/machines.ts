@@ -31,15 +31,15 @@ export function findMachineSshTarget(
 }
 
 /**
- * Has the operator approve pending Tailscale SSH checks. Call it before applying foundation, which logs in to the
- * nodes. Skips a witness that does not exist yet.
+ * Prompts the operator to approve SSH logins to the nodes, if Tailscale SSH's check mode requires it. Call it before
+ * applying the foundation stack. Skips the witness (the quorum-only server) if it does not exist yet.
  */
 export function approveNodeSshLogins(
   { nodes, witness, backend }: Environment,
   variables: ProcessEnvVariables,
   signal?: AbortSignal,
 ): Promise<void> {
-  // Nothing to approve here with HCP Terraform: its agent logs in to the nodes from another machine.
+  // With HCP Terraform, this machine needs no SSH approval: a remote agent logs in to the nodes instead.
   if (backend.kind === "hcp") return Promise.resolve();
   const targets = [...nodes, witness].flatMap(({ name, tailnetAddress, ssh }): SshTarget[] => {
     const { user, host = tailnetAddress, port, hostKey } = ssh;

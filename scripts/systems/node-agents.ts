@@ -119,7 +119,10 @@ type OutputFields = ReadonlyMap<string, readonly string[]>;
 
 function parseOutputFields(node: string, lines: readonly string[]): OutputFields {
   const fields = new Map(lines.map((line) => line.trim().split(" ")).map(([key, ...values]) => [key, values]));
-  if (!fields.has("end")) throw new Error(`The check of ${node} ended early.\nFix: check its login shell, then repeat`);
+  if (!fields.has("end"))
+    throw new Error(
+      `The SSH script that inspects ${node} ended before printing all its results.\nFix: check its login shell, then repeat`,
+    );
   return fields;
 }
 
@@ -161,8 +164,8 @@ function readConsul(node: string, fields: OutputFields): ConsulAgent | undefined
 }
 
 /**
- * Parses a Consul or Nomad agent's responses; undefined if the node has no such agent. Throws if it runs but cannot be
- * queried, because treating it as absent would make foundation install a second one.
+ * Parses a Consul or Nomad agent's responses; undefined if the node has no such agent. Throws if the agent runs but
+ * cannot be queried, because the foundation stack would otherwise install a second one.
  */
 function readAgent<Self, Cluster>(
   node: string,
@@ -188,7 +191,7 @@ function readAgent<Self, Cluster>(
     const { data } = schema.safeParse(parseJson(Buffer.from(body, "base64").toString("utf8")));
     if (status === "200" && data !== undefined) return data;
     throw new UserError(
-      `${title} gave ${node} an unusable answer (status: ${status}).\nFix: check that the cluster has a leader: ${name} operator raft list-peers`,
+      `${title} returned an unexpected response to a request from ${node} (status: ${status}).\nFix: check that the cluster has a leader: ${name} operator raft list-peers`,
     );
   };
   return { self: read("self", selfSchema), cluster: read("cluster", clusterSchema) };

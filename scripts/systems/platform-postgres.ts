@@ -1,4 +1,4 @@
-/** The platform's Postgres, queried in its container: an operator's machine reaches it only by SSH. */
+/** Queries the platform's Postgres over SSH, inside its container: an operator's machine has no direct access. */
 import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
 import { quoted } from "../../contracts/shell";
@@ -14,7 +14,7 @@ export function postgresVolumeFolder({ nodes, dataPlane }: Environment): string 
   return `${nodes.find(({ name }) => name === dataPlane.node)!.volumesRoot}/${hostVolume(JOBS.postgres)}`;
 }
 
-/** Returns a command for the data node that prints the id of the job's server container, or nothing if none runs. */
+/** Returns a shell command that prints the ID of the Postgres container on the data node, or nothing if none runs. */
 export function findPostgresServerCommand(env: Environment): string {
   return `docker ps --quiet --filter volume=${quoted(postgresVolumeFolder(env))} --filter 'name=^postgres-'`;
 }
@@ -32,7 +32,7 @@ done
 [ -n "$container" ] || fail ${quoted(`no container uses ${volume}: Postgres is not running on this node`)}`;
 }
 
-/** The app's database on the data node. */
+/** Returns a SQL client for the app's database, on the node that runs Postgres (the data node). */
 export function connectToPlatformDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { env } = connection;
   const name = env.dataPlane.node;

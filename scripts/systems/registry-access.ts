@@ -7,8 +7,8 @@ import type { TransportOptions } from "./http";
 import { RegistryClient, canonicalRegistryName } from "./registry";
 
 /**
- * Creates a registry client. The REGISTRY_ variables apply only to the environment's registry, where they override
- * `docker login`.
+ * Creates a registry client. For the registry in the environment file, credentials in REGISTRY_* environment variables
+ * override those from `docker login`. Other registries never receive them.
  */
 export function openRegistry(
   env: Pick<Environment, "images">,

@@ -20,7 +20,7 @@ export interface RegistryCredentials {
   readonly password: string;
 }
 
-/** Docker's marker for a password that is an OAuth refresh token. */
+/** The username with which Docker indicates that the stored password is an OAuth refresh token. */
 export const IDENTITY_TOKEN_USER = "<token>";
 
 /** Looks up stored credentials. Called only when a registry requires them, because a credential helper may prompt. */
@@ -65,10 +65,7 @@ const imageConfigSchema = z.object({
   config: z.object({ Env: z.array(z.string()).nullish(), Labels: z.record(z.string(), z.string()).nullish() }),
 });
 
-/**
- * Request limit for one fetch. A mirror, a CDN or an object store is one or two redirects away, and each may require a
- * token.
- */
+/** Maximum HTTP requests to fetch one manifest or blob, including redirects and token requests. */
 const MAX_REQUESTS = 10;
 const REDIRECT_STATUSES: readonly number[] = [301, 302, 303, 307, 308];
 
@@ -239,8 +236,8 @@ export class RegistryClient {
   }
 
   /**
-   * Returns the transport options for a URL. For other hosts, such as a CDN or token service, adds the system CAs,
-   * which a private CA would otherwise replace.
+   * Returns the transport options for a URL. For a host other than the registry, such as a CDN or token service, trusts
+   * the system CAs in addition to the registry's private CA.
    */
   private transportFor({ hostname }: URL): TransportOptions {
     const { ca } = this.transport;
@@ -285,10 +282,10 @@ export class RegistryClient {
     }
 
     const realm = new URL(bearer.realm);
-    // The server chooses the realm URL, so refuse a downgrade that would send the password without TLS.
+    // The registry chooses its token service's URL (the realm). Refuse one that would get the password without TLS.
     if (url.protocol === "https:" && realm.protocol !== "https:")
       throw new UnexpectedResponse(401, `${url.host} (its token service ${realm.host} does not use TLS)`);
-    // A mirror may store the repository under another name, so use the scope from its challenge.
+    // A registry mirror may rename the repository, so request the token scope from its WWW-Authenticate header.
     const scope = (url.host !== this.host && bearer.scope) || `repository:${repository}:pull`;
     const wanted = { ...(bearer.service ? { service: bearer.service } : {}), scope };
     let options: RequestOptions = { headers: basic ? { authorization: basic } : {} };

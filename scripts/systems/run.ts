@@ -31,7 +31,7 @@ export interface RunResult {
 
 /** Thrown when a program's exit status is not among those that the caller accepts. */
 export class RunFailed extends Error {
-  /** @param shown the lines that the message quotes; by default the last ones of the transcript */
+  /** @param shown the output lines to include in the error message; by default the program's last lines */
   constructor(
     readonly command: string,
     readonly status: number | string,

@@ -19,15 +19,15 @@ export interface StoredSecret {
   readonly undelete?: string;
 }
 
-/** The paths below a folder. It is complete only if `unlisted` is empty. */
+/** The secret paths below a folder, and in `unlisted` the subfolders that could not be listed. */
 export interface SecretListing {
   readonly paths: readonly string[];
   readonly unlisted: readonly { readonly path: string; readonly reason: string }[];
 }
 
 /**
- * Reads and writes secrets by catalog path, such as "app/trading". `read` and `write` throw `RejectedToken` for an
- * expired or unknown token.
+ * Reads and writes secrets by their path in contracts/secrets.ts, such as "app/trading". `read` and `write` throw
+ * `RejectedToken` for an expired or unknown token.
  */
 export interface SecretStore {
   /** Reads a secret. @returns undefined when the path does not exist @throws SecretAccessDenied */
@@ -72,7 +72,7 @@ export class SecretWriteConflict extends ProblemError {
   }
 }
 
-/** The part of an environment that selects the store. */
+/** The environment settings that determine whether secrets are stored in Vault or in Nomad Variables. */
 export interface SecretStoreSettings {
   readonly vault?: Pick<NonNullable<Environment["vault"]>, "kvMount">;
 }
@@ -85,7 +85,7 @@ export function secretTokenVariable({ vault }: SecretStoreSettings): string {
   return vault ? "VAULT_TOKEN" : "NOMAD_TOKEN";
 }
 
-/** Converts a catalog path to the path shown in the store's CLI and UI. */
+/** Converts a secret's path, such as "app/trading", to the full path shown in Vault's or Nomad's CLI and UI. */
 export function secretDisplayPath({ vault }: SecretStoreSettings, path: string): string {
   return vault ? `${vault.kvMount}/${path}` : secretVariable(path);
 }

@@ -1,4 +1,4 @@
-/** Reads individual secrets of the catalog by field name. */
+/** Reads individual secrets of contracts/secrets.ts by field name. */
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import { MissingCredential } from "./credentials";
 import { openClientIfCredentialsSet, type Connection } from "./connection";
@@ -24,8 +24,8 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   const [name, location, token] = [secretStoreName(env), secretDisplayPath(env, path), secretTokenVariable(env)];
   const otherwise = `or export ${field} from your own copy`;
   const store = openClientIfCredentialsSet(() => connection.secrets(`read ${location}`));
-  // The token is set, so the store failed to open for lack of another credential, such as the CA. Open it again to
-  // throw that specific error.
+  // If the secret store could not be opened although its token is set, another credential, such as the CA, is missing.
+  // Open the store again to throw the error that names it.
   if (!store && variables[token]?.trim()) connection.secrets(`read ${location}`);
   if (!store)
     throw new MissingCredential(

@@ -7,10 +7,10 @@ import { UnexpectedResponse, Unreachable } from "./http";
 import { fail, inconclusive, type CheckOutcome } from "../command/outcome";
 
 export interface ServiceCheckTarget {
-  /** Name, for messages. */
+  /** The service's name, for messages. */
   readonly name: string;
   readonly address: string;
-  /** Whether it is a public internet service, whose address is not in the environment file. @default false */
+  /** Whether the service is on the public internet, rather than set in the environment file. @default false */
   readonly public?: boolean;
   /** Environment variable that names the CA's PEM file, where there is one. */
   readonly caVariable?: string;
@@ -52,7 +52,7 @@ function explainError(service: ServiceCheckTarget, error: unknown): CheckOutcome
   if (!(error instanceof Unreachable)) throw error;
   switch (error.reason) {
     case "interrupted":
-      return inconclusive("no response before this run ended", "Run gvfx doctor again");
+      return inconclusive("the service had not responded when gvfx doctor stopped waiting", "Run gvfx doctor again");
     case "untrusted":
       return explainUntrusted(service, error);
     case "not-tls":
@@ -63,7 +63,7 @@ function explainError(service: ServiceCheckTarget, error: unknown): CheckOutcome
     case "client-certificate":
       return inconclusive(
         `${name} requires client certificates`,
-        `In ${name}'s configuration accept HTTP clients without one (tokens protect it): Terraform and the cluster have none either`,
+        `Configure ${name} to accept HTTP clients without a client certificate: Terraform and the cluster authenticate with tokens only`,
       );
     case "name":
       return service.public

@@ -5,7 +5,7 @@ import { LEGACY_MACHINE_NAME } from "./machines";
 import { WORKER_OWNERS } from "../../contracts/services";
 
 /**
- * Returns a service's URLs: both gateways for the Nomad side, or the legacy host.
+ * Returns the URLs of an app service: on both gateways if `side` is "nomad", and otherwise on the legacy host.
  * @throws Error when none is reachable
  */
 export function resolveCutoverSideUrls(

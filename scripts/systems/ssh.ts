@@ -83,8 +83,8 @@ export function sshArguments(target: SshTarget, knownHosts: string, command = RE
   refuseExampleHost(target.host);
   const type = target.hostKey.split(" ")[0];
   const settings: Readonly<Record<string, string>> = {
-    // Ignore unknown options, since older OpenSSH releases lack some of these. Use "*", because this setting replaces
-    // the operator's own IgnoreUnknown list.
+    // Older OpenSSH releases lack some of the options below. Ignore every unknown option ("*"), because this setting
+    // overrides any IgnoreUnknown list in the operator's SSH configuration.
     IgnoreUnknown: "*",
     BatchMode: "yes",
     // Override an operator's configuration that starts tmux at login or only opens tunnels, so that the command runs.
@@ -173,7 +173,7 @@ function run(
     ssh.stdin.on("error", () => undefined);
     ssh.stderr.setEncoding("utf8").on("data", (chunk: string) => {
       if (!begun) check.read(chunk);
-      // Discard everything before the marker: a login banner does not explain a script's failure.
+      // Discard what was printed before the script started, such as a login banner: it does not explain a failure.
       stderr = (stderr + chunk).split(`${OUTPUT_START_MARKER}\n`).at(-1)!.slice(-MAX_ERROR_LENGTH);
     });
     createInterface({ input: ssh.stdout }).on("line", (line) => {
@@ -209,8 +209,8 @@ function run(
 }
 
 /**
- * Has the operator approve pending Tailscale SSH checks before Terraform logs in, because Terraform's SSH client cannot
- * show the approval URL.
+ * Prompts the operator to approve SSH logins, if Tailscale SSH's check mode requires it. Call it before Terraform logs
+ * in, because Terraform's SSH client cannot show the approval URL.
  * @throws SshFailure only for a check that was not approved; Terraform reports any other problem
  */
 export async function approveSshChecks(targets: readonly SshTarget[], options: RunScriptOptions = {}): Promise<void> {
@@ -279,7 +279,7 @@ export function classifySshFailure(target: SshTarget, status: number | null, std
   return new SshFailure(reason, last || `ssh to ${target.name} exited with status ${status}`);
 }
 
-/** The ssh that connects to a jump host prints its own error, and then the outer ssh reports the closed proxy. */
+/** Returns an error message if ssh's output shows that the jump host failed, rather than the target node. */
 function describeJumpHostFailure({ name }: SshTarget, stderr: string): string | undefined {
   const lines = stderr.trim().split(/\r?\n/);
   const closed = lines.findIndex((line) => /^kex_exchange_identification: |by UNKNOWN port 65535/.test(line));

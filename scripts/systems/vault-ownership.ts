@@ -11,8 +11,8 @@ type VaultSettings = NonNullable<Environment["vault"]>;
 type Mounts = ReadonlyMap<string, VaultMount>;
 
 /**
- * Descriptions that identify the KV mount and the auth method as created by foundation. They are the same in every
- * release.
+ * Descriptions that identify the KV mount and the auth method as created by the foundation stack. They are the same in
+ * every release.
  */
 const KV_MOUNT_DESCRIPTION = "Secrets of tv-goldviewfx";
 export const AUTH_METHOD_DESCRIPTION = "Workload identities of Nomad";
@@ -82,9 +82,9 @@ function findOverlap(wanted: string, mounts: Mounts): readonly [string, VaultMou
 }
 
 /**
- * Checks for Vault mount conflicts, which would make foundation's apply fail midway. Does nothing without Vault or a
- * token. If the token may not list mounts, the check is left to Terraform, which may still be able to refresh its own
- * mounts.
+ * Checks for Vault mount conflicts, which would make the foundation stack's apply fail midway. Does nothing without
+ * Vault or a token. If the token may not list mounts, the check is left to Terraform, which may still be able to
+ * refresh its own mounts.
  * @throws ProblemError that lists the conflicts, or RejectedToken
  */
 export async function refuseVaultConflicts({ env, vault: open }: Connection): Promise<void> {

@@ -219,7 +219,7 @@ export class VaultClient {
   ): Promise<void> {
     const data = { ...before?.fields, ...before?.otherFields, ...fields };
     const response = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
-    // Callers recognize a conflict by its fixed message, which masking a short value could garble.
+    // Do not redact a check-and-set error: callers match its text, which redacting a short secret could alter.
     const sent = response.text.includes(CHECK_AND_SET_FAILED) ? [] : Object.values({ ...before?.fields, ...fields });
     requireStatus200WithReason(response, `Writing Vault's secret ${path}`, sent);
   }

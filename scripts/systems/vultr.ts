@@ -1,4 +1,4 @@
-/** Client for Vultr's API. The catalog is public; only account resources need a key. */
+/** Client for Vultr's API. Regions, plans and operating systems are public; account resources need an API key. */
 import { z } from "zod";
 import {
   parseJsonBody,

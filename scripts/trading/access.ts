@@ -39,9 +39,9 @@ export interface KillSwitchDatabase {
 export interface TradingHaltClients {
   readonly store: HaltStore;
   readonly gateways: readonly GatewayHaltClient[];
-  /** Returns the databases that have a kill switch. Before the data move, legacy and the platform each have one. */
+  /** Returns the databases that have a kill switch. Until the data is migrated, legacy and Nomad each have one. */
   listDatabases(dataMoved: boolean): readonly KillSwitchDatabase[];
-  /** Describes the unfinished procedures during which trading must not resume. */
+  /** Returns a message for each unfinished operation, such as a restore, during which trading must not resume. */
   listBlockers(): Promise<readonly string[]>;
   readAgent(): Promise<TradingAgentStatus>;
   readPositions(): Promise<PositionsStatus>;
@@ -91,7 +91,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
   };
 }
 
-/** Returns the platform's database with SQL access only, because the API is stopped during a restore. */
+/** Returns SQL-only access to the platform's kill switch, for use during a restore, when the app's API is stopped. */
 export function createSqlOnlyKillSwitchDatabase(connection: Connection): KillSwitchDatabase {
   return {
     name: "platform",

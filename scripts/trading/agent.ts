@@ -1,4 +1,4 @@
-/** Reads and formats the state of the trading agent's runs. No command resumes one: that is the operator's decision. */
+/** Reads and formats the status of the app's automated trading runs. Only the operator resumes a paused run. */
 import type { Command } from "commander";
 import { serviceUrl } from "../../constructs/jobs/app-environment";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
@@ -22,7 +22,7 @@ import { refuseExampleEnvironment } from "../systems/example-guard";
 export type TradingAgentStatus =
   { readonly runs: readonly (TradingAgentRun & { readonly resume?: string })[] } | { readonly error: string };
 
-/** Reads the trading agent's runs, from the app's API on Nomad once Nomad owns the worker. Never rejects. */
+/** Reads the trading agent's runs from the app's API (the one on Nomad, if Nomad owns the worker). Never throws. */
 export async function readTradingAgentStatus(connection: Connection): Promise<TradingAgentStatus> {
   const { env } = connection;
   if (!inPostgres(env.tuning.api, STORE_SWITCHES.trading)) return { runs: [] };
@@ -50,7 +50,7 @@ export function formatTradingAgentStatus(agent: TradingAgentStatus): string[] {
   ]);
 }
 
-/** The commands that interrupt the worker. A restore is not among them, because it ends with `trading resume`. */
+/** Commands that interrupt the worker and may pause trading runs. Omits restores, which end with `trading resume`. */
 const REPORTING_COMMANDS = [
   "release",
   "release roll-back",

@@ -2,8 +2,8 @@
 import { errorMessage } from "../command/format";
 
 /**
- * Returns the first line of an error's message. Rethrows a programming error, so that the launcher falls back to
- * another copy of the command instead of reporting a gateway or the kill switch as down.
+ * Returns the first line of an error's message. Rethrows a programming error, so that gvfx falls back to a saved or
+ * committed version of the command instead of reporting a gateway or the kill switch as down.
  */
 export function firstErrorLine(error: unknown): string {
   const isDefect =

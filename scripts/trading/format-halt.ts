@@ -28,7 +28,7 @@ export function formatHaltHeadline(state: TradingHaltState): string {
   }[judgeTradingHalt(state)];
 }
 
-/** Returns which of the gateway and the kill switch are not confirmed to stop orders. */
+/** Lists the halt mechanisms (the gateway, the app's kill switch) that are not confirmed to be blocking orders. */
 export function listUnconfirmedHaltMechanisms(state: TradingHaltState): string[] {
   return [
     ...(judgeGatewayHalt(state) === "halted" ? [] : ["the gateway"]),

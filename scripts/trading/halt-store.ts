@@ -23,7 +23,7 @@ const UPDATE_ATTEMPTS = 3;
 
 export interface StoredHalt {
   readonly record: HaltRecord | undefined;
-  /** Whether the data move has completed, so that legacy and the platform share one kill switch. */
+  /** Whether the data migration has completed, so that legacy and Nomad share one database and kill switch. */
   readonly dataMoved: boolean;
 }
 
@@ -31,7 +31,7 @@ export interface HaltStore {
   read(): Promise<StoredHalt>;
   /** Writes the record that `change` returns, with check-and-set. Writes nothing if `change` returns its argument. */
   update(change: (record: HaltRecord | undefined) => HaltRecord | undefined): Promise<StoredHalt>;
-  /** Returns the side that serves user traffic. */
+  /** Returns which deployment serves user traffic: "legacy" or "nomad". */
   readTraffic(): Promise<string | undefined>;
   /** Returns the tailnet addresses of the gateways whose health checks pass. */
   listHealthyGateways(): Promise<readonly string[]>;

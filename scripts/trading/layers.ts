@@ -16,7 +16,7 @@ import { firstErrorLine } from "./first-error-line";
  * five clients, the last one starts after two seconds.
  */
 const HEDGE_AFTER = Duration.ms(500);
-/** Timeout of a kill switch action. Longer than SSH takes to give up on a node that is down. */
+/** Timeout for reading or setting the kill switch. Longer than SSH's connection timeout for a node that is down. */
 const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
 
 export async function readGatewayHaltState(store: HaltStore, gateway: GatewayHaltClient): Promise<GatewayHaltState> {

@@ -29,9 +29,9 @@ export interface HaltTimeouts {
 const TIMEOUTS: HaltTimeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
 const POLL_MS = 250;
 /**
- * Age at which a pending order counts as interrupted, and is no longer waited for, while a node is down. A running API
- * finishes an order in about a second. An order on a lost node stays "placed" forever, although the surviving gateway
- * ends its request to that node within 30 s.
+ * While a node is down, a halt stops waiting for pending orders of this age and reports them as interrupted. An order
+ * normally takes about a second. One whose API was on the lost node stays "placed" forever, and the remaining gateway
+ * aborts its request within 30 s.
  */
 const INTERRUPTED_AFTER = Duration.seconds(30);
 
@@ -120,19 +120,19 @@ export async function haltTrading(
       if (first.state !== "on") return first;
       options.say(`The kill switch is on in the ${database.name} database.`);
       await draining;
-      // If the halt could not be written to Consul, store its details in the kill switch's reason text. The guardian
-      // job then has a record from which to complete the halt.
+      // If the halt could not be written to Consul, store its details in the kill switch's reason text, from which the
+      // watchdog job (the guardian) later completes the halt.
       const unrecorded = "error" in (await storing) && !parseKillSwitchReason(first.reason);
-      // Turn the kill switch on again at every poll for orders in flight. A request to save the app's configuration
-      // that already passed a gateway can clear the switch, and an order can trip the app's circuit breaker.
+      // While waiting for orders in flight, set the kill switch again at every poll. Requests in flight may overwrite
+      // it, by saving the app's configuration or by tripping the app's circuit breaker.
       return awaitOrders(await enable(unrecorded), enable, options);
     }),
   );
 
   const consul = await storing;
   const enabled = states.find(({ state }) => state === "on");
-  // Consul's late response may show that the data move is done, so that legacy and the platform share one kill switch.
-  // Then report only that switch, so that legacy's stopped API does not make the halt appear partial.
+  // If Consul shows that the data has been migrated, legacy and Nomad share one kill switch, so report only that one.
+  // If both were reported, the legacy host's stopped API would make the halt look incomplete.
   return buildTradingState(consul, await draining, consul.dataMoved && enabled ? [enabled] : states);
 }
 
@@ -172,7 +172,7 @@ async function awaitOrders<State extends { readonly inFlight: number }>(
 
 /**
  * Resumes trading. Ends the halt in Consul first, because the guardian would otherwise turn the kill switch on again.
- * @param confirm is called once nothing else refuses the resume, and throws to refuse it
+ * @param confirm called after all other checks have passed; throws to cancel the resume
  * @throws UserError if nothing was changed
  */
 export async function resumeTrading(
@@ -204,8 +204,8 @@ export async function resumeTrading(
   const stored = await access.store
     .update((record) => {
       const halt = findActiveHalt(record, reasons);
-      // Record as the resume time the latest of the current time and every halt's start time, because a halt may come
-      // from a machine whose clock is ahead.
+      // Never record a resume time earlier than a halt's start time, which may come from a machine whose clock is
+      // ahead.
       const times = [
         now.toISOString(),
         halt?.since,

@@ -15,11 +15,11 @@ import type { Connection } from "../systems/connection";
 import { createConsulHaltStore } from "./halt-store";
 import { firstErrorLine } from "./first-error-line";
 
-/** `skipped` says why there is nothing to compare, and `error` why neither side could be read. */
+/** The app's positions compared with the exchange's, or the reason why the comparison was skipped or failed. */
 export type PositionsStatus = PositionComparison | { readonly skipped: string } | { readonly error: string };
 
 export interface PositionFault {
-  /** ID of the guardian's page for this fault. */
+  /** ID of the alert that the watchdog job (the guardian) raises for this fault. */
   readonly page: string;
   readonly what: string;
   readonly help: string;
@@ -28,8 +28,8 @@ export interface PositionFault {
 const MAX_LISTED_ORDERS = 10;
 
 /**
- * Compares the app's positions with the exchange's. Never rejects.
- * @param beforeMove what to do while the trades are in legacy's database, which takes SSH to read
+ * Compares the app's positions with the exchange's. Returns errors instead of throwing.
+ * @param beforeMove whether to read the legacy host's database over SSH, or skip, until the data is migrated
  */
 export async function readPositionsStatus(
   connection: Connection,
@@ -58,7 +58,7 @@ async function holdsTrades(connection: Connection): Promise<boolean> {
   return connection.env.legacy.retired || (await store.read()).dataMoved || (await store.readTraffic()) === "nomad";
 }
 
-/** Lists the position differences, unsettled orders and exchange rejections that the operator must act on. */
+/** Lists what the operator must fix: position mismatches, unsettled orders, and API access that the exchange denies. */
 export function findPositionFaults(status: PositionsStatus): PositionFault[] {
   if (!("positions" in status)) return [];
   const { positions, unsettled, rejected, errors } = status;
@@ -73,7 +73,7 @@ export function findPositionFaults(status: PositionsStatus): PositionFault[] {
   return [...differences, { page: `positions:${rejected}`, what, help: REJECTION_FIXES[rejected] }];
 }
 
-/** Returns a message for each failed read of the positions. `findPositionFaults` reports a rejection instead. */
+/** Returns a message for each failed read of the positions, except when the exchange denied the app's API access. */
 export function listPositionReadErrors(status: PositionsStatus): string[] {
   if ("skipped" in status) return [];
   if ("error" in status) return [`the positions could not be read: ${status.error}`];
@@ -84,7 +84,7 @@ export function listPositionReadErrors(status: PositionsStatus): string[] {
   ];
 }
 
-/** Returns the verdict with the reading's age, and a table of the app's and the exchange's positions. */
+/** Formats a table of the app's and the exchange's positions, headed by whether they match and when they were read. */
 export function formatPositionTable(status: PositionsStatus, now: Date): string[] {
   if ("skipped" in status) return [`Positions are not compared, because ${status.skipped}.`];
   if ("error" in status) return ["Positions are UNKNOWN."];
@@ -112,7 +112,7 @@ function summarize({ positions, unsettled, errors }: PositionComparison): string
   return positions.length > 0 ? "equal the exchange's" : "are flat in the app and at the exchange";
 }
 
-/** Returns the table, followed by each fault and what could not be read. */
+/** Formats the table of positions, followed by any mismatches, read errors and their fixes. */
 export function formatPositions(status: PositionsStatus, now: Date): string[] {
   const faults = findPositionFaults(status);
   const sentences = [...faults.map(({ what }) => what), ...listPositionReadErrors(status)];

@@ -74,8 +74,8 @@ export function judgeTradingHalt(state: TradingHaltState): HaltVerdict {
 }
 
 /**
- * Returns whether any database has orders in flight. Requests in a gateway do not count: each has either stored its
- * trade, which is counted, or must still pass the kill switch.
+ * Returns whether any database has orders in flight. The gateways' open requests are ignored: each one has either
+ * created a trade row, which is counted, or has yet to pass the kill switch check.
  */
 export function hasOrdersInFlight({ killSwitches }: TradingHaltState): boolean {
   return killSwitches.some(({ inFlight }) => inFlight > 0);

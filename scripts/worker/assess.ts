@@ -38,9 +38,9 @@ type LeaseVerdict = "held" | "unleased" | "two" | "starting" | "ending" | "handi
 
 interface LeaseHolder {
   readonly session: string;
-  /** The side that holds the lease, or undefined if it cannot be determined. */
+  /** Whether legacy or Nomad holds the worker lease, or undefined if it cannot be determined. */
   readonly side: CutoverSide | undefined;
-  /** The Nomad allocation that reports this session as its own, if any. */
+  /** The worker's Nomad allocation whose Consul session holds the lease, if any. */
   readonly worker:
     | {
         readonly allocation: string;
@@ -56,7 +56,7 @@ export interface LeaseStatus {
   readonly owner: string | undefined;
   readonly holder: LeaseHolder | undefined;
   readonly verdict: LeaseVerdict;
-  /** Whether exactly one worker runs, on the side that the owner key names. */
+  /** Whether exactly one worker runs, on the deployment (legacy or Nomad) that Consul's owner key names. */
   readonly healthy: boolean;
   readonly mayRun: string;
   readonly runs: string;
@@ -77,8 +77,8 @@ export function assessLease(seen: LeaseObservation, commands: LeaseCommandHints)
 }
 
 /**
- * Assesses legacy workers that run without the lease, or returns undefined if none is known. They do not read the owner
- * key, so changing it does not stop them.
+ * Returns the lease status if a legacy worker is known to run without the lease (a Consul lock); otherwise undefined.
+ * Such a worker ignores the owner key in Consul, so a handover does not stop it.
  */
 function judgeUnleasedWorkers(
   { unleased, owner, workers }: LeaseObservation,
@@ -208,7 +208,7 @@ function judgeHeldLease(
   };
 }
 
-/** Describes when an unrenewed session expires, and when the lease becomes free. */
+/** Describes when the lease holder's Consul session expires if it is not renewed, and when the lease becomes free. */
 function describeSessionExpiry({ session }: LeaseObservation): string {
   if (session === undefined || typeof session === "string" || "problem" in session)
     return "an unrenewed session expires within twice its TTL, and the lease is free after the lock-delay";
@@ -242,7 +242,7 @@ function judgeFreeLease(seen: LeaseObservation, commands: LeaseCommandHints): Le
     case undefined:
       return nobody("the lease is free, and no worker is allowed to acquire it", ...CUTOVER_SIDES.map(give));
     case "legacy":
-      // Only a worker that runs under the lease program acquires the lease. A manually started worker ignores it.
+      // Only a worker run by the worker-lease wrapper acquires the lease. One that was started manually ignores it.
       return nobody(
         `the lease is free. ${describeStandbyWorkers(workers)} ${describeUnleasedCheck(seen)}`,
         `start the legacy worker: ${commands.startLegacy}`,

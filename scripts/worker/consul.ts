@@ -62,7 +62,7 @@ export class LeaseConsulClient implements Omit<LeaseStateApi, "workerState"> {
   }
 
   setOwner(to: CutoverSide | "nobody", index: number): Promise<boolean> {
-    // Write without KV flags, which clears the rollback marker that the guardian may have set on the owner key.
+    // This write also resets the key's Consul KV flags, which the guardian job sets to mark an automatic rollback.
     return this.consul.compareAndSet(this.keys.owner, to, index);
   }
 }

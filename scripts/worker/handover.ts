@@ -1,7 +1,7 @@
 /**
- * Hands the worker over between legacy and Nomad. The owner key is changed with check-and-set; the old side notices
- * within a second and stops, and the new side acquires the lease. This code starts and stops nothing, and Consul holds
- * all state, so a handover can be interrupted and repeated at any time.
+ * Hands the worker over between legacy and Nomad. Changes the Consul key that names the worker's owner; the old owner's
+ * worker stops, and the new owner's acquires the lease (a Consul lock). This code starts and stops nothing, and Consul
+ * holds all state, so a handover can be interrupted and repeated at any time.
  */
 import { Duration } from "../../contracts/units";
 import { formatDuration } from "../command/format";
@@ -20,19 +20,19 @@ import type { HeldClaim } from "../procedure/claims";
 import { withLocks, type ActiveClaim } from "../procedure/lock-lifetime";
 
 /**
- * Default handover timeout. It covers the old side's 20 s grace period, the 20 s expiry and 12 s lock-delay of an
- * unrenewed session, and the new side's next poll.
+ * Default handover timeout. It covers the old worker's 20 s shutdown grace period, the 20 s expiry and 12 s lock-delay
+ * of its Consul session, and the new worker's next poll.
  */
 export const HANDOVER_TIMEOUT = Duration.seconds(60);
 /**
- * Interval for polling the lease during a handover. Both sides poll every second, and each poll costs Consul's leader
- * one read.
+ * Interval for polling the lease during a handover. The workers themselves poll once per second, and each poll is one
+ * read on Consul's leader.
  */
 export const LEASE_POLL_INTERVAL = Duration.ms(250);
 
 /**
- * Notice for a handover to legacy. A handover to Nomad needs none, because Nomad's allocation is always in standby
- * under the lease.
+ * Tells the operator how the worker starts after a handover to the legacy host. A handover to Nomad needs no such
+ * notice, because Nomad's allocation is always running and waiting for the lease.
  */
 const LEGACY_START_NOTICE =
   "Nomad's worker stops and releases the lease. " +
@@ -60,7 +60,7 @@ export interface HandoverOptions {
   readonly seeUnleased?: WorkersWithoutLeaseLister;
   /** Time allowed from the owner change until the new side holds the lease. @default 60 s */
   readonly timeout?: Duration;
-  /** Stops waiting for the new holder, without reverting the owner key. */
+  /** Aborting it ends the wait for the new lease holder, but does not revert the owner change in Consul. */
   readonly signal?: AbortSignal;
   /** Receives progress messages. */
   readonly say?: (line: string) => void;
@@ -71,7 +71,7 @@ export interface HandoverOptions {
 }
 
 export type HandoverResult =
-  /** The new side holds the lease. `changed` is false if an earlier run had already set the owner. */
+  /** The requested owner now holds the lease. `changed` is false if an earlier run had already set the owner. */
   | {
       readonly outcome: "given";
       readonly changed: boolean;
@@ -154,8 +154,8 @@ async function performHandover(
   else {
     const workers = to === "nomad" ? await checkUnleasedWorkers(options) : [];
     if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
-    // Declare a planned downtime of HANDOVER_TIMEOUT, not `options.timeout`. The guardian job delays its outage alert
-    // during that time, and a longer wait must not delay it further.
+    // Declare planned downtime, during which the watchdog job (the guardian) holds back its outage alert. Use the fixed
+    // HANDOVER_TIMEOUT, so that a longer `options.timeout` cannot delay that alert.
     await claim?.beginDowntime(`hand the worker over to ${to}`, HANDOVER_TIMEOUT);
     const changed = await changeOwner(sources, to, owner);
     if (changed !== true) return changed;

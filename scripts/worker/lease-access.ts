@@ -87,8 +87,8 @@ export function leaseCommandHints(env: Environment): LeaseCommandHints {
     why: help.job("gvfx-worker"),
     deploy: help.deployStack("cutover"),
     give: (side, stated) => `${gvfx} lease give ${side}${stated ? ` ${LEGACY_STOPPED_FLAG}` : ""}`,
-    // `listLegacyWorkers` searches by PID file and by name, because the app's stop script removes the PID before the
-    // worker has exited. Brackets in the name pattern keep the search from matching its own shell.
+    // `listLegacyWorkers` searches by PID file and by name, because the app's stop script clears the PID file before
+    // the worker has exited.
     startLegacy: help.onLegacy(`cd ${checkout} && ${startWorker}`),
     stopLegacy: help.onLegacy(
       commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,

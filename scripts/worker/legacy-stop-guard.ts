@@ -8,10 +8,7 @@ import type { LeaseCommandHints, LeaseStatus } from "./assess";
 /** CLI flag with which the operator confirms that no legacy worker is running. */
 export const LEGACY_STOPPED_FLAG = "--legacy-worker-stopped";
 
-/**
- * Returns whether legacy holds the lease, which proves that its worker obeys the lease. The holder is identified by the
- * owner at acquisition, or by its description in the lease key.
- */
+/** Returns whether the legacy host's worker holds the lease (a Consul lock), so that a handover will stop it. */
 export function isHeldByLegacy({ holder }: Pick<LeaseStatus, "holder">): boolean {
   return holder?.side === "legacy";
 }

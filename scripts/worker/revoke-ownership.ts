@@ -12,7 +12,7 @@ export interface RevokeOwnershipOptions extends Pick<HandoverOptions, "signal" |
 }
 
 type RevokeResult =
-  /** The lease is free, and no side may acquire it. `from` is the previous owner. */
+  /** The lease is free, and neither legacy nor Nomad may acquire it. `from` is the previous owner. */
   | { readonly outcome: "taken"; readonly changed: boolean; readonly from: string; readonly tookMs: number }
   /** The owner key does not exist. */
   | { readonly outcome: "no-key" }
@@ -47,7 +47,7 @@ export async function revokeWorkerOwnership(
   if (!owner) return { outcome: "no-key" };
   const from = owner.value;
   const changed = from !== "nobody";
-  // Retry the check-and-set if another client changes the owner, because no side may keep the worker.
+  // Retry the check-and-set if another client changes the owner: the worker must stop on both legacy and Nomad.
   for (let key = owner; key.value !== "nobody";) {
     if (signal?.aborted) return { outcome: "interrupted", changed: false };
     if (now() - began >= timeout.milliseconds)

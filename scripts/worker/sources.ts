@@ -44,19 +44,16 @@ export interface ConsulSessionDetails {
   readonly lockDelaySeconds: number;
 }
 
-/** State that an allocation's lease program reports at /state. */
+/** Response of the /state endpoint of the worker-lease wrapper, which runs the worker under a Consul lock. */
 export interface WorkerState {
   readonly phase: string;
   /** ISO time at which the phase began. */
   readonly since: string;
   readonly reason: string | null;
   readonly session: string | null;
-  /** Time until the worker's processes are killed, unless a renewal succeeds. */
+  /** Time until the worker's processes are killed, unless the lease's Consul session is renewed. */
   readonly remainingMs: number | null;
-  /**
-   * PID of the worker process in the PID namespace of the program that holds the lease, or null if the worker is not
-   * running.
-   */
+  /** PID of the worker process as seen by its parent, the worker-lease wrapper; null if the worker is not running. */
   readonly childPid: number | null;
   /**
    * The worker's public address, and whether it is on the exchange's allowlist. Each is null while unknown. Absent if

@@ -66,7 +66,7 @@ export async function listConvexDeployPaths(git: GitRunner, repository: string, 
   return [functions, ...(await Promise.all(FUNCTION_SUPPORT_PATHS.map(at))).filter(Boolean)];
 }
 
-/** Replaces the folder `to` with the commit's functions and `FUNCTION_SUPPORT_PATHS`. */
+/** Replaces the folder `to` with a commit's Convex functions, their configuration and the packages they import. */
 export async function extractConvexFunctions(
   git: GitRunner,
   repository: string,

@@ -7,7 +7,7 @@ interface AppRequest extends Omit<RequestOptions, "body"> {
   /** The app's API_TOKEN, sent as a Bearer token. @default none */
   readonly token?: string;
   /**
-   * Makes the gateway route a read or a backfill to this deployment (legacy or Nomad).
+   * Makes the gateway route the request to legacy or to Nomad. Only for reads and market data backfills.
    * @default the one that currently serves user traffic
    */
   readonly side?: CutoverSide;

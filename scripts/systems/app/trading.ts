@@ -113,7 +113,7 @@ export function createLegacyApiClient(
           `${what} was set ${enabled ? "on" : "off"}, but the API reports that it is ${now.enabled ? "on" : "off"}; see its log (backend-api.log), then retry`,
         );
     },
-    // Needs a long timeout: the app queries the exchange for each open execution sequentially.
+    // Reconciliation needs a long timeout: the app queries the exchange for each open order, one at a time.
     reconcile: async () =>
       parseResponse(
         await send("POST", "/ops/trading/reconcile", { responseTimeout: LONGEST_CALL }),
@@ -127,13 +127,12 @@ export function createLegacyApiClient(
           const response = await send("GET", `/trades?mode=live&status=${status}&page=${page}&page_size=${PAGE_SIZE}`);
           const { data, total } = parseResponse(response, positionsSchema, "the legacy API's /trades");
           if (data.length === 0 && read < Math.max(total, announced))
-            throw new Error("the legacy API's list of trades ended early");
+            throw new Error("the legacy API's /trades returned fewer trades than the total that it reported");
           for (const { id, instrument, side, closed_at, position_size, quantity } of data) {
             const size = position_size ?? quantity ?? 0;
             if (!closed_at && size > 0) positions.push({ id, instrument, side, size });
           }
-          // Continue after a full page whatever `total` says: on Postgres, the app reports only the page's length
-          // there.
+          // After a full page, always fetch the next: with Postgres, the app's `total` is only the page's length.
           announced = total;
           if ((read += data.length) >= total && data.length < PAGE_SIZE) break;
         }
@@ -169,15 +168,15 @@ export interface LegacyApi {
   /** Returns the IDs of the trading agents. @throws TradingStoreUnavailable */
   agents(): Promise<readonly string[]>;
   /**
-   * Returns the stored kill switch. Unlike the app's GET route for it, does not report "off" when the store fails.
+   * Reads the kill switch from the app's database. Throws if that fails, whereas the app's GET route reports "off".
    * @throws TradingStoreUnavailable
    */
   killSwitch(): Promise<KillSwitchSetting>;
   /** Sets a trading agent's kill switch. @throws Error unless the response confirms the new state */
   setKillSwitch(agent: string, to: KillSwitchSetting): Promise<void>;
   /**
-   * Makes the app query the exchange for every unsettled order. Do not call it repeatedly: the app looks up an order
-   * that has no exchange id only three times, once per call, and then raises an alert.
+   * Makes the app query the exchange for every unsettled order. Do not call it repeatedly: each call uses one of the
+   * app's three attempts to find an order that has no exchange ID, after which the app raises an alert.
    * @returns how many were checked, and how many queries failed
    */
   reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;

@@ -143,8 +143,8 @@ export class ConsulClient {
   }
 
   /**
-   * Whether autopilot removes a stopped server from a cluster of this size; undefined when the token lacks
-   * `operator:read`.
+   * Whether autopilot removes a stopped server from a Consul cluster that has `servers` servers; undefined when the
+   * token lacks `operator:read`.
    */
   async removesStoppedServers(servers: number): Promise<boolean | undefined> {
     const response = await this.get("/v1/operator/autopilot/configuration");

@@ -15,7 +15,7 @@ import {
 
 export interface ConsulKvEntry {
   readonly value: string;
-  /** Consul's ModifyIndex. */
+  /** The key's ModifyIndex in Consul, which changes with every write and is used for check-and-set. */
   readonly index: number;
 }
 
@@ -109,7 +109,7 @@ export class ConsulCluster {
   }
 
   /**
-   * Writes a key with check-and-set like {@link write}, but leaves status 403 for the caller to explain.
+   * Writes a key with check-and-set. Unlike {@link write}, does not turn HTTP 403 into a descriptive access error.
    * @throws UnexpectedResponse
    */
   async compareAndSet(key: string, value: string, index: number): Promise<boolean> {
@@ -137,7 +137,7 @@ export class ConsulCluster {
 
   /**
    * Sets a key to a value.
-   * @throws Error when another client writes the key at the same moment: the operators must decide which value counts
+   * @throws Error when another client writes the key concurrently with a different value; the write is not retried
    */
   async set(key: string, value: string): Promise<void> {
     const previous = await this.read(key);

@@ -31,7 +31,7 @@ export interface ConvexAdminAccess {
    * key.
    */
   instanceName(): Promise<string>;
-  /** Detects whether legacy's Convex uses SQLite or a database server. Unset for the platform's Convex (Postgres). */
+  /** Detects whether Convex on the legacy host uses SQLite or a database server. Unset for Convex on Nomad. */
   readonly inspectBackend?: () => Promise<LegacyConvexBackend>;
   /** How to find the backend's log, for messages. @default "its log" */
   readonly log?: string;
@@ -82,7 +82,7 @@ export function convexAddress({ env, urls }: Connection, side: CutoverSide): str
   return urls("its Convex", [service])[0];
 }
 
-/** Caches the first success; a failure is retried on the next call. */
+/** Wraps `load` to cache its first successful result. After a failure, the next call runs `load` again. */
 function memoize(load: () => Promise<string>): () => Promise<string> {
   let cached: Promise<string> | undefined;
   return () => {
@@ -108,8 +108,8 @@ async function readLegacyKey(connection: Connection): Promise<string> {
   try {
     return await runLegacyKeyCommand(connection);
   } catch (error) {
-    // The default key command assumes Docker Compose, so try a `convex dev` deployment's key. If there is none, throw
-    // the command's error.
+    // The command that prints the admin key failed; by default it assumes Docker Compose. Look for the admin key of a
+    // `convex dev` deployment instead, and rethrow the error if there is none.
     const key = await findConvexDevKey(connection).catch(() => undefined);
     if (key === undefined || parseAdminKeyInstanceName(key) === undefined) throw error;
     return key;

@@ -18,7 +18,7 @@ const KEY_FIELD = "CONVEX_ADMIN_KEY";
 export interface AdminKeyStore {
   /** Returns the stored key if it matches the current instance secret, otherwise a newly derived key. */
   read(): Promise<{ readonly key: string; readonly stored: boolean; readonly issued: Date | undefined }>;
-  /** Writes the key, and keeps the other fields at its path. */
+  /** Saves the admin key in the secret store, preserving the other fields of that secret. */
   store(key: string): Promise<void>;
   /** The key's path in the secret store, for messages. */
   readonly path: string;

@@ -18,7 +18,7 @@ const QUERY_RETRY_TIMEOUT = Duration.seconds(30);
 const RETRY_INTERVAL = Duration.seconds(1);
 /** HTTP status that Convex returns when a function fails. */
 const FUNCTION_FAILED_STATUS = 560;
-/** Convex limits a function's elapsed time to 1 s, which even a trivial query exceeds on a busy machine. */
+/** Matches Convex's function timeout error. On a busy machine, even a trivial query exceeds the 1 s limit. */
 const FUNCTION_TIMEOUT_PATTERN = /^(Function execution|Your request) timed out/m;
 const MAX_ERROR_LENGTH = 300;
 

@@ -17,7 +17,7 @@ import { isPrivateUrl } from "../proxy";
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 const CLI_VERSION = "1.48.0";
 const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
-/** Marker file in a node_modules folder that holds only the packages that a release's Convex functions import. */
+/** File that marks a node_modules folder as saved for a release, with only its Convex functions' dependencies. */
 export const RELEASE_PACKAGES_MARKER_FILE = ".gvfx-kept";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
@@ -63,7 +63,7 @@ export class CliFailure extends Error {
 
 export interface CliExportOptions {
   readonly includeFiles: boolean;
-  /** Stops the CLI, but not the backend's export. */
+  /** Aborting it terminates the Convex CLI. The export keeps running on the Convex backend. */
   readonly signal?: AbortSignal;
   /** Called when the CLI is about to request the export. */
   readonly onRequest?: () => void;
@@ -83,7 +83,7 @@ export interface ConvexCli {
    * refuses without a terminal
    */
   deploy(folder: string, options?: { readonly changeLargeIndexes: boolean }): Promise<void>;
-  /** Bundles the functions, and returns the request that would deploy them. It contains the admin key. */
+  /** Bundles the Convex functions, and returns the unsent deploy request, which contains the admin key. */
   bundle(folder: string): Promise<Record<string, unknown>>;
   /** Sets the given variables with `convex env set --force`, leaving all others unchanged. */
   setEnvironment(values: Readonly<Record<string, string>>): Promise<void>;
@@ -191,7 +191,8 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
     await cp(join(source, path), join(folder, path), { recursive: true });
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
-  // Copy a release's saved packages instead of linking them, so that their imports of `convex` resolve in this project.
+  // Copy a node_modules folder that was saved for a release. If symlinked, its packages could not import `convex` from
+  // the temporary project.
   if (existsSync(join(modules, RELEASE_PACKAGES_MARKER_FILE)))
     return cp(modules, join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
   // Resolve the functions' other imports from the app's node_modules.
@@ -279,8 +280,8 @@ async function runCli(
 }
 
 /**
- * Returns the Convex CLI's last five lines. A schema validation error is quoted from its first line instead, because
- * the release history keeps only the start of a message.
+ * Returns the Convex CLI's last five lines. For a schema validation error, starts at that error's first line instead,
+ * because the release history truncates long messages.
  */
 function describeFailure(lines: readonly string[]): string {
   const marked = lines.findIndex((line) => line.includes("Schema validation failed"));

@@ -1,4 +1,4 @@
-/** Builds Convex document ids for generated snapshots. An import refuses an id with a wrong checksum or table number. */
+/** Builds document IDs for generated Convex snapshots. Convex rejects an ID with a wrong checksum or table number. */
 
 /** Number of the system table that holds the rows of `_storage`. */
 export const STORAGE_TABLE_NUMBER = 540;

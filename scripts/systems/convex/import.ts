@@ -29,7 +29,7 @@ export interface ImportTargetContents {
 }
 
 export interface ImportOptions extends Omit<UploadOptions, "records"> {
-  /** Folder of the environment's upload records, which allow an upload to resume. */
+  /** Local folder in which upload progress is saved, so that an interrupted upload can resume. */
   readonly recordFolder: string;
   /** Receives the backend's progress messages. */
   readonly log?: (line: string) => void;
@@ -37,7 +37,7 @@ export interface ImportOptions extends Omit<UploadOptions, "records"> {
   readonly pollInterval?: Duration;
   /**
    * Called before a pending import is confirmed; throw to refuse replacing the target's data. Not called for an import
-   * that is already running, because that data is already partly replaced.
+   * that is already running, because it has already replaced part of the data.
    */
   readonly mayReplace?: (contents: ImportTargetContents) => void;
 }
@@ -48,7 +48,7 @@ export interface ImportResult {
   readonly written: number;
   /** "followed" means that the import was already running or finished when this command began. */
   readonly how: "imported" | "followed";
-  /** Number of parts that an earlier run had already uploaded. */
+  /** Number of snapshot parts that an earlier, interrupted run had already uploaded. */
   readonly resumedParts: number;
 }
 

@@ -17,7 +17,7 @@ const TABLE_SUMMARIES_TIMEOUT = Duration.minutes(3);
 const PAGE_ROWS = 1_000;
 /** Timeout for each chunk of a stored file, which the backend fetches from its object store. */
 const CHUNK_TIMEOUT = Duration.minutes(1);
-/** Convex refuses a cancellation with 503 if the export's progress was updated during the same transaction. */
+/** Attempts to cancel an export. Convex responds with 503 if the cancellation conflicts with a progress update. */
 const CANCEL_ATTEMPTS = 10;
 
 /** An import, as `_system/cli/queryImport` reports it. */
@@ -34,15 +34,15 @@ export interface ImportStatus {
 export interface ExportStatus {
   readonly id: string;
   readonly state: string;
-  /** Whether it is requested or in progress, which includes waiting for a retry. */
+  /** Whether the export is queued, running or waiting for a retry. */
   readonly isActive: boolean;
   /** The backend's progress message. Older backends report none. */
   readonly progress: string | undefined;
-  /** Identifies the download of a completed export. */
+  /** The snapshot's timestamp, by which a completed export is downloaded. */
   readonly snapshotTime?: string;
 }
 
-/** A row of `_storage`. */
+/** Metadata of a file in Convex's file storage: one row of the `_storage` system table. */
 export interface StoredFile {
   readonly id: string;
   /** SHA-256 of the content, in base64. */
@@ -168,18 +168,18 @@ export class ConvexInstance extends ConvexApi {
     return found === null ? undefined : parseImportStatus(found);
   }
 
-  /** Starts an import that waits for confirmation. Convex ignores the request for an import in any other state. */
+  /** Confirms a pending import, which starts it. Convex ignores the request for an import in any other state. */
   async confirmImport(importId: string): Promise<void> {
     await this.admin("/api/perform_import", { importId });
   }
 
-  /** Whether the backend has the route with which the CLI predicts a deploy's effect on large tables. */
+  /** Whether the backend has the `evaluate_schema` endpoint, which predicts a deploy's effect on large tables. */
   async hasSchemaEvaluation(): Promise<boolean> {
     const url = `${this.access.address}/api/deploy2/evaluate_schema`;
     return (await request(url, { method: "POST", body: "{}", signal: this.options.signal })).status !== 404;
   }
 
-  /** Returns the indexes, as "table.name", that a push would add and remove. Changes nothing. */
+  /** Returns the indexes, as "table.name", that deploying the functions would add and remove. Changes nothing. */
   async evaluatePush(push: Readonly<Record<string, unknown>>): Promise<{ added: string[]; removed: string[] }> {
     const { schemaChange } = (await this.admin("/api/deploy2/evaluate_push", push)) as {
       schemaChange: { indexDiffs: Record<"", Record<"added_indexes" | "removed_indexes", { name: string }[]>> };
@@ -227,7 +227,7 @@ export class ConvexInstance extends ConvexApi {
       throw new ConvexFailure("refused", `Convex of ${side} answered with status ${status} to the export's download`);
   }
 
-  /** @throws ConvexFailure if the export has ended, or with status 404 if the backend is too old to cancel one */
+  /** Cancels a running export. @throws ConvexFailure if it has ended, or (status 404) the backend is too old */
   async cancelExport(id: string): Promise<void> {
     await retry(() => this.admin(cancelExportUrlPath(id), undefined), {
       attempts: CANCEL_ATTEMPTS,

@@ -76,7 +76,7 @@ export function createConvexQueryClient(
   };
 }
 
-/** Whether a retry may succeed. */
+/** Whether a query's error is transient, so that a retry may succeed. */
 function isTransient(error: unknown): boolean {
   return (
     (error instanceof Unreachable && error.reason !== "interrupted") ||

@@ -1,4 +1,4 @@
-/** Multipart snapshot upload, as in the Convex CLI. A record on disk lets an interrupted upload resume. */
+/** Multipart snapshot upload, as in the Convex CLI. Progress is saved on disk, so an interrupted upload resumes. */
 import { existsSync } from "node:fs";
 import { appendFile, mkdir, open, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -47,21 +47,21 @@ type UploadHeader = z.infer<typeof uploadHeaderSchema>;
 /** The locally saved progress of an upload. */
 interface UploadProgressRecord {
   readonly head: UploadHeader;
-  /** Tokens of the parts uploaded so far, in order. */
+  /** The tokens that Convex returned for the parts uploaded so far, in order. */
   readonly parts: readonly unknown[];
   /** ID of the resulting import, once the upload has finished. */
   readonly importId: string | undefined;
 }
 
 export class UploadProgressStore {
-  /** @param folder the environment's record folder, .gvfx/<environment>/data/imports */
+  /** @param folder where upload progress is saved: .gvfx/<environment>/data/imports */
   constructor(private readonly folder: string) {}
 
   private file(instance: string, { sha256 }: SnapshotFile): string {
     return join(this.folder, `${instance}-${sha256.slice(0, 16)}.jsonl`);
   }
 
-  /** Reads an upload's record; undefined if it is missing, unreadable, or for a different backend or snapshot. */
+  /** Reads an upload's saved progress; undefined if it is missing, unreadable, or for another backend or snapshot. */
   async read(instance: string, address: string, snapshot: SnapshotFile): Promise<UploadProgressRecord | undefined> {
     const file = this.file(instance, snapshot);
     if (!existsSync(file)) return undefined;
@@ -169,8 +169,8 @@ export async function uploadSnapshot(
     return { importId, resumedParts: parts.length };
   } catch (error) {
     step.failed(signal?.aborted ? "interrupted" : "see below");
-    // The backend no longer has the upload, or already finished it and the response was lost; it responds with 500 to
-    // both. Restart from the first part.
+    // Restart from the first part if Convex rejects a resumed upload. It responds with 500 both when it has discarded
+    // the upload, and when it has already completed it but that response was lost.
     if (known && error instanceof ConvexFailure && error.reason === "refused") {
       await records.remove(name, snapshot);
       return uploadSnapshot(instance, snapshot, options);

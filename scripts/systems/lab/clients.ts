@@ -15,7 +15,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(6);
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
 interface LabClients {
-  /** The Nomad client; undefined until foundation is deployed. */
+  /** The Nomad client; undefined until the foundation stack is deployed. */
   readonly nomad: NomadClient | undefined;
   /** A client for each Consul server, by machine name. */
   readonly consul: ReadonlyMap<string, { readonly address: string; readonly client: ConsulClient }>;

@@ -79,8 +79,8 @@ export function connectToLab(
     },
     consul() {
       const { consul } = readLabAccess(env);
-      // As in production, prefer the management token if CONSUL_HTTP_TOKEN holds it: after Consul is rebuilt, the token
-      // in the cutover stack's state is no longer valid.
+      // Use Consul's management token if CONSUL_HTTP_TOKEN holds it, as in production. The default, the operator token
+      // in the cutover stack's state, becomes invalid when Consul is rebuilt.
       const own =
         variables.CONSUL_HTTP_TOKEN === consul.token
           ? consul.token

@@ -4,7 +4,7 @@ import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";
 import { readStackOutputs, type TerraformStateOutputs } from "../terraform/state-outputs";
 
-/** An API with its token and the CA of its certificate. */
+/** Address, token and CA certificate of the lab's Consul, Vault or Nomad API. */
 export interface LabApiEndpoint {
   readonly address: string;
   readonly token: string;
@@ -15,7 +15,7 @@ export interface LabEndpointsAndCredentials {
   readonly consul: LabApiEndpoint;
   /** Vault's endpoint; undefined in a lab without Vault. */
   readonly vault: LabApiEndpoint | undefined;
-  /** Nomad's endpoint with the management token; undefined until foundation is deployed. */
+  /** Nomad's endpoint with the management token; undefined until the foundation stack is deployed. */
   readonly nomad: LabApiEndpoint | undefined;
   /** OpenSSH private key that logs in to every machine of the lab. */
   readonly sshPrivateKey: string;
@@ -27,7 +27,7 @@ function requireStringOutput(outputs: TerraformStateOutputs, name: string): stri
   const value = outputs[name]?.value;
   if (typeof value !== "string")
     throw new Error(
-      `the state has no output "${name}": it is from another version of the stack; deploy it again with: npm run lab`,
+      `the lab's Terraform state has no output "${name}", because another version of the stack wrote it; redeploy with: npm run lab`,
     );
   return value;
 }
@@ -62,10 +62,7 @@ export function readLabAccess(env: Environment): LabEndpointsAndCredentials {
   };
 }
 
-/**
- * Returns `token` only if it is the lab's Nomad operator token, which the runbooks export. Any other token may belong
- * to another cluster.
- */
+/** Returns `token` if it is the lab's Nomad operator token; otherwise undefined, as it may be another cluster's. */
 export function matchLabOperatorToken(env: Environment, token: string | undefined): string | undefined {
   return token === readStackOutputs(env, "foundation")?.["operator-token"]?.value ? token : undefined;
 }

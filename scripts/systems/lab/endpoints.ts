@@ -12,7 +12,7 @@ import { writeCaCertificateFile } from "./variables";
 interface CaFiles {
   /** Path of the CA certificate for Consul and OpenBao. */
   readonly lab: string;
-  /** Path of Nomad's CA certificate; undefined until foundation is deployed. */
+  /** Path of Nomad's CA certificate; undefined until the foundation stack is deployed. */
   readonly nomad: string | undefined;
 }
 

@@ -23,7 +23,7 @@ export interface LabMachineDefinition {
   readonly container: string;
   readonly address: string;
   readonly role: MachineRole;
-  /** The machine's published ports: `port` on the machine is reachable at 127.0.0.1:`on`. */
+  /** The container's published ports. `port` is the port in the container, and `on` the host's port on 127.0.0.1. */
   readonly published: readonly { readonly port: number; readonly on: number }[];
 }
 

@@ -13,8 +13,7 @@ export function listLabProbeHosts(given: Environment, lab: Lab, engine: DockerCl
   const env = onTailnet(given);
   const { operators, operatorGroup, userGroup, userGroupMembers } = env.tailnet;
   const machines = tailnetMachines(env);
-  // Skip the exit node unless egress is configured: its address is always reserved, but the machine does not exist
-  // otherwise.
+  // The Tailscale exit node always has an address, but its machine exists only if `egress` is configured.
   const members = labMembers(env, lab).filter(({ owner }) => owner !== EXIT || env.egress);
   return members.map(({ name, address, owner }) => ({
     ...(machines.find((machine) => machine.address === address) ?? {

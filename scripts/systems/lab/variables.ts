@@ -52,7 +52,7 @@ export function providerCredentials(env: Environment, stack: string): Record<str
   if (stack === "foundation")
     return { ...existing, ...(env.tailnet.enabled ? { TAILSCALE_API_KEY: readHeadscaleApiKey() } : {}) };
   if (!nomad) return existing;
-  // As in production, cutover needs the management token to write ACLs; data-plane and app use the deployer token.
+  // The cutover stack writes ACLs, so it needs Nomad's management token. The other stacks use the deployer token.
   const deployer = readStackOutputs(env, "foundation")?.["deployer-token"]?.value;
   return { ...existing, NOMAD_TOKEN: stack === "cutover" ? nomad.token : String(deployer) };
 }

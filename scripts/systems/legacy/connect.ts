@@ -9,7 +9,7 @@ import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "./variables";
 import type { LegacyHost } from "./types";
 import { createLegacyHostClient, type LegacyProcessSettings } from "./host";
 
-/** Substring that identifies the lease program in a process's command line (docs/guides/legacy-lease.md). */
+/** Command-line substring of the wrapper that runs the worker under its Consul lock (docs/guides/legacy-lease.md). */
 export const LEASE_PROGRAM_NAME = "worker-lease";
 
 export function buildLegacyProcessSettings({ legacy, dataMove }: Connection["env"]): LegacyProcessSettings {
@@ -54,7 +54,7 @@ export function connectToLegacyDatabase(connection: Connection, signal?: AbortSi
 }
 
 /**
- * Lists the workers on the legacy host that run without the lease, and so are missing from the lease status.
+ * Lists the workers on the legacy host that run without the lease (a Consul lock), and so are unknown to Consul.
  * @throws Error when the host cannot be inspected
  */
 export async function findWorkersWithoutLease(connection: Connection): Promise<readonly string[]> {

@@ -11,11 +11,11 @@ export interface SqliteConvexBackend {
   readonly store: "sqlite";
   /** Rows that an export reads at a time. */
   readonly exportPageSize: number;
-  /** Memory that the backend could still get, including swap; undefined if the host does not report it. */
+  /** Memory still available to the Convex backend, including swap; undefined if the host does not report it. */
   readonly availableBytes: number | undefined;
   /** Memory that the backend holds now, including swap. Reported by Linux only. */
   readonly heldBytes?: number;
-  /** Set if glibc's allocator has one arena. By default each thread has its own, and cannot reuse the others' memory. */
+  /** Set if Convex runs with a single glibc malloc arena, which lets its threads reuse each other's freed memory. */
   readonly singleArena?: true;
   /** How Convex runs, if the host is a Mac. A container there has only the memory of Docker's virtual machine. */
   readonly mac?: "process" | "container";
@@ -49,7 +49,7 @@ export async function inspectLegacyConvexBackend(run: ScriptRunner, url: string)
     ...((mac === "process" || mac === "container") && { mac }),
     ...(heldKib !== undefined && { heldBytes: Number(heldKib) * 1_024 }),
     ...(mac !== "process" && field("arenas") === "1" && { singleArena: true }),
-    // Convex ignores a value that is not a number.
+    // Like Convex, use the default export page size if the configured one is not a number.
     exportPageSize: Number(field("page-size")?.match(/^[1-9]\d*$/)?.[0] ?? DEFAULT_EXPORT_PAGE_SIZE),
     availableBytes: availableKib === undefined ? undefined : Number(availableKib) * 1_024,
   };

@@ -8,8 +8,8 @@ import { BASE_SHELL_FUNCTIONS, type ScriptRunner } from "./shell";
 const deploymentConfigSchema = z.object({ adminKey: z.string(), deploymentName: z.string().optional() });
 
 /**
- * Returns the key from the config.json of the deployment that responds at `url`, or undefined if there is none.
- * The Convex CLI keeps that file in the checkout; its older versions keep it in a folder per deployment in ~/.convex.
+ * Returns the admin key from the config.json of the `convex dev` deployment at `url`; undefined if there is none. The
+ * Convex CLI keeps that file in the checkout; its older versions keep it in a folder per deployment in ~/.convex.
  * @param run runs a script in the checkout, as the login user
  */
 export async function readConvexDevAdminKey(run: ScriptRunner, url: string): Promise<string | undefined> {

@@ -82,7 +82,7 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
       const lines = await runInCheckout(`${buildReadFileScript(path)}\n${buildReadEnvValuesScript(path, keys)}`);
       const bytes = findFileContent(lines) ?? Buffer.alloc(0);
       const parsed = Object.entries(dotenvVariables(parseDotenv(decoded(bytes)))).filter(([key]) => keys.includes(key));
-      // Ignore the shell's values if the file is UTF-16 or has CR-only line endings, which a shell cannot source.
+      // A shell cannot source an env file in UTF-16 or with CR-only line endings, so then use only the parsed values.
       const sourced = /\0|\r[^\n]/.test(bytes.toString()) ? [] : lines.filter((line) => line.startsWith("value "));
       return Object.fromEntries([
         ...parsed,
@@ -99,8 +99,8 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
         }),
       )),
     async start(writers) {
-      // Start the worker first: the app's script starts every process that is not running, so starting the API would
-      // also start a worker without the lease.
+      // Start the worker before the API. The API's start script launches every stopped process of the app, so it would
+      // otherwise launch a worker that does not hold the lease (a Consul lock).
       for (const writer of DATABASE_WRITER_PROCESSES.filter((name) => writers.includes(name))) {
         if ((await inspect()).writers[writer].running) continue;
         await runInCheckout(buildStartProcessScript(start[writer]));
@@ -119,13 +119,13 @@ async function waitForProcess(writer: DatabaseWriterProcess, inspect: () => Prom
   if (!isRunning(status))
     throw new Error(
       status.running
-        ? `the pid file of the legacy ${writer} names process ${status.running.pid} after its start, which is "${status.running.args}"; see its log on the legacy host`
+        ? `the legacy ${writer} was started, but its pid file names process ${status.running.pid}, which is another program ("${status.running.args}"); see its log on the legacy host`
         : `the legacy ${writer} was started, but its pid file names no running process after ${START_TIMEOUT_MS / 1_000} s; see its log on the legacy host, then retry`,
     );
 }
 
 const decodeBase64 = (word = ""): string => Buffer.from(word, "base64").toString("utf8");
-/** Decodes a sourced value, and strips the carriage return that a shell keeps from a CRLF file. */
+/** Decodes a variable's base64 value, and strips the carriage return left by sourcing a CRLF env file. */
 const decodeEnvValue = (word: string): string => decodeBase64(word).replace(/\r$/, "");
 
 function findFileContent(lines: readonly string[]): Buffer | undefined {
@@ -144,16 +144,16 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
       words.filter(([kind, of]) => kind === wanted && of === name).map((line) => line.slice(2));
     const [running] = linesOf("running").map(([pid, args]) => ({ pid: Number(pid), args: decodeBase64(args) }));
     const assignments = linesOf("variable");
-    // Discard a variable that appears with different values: in `ps -E` output, a real variable looks the same as such
-    // text inside another variable's value.
+    // Discard the process's environment variables if one appears twice with different values. In `ps -E` output, a
+    // variable cannot be told apart from NAME=value text inside another variable's value.
     const isAmbiguous = assignments.some(([key, value]) => assignments.some(([k, v]) => k === key && v !== value));
     const { [CONVEX_URL_VARIABLE]: convexUrl, ...variables } = Object.fromEntries(
       isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeEnvValue(value)]),
     );
     const foreign = linesOf("match").flatMap(([pid, args, directory]) => {
       const other = { pid: Number(pid), args: decodeBase64(args) };
-      // Do not report descendants of the PID file's process as extra processes: a worker started by the lease program
-      // is one.
+      // Descendants of the process in the PID file are not stray processes: the worker-lease wrapper, for example, runs
+      // the worker as its child.
       if (isDescendant(other.pid, running?.pid, parents)) return [];
       const belongs = runsInCheckout(other.args, decodeBase64(directory), spellings);
       return belongs === false ? [] : [belongs ? other : { ...other, directoryUnknown: true }];

@@ -1,4 +1,4 @@
-/** Read-only checks that the legacy host supports every operation that a data move or a cutover will run on it. */
+/** Read-only checks that the legacy host supports every operation that the migration to Nomad will run on it. */
 import { quoted } from "../../../contracts/shell";
 import { PROCESS_SHELL_FUNCTIONS } from "./processes";
 import { LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";
@@ -98,7 +98,7 @@ function commandProbes(command: string): Probe[] {
 
 /**
  * Returns checks that a start script can find the legacy worker's and API's runtime (`bun` or `node`) on the PATH.
- * Skipped if a service manager starts them, since it has its own PATH.
+ * Returns none if a service manager, which has its own PATH, starts both processes.
  */
 function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Probe[] {
   if (!commands.flatMap(parseProgramNames).some((program) => /\/|^(ba|z)?sh$/.test(program))) return [];
@@ -113,7 +113,7 @@ function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Pr
   }));
 }
 
-/** Returns the programs that a command line names literally, up to the first step that could change the PATH. */
+/** Returns the names of the programs that a shell command runs, stopping at any part that could change the PATH. */
 export function parseProgramNames(command: string): string[] {
   // Include programs that the command itself checks for with `command -v`, even inside quotes.
   const programs = [...command.matchAll(/command -v ([\w-]+) >\/dev\/null \|\| \{ echo/g)].map(([, name]) => name);

@@ -36,8 +36,8 @@ export function buildHostInspectionScript(
 }
 
 /**
- * Returns a script that prints "yes" if the URL responds successfully, and "failing" for any result other than a
- * refused connection (curl's status 7). It fails without curl, which would otherwise look like a stopped server.
+ * Returns a script that requests a URL. It prints "yes" on success, nothing if the connection is refused, and "failing"
+ * otherwise. It exits with an error if curl is missing, so that this is not mistaken for a stopped server.
  */
 export function buildCheckUrlScript(url: string): string {
   return `command -v curl >/dev/null || { echo "curl is not on the legacy host. Fix: install it" >&2; exit 1; }

@@ -26,8 +26,8 @@ export interface DatabaseWriterStatus {
   /** CONVEX_URL in the process's environment; undefined if it is unset or unreadable. */
   readonly convexUrl: string | undefined;
   /**
-   * TIMESCALE_URL (a secret) and the TIMESCALE_ switches in the process's environment. Empty, unset and unreadable ones
-   * are omitted.
+   * TIMESCALE_URL (a secret) and the TIMESCALE_* feature flags in the process's environment. Empty, unset and
+   * unreadable ones are omitted.
    */
   readonly variables: Readonly<Record<string, string>>;
   /** Other processes that run the same program from the same checkout, but are in no PID file. */
@@ -79,8 +79,8 @@ export interface LegacyHost {
     options: { readonly expected: string; readonly backup?: string },
   ): Promise<void>;
   /**
-   * Returns the values of the requested keys that an env file sets. A shell's value takes precedence over the parser's,
-   * because the app's scripts source the file, which expands references.
+   * Returns the values of the requested keys that an env file sets. Values from sourcing the file in a shell override
+   * parsed ones, because the app's scripts also source it, which expands $VARIABLE references.
    */
   envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
   /**

@@ -1,13 +1,10 @@
-/** The app's environment variables that a data move reads and changes on the legacy host. */
+/** The app's environment variables on the legacy host that the data migration (`gvfx data move`) reads and changes. */
 import { STORE_SWITCHES, type StoreSwitch } from "../../../contracts/app-store";
 import type { LegacyHost } from "./types";
 
 export const CONVEX_URL_VARIABLE = "CONVEX_URL";
 export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
-/**
- * The environment variable that enables the database store of the app's trading agent. The app cannot trade without
- * that store.
- */
+/** The environment variable that makes the app keep its trading data in Postgres. The app cannot trade without it. */
 export const TRADING_STORE_VARIABLE = STORE_SWITCHES.trading;
 /** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
 export const TIMESCALE_STORE_FLAGS: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);

@@ -4,7 +4,7 @@ import type { AppImageRole } from "../../../contracts/images";
 import { listJobRecords } from "../../../contracts/services";
 import type { NomadApi } from "./api";
 
-/** Image role of each long-running app job. Periodic jobs are omitted: they pick up a new image at their next run. */
+/** The image of each long-running app job. Periodic jobs are omitted: they pick up a new image at their next run. */
 const ROLE_BY_JOB: Readonly<Record<string, AppImageRole>> = Object.fromEntries(
   listJobRecords({}).flatMap(({ job, appImage, runs }) => (appImage && runs !== "periodic" ? [[job, appImage]] : [])),
 );
@@ -13,7 +13,7 @@ const FINISHED_DEPLOYMENT_STATUSES = ["successful", "failed", "cancelled"];
 export interface AppJobImages {
   readonly job: string;
   readonly role: AppImageRole;
-  /** Digest in the job's current version. */
+  /** The image digest in the job's current version. */
   readonly registered: string;
   /** Whether a deployment of the job is in progress. */
   readonly deploying: boolean;
@@ -36,7 +36,7 @@ export async function readAppJobImages(
   nomad: Pick<NomadApi, "read" | "allocations" | "latestDeployment">,
 ): Promise<AppJobImages[] | undefined> {
   const readJob = async ([job, role]: [string, AppImageRole]): Promise<AppJobImages | undefined> => {
-    // Read the deployment first, so that the allocations are at least as new as a deployment that has finished.
+    // Read the deployment before the allocations, so that a finished deployment is never paired with stale allocations.
     const deployment = await nomad.latestDeployment(job);
     const allocations = await nomad.allocations(job);
     const found = await nomad.read(`/v1/job/${job}/versions?diffs=false`, `Nomad's versions of ${job}`);

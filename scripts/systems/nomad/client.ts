@@ -166,7 +166,7 @@ export class NomadClient {
     });
   }
 
-  /** Returns the newest ended run of each of these periodic jobs. */
+  /** Returns the most recent finished run of each of the given periodic jobs. */
   async lastRuns(jobs: readonly string[]): Promise<EndedRun[]> {
     const allocations = await this.listAllocations();
     return jobs.flatMap((job) =>

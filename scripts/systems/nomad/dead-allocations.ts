@@ -1,6 +1,6 @@
 /**
  * Finds healthy nodes on which a system job is not running. Nomad does not reschedule system jobs
- * (docs/decisions/0011-system-jobs.md); the guardian does, if it is running.
+ * (docs/decisions/0011-system-jobs.md); the platform's watchdog job (the guardian) does, if it is running.
  */
 import { z } from "zod";
 import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills";
@@ -38,7 +38,10 @@ export function jobEvalCommand(namespace: string, job: string): string {
   return `nomad job eval -namespace ${namespace} -force-reschedule ${job}`;
 }
 
-/** Has Nomad place a system job on the nodes that lack it. @throws UnexpectedResponse when Nomad refuses */
+/**
+ * Forces an evaluation of a system job, so that Nomad starts it on the nodes where it is not running.
+ * @throws UnexpectedResponse when Nomad refuses
+ */
 export async function forceJobEvaluation(nomad: NomadApi, job: string): Promise<void> {
   parseBody(await nomad.send(`/v1/job/${job}/evaluate`, { method: "PUT", body: { JobID: job } }), `evaluating ${job}`);
 }
@@ -51,7 +54,7 @@ export function allocStopCommand(namespace: string, allocation: string): string 
 /**
  * Returns a system job's dead allocations; empty if the job is of another type, stopped or not deployed. Skips down and
  * ineligible nodes, which get their allocation when they return.
- * @param appNodes names of the nodes that run the platform's jobs; an adopted cluster has other clients too.
+ * @param appNodes names of the nodes that run the platform's jobs; a shared cluster has other clients too.
  * @default all
  * @throws UnexpectedResponse when a request fails, for example because the token lacks read access
  */

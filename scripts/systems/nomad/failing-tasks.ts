@@ -22,7 +22,7 @@ interface Failure extends FailingTask {
 
 /** Maximum time between two crashes of a crash loop. It exceeds the longest restart delay, five minutes. */
 const LOOP_WINDOW = Duration.minutes(15);
-/** A task has recovered once it runs twice as long as before its last crash, within these bounds. */
+/** Bounds on the uptime after which a crashed task counts as recovered: twice its uptime before the last crash. */
 const RECOVERY = { shortest: Duration.seconds(10), longest: Duration.minutes(2) };
 const START_FAILURES = ["Driver Failure", "Setup Failure", "Task hook failed", "Failed Validation"];
 /** Events that mean Nomad stopped the task itself, so that the following exit is not a crash. */
@@ -38,7 +38,7 @@ export function findFailingTasks(allocations: readonly AllocationListEntry[], no
   const failures = listJobFailures(allocations, now).filter(
     ({ at }) => at >= Math.max(since, now - LOOP_WINDOW.milliseconds),
   );
-  // Count across allocations, because a rescheduled task begins with no events.
+  // Count a task's failures across allocations, because a rescheduled task begins with no events.
   const keyOf = ({ kind, version, task }: Failure): string => `${kind} ${version} ${task}`;
   const isRepeated = (failure: Failure): boolean =>
     failures.some((other) => other !== failure && keyOf(other) === keyOf(failure));
@@ -89,8 +89,8 @@ function listFailures(
 }
 
 /**
- * Returns whether an allocation was stopped or replaced. A failed one keeps the desired status `run`, and has no
- * NextAllocation in a system job, so later allocations are checked too.
+ * Returns whether an allocation was stopped or replaced. Nomad does not mark a system job's failed allocation as
+ * replaced, so this also looks for a newer allocation.
  */
 function isSuperseded(allocation: AllocationListEntry, all: readonly AllocationListEntry[]): boolean {
   const { DesiredStatus, ClientStatus, NextAllocation, CreateIndex, NodeID, JobVersion } = allocation;

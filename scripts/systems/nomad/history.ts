@@ -16,7 +16,7 @@ export interface PastAllocation {
   readonly job: string;
   readonly node: string;
   readonly status: string;
-  /** Time of the last update. */
+  /** Time of the allocation's last update, in epoch milliseconds. */
   readonly changedAt: number;
   /** Each task's start time, finish time and events. Events are ordered oldest first. */
   readonly tasks: readonly {

@@ -5,7 +5,7 @@ import { UnexpectedResponse, type HttpResponse } from "../http";
 import { NomadApi, parseBody, type NomadEndpoint, type NomadRequest } from "./api";
 import { allocationsSchema, nodesSchema } from "./schemas";
 
-/** A job as Nomad returns and accepts it. Fields that a drill changes are named; the others are sent back unchanged. */
+/** A job in Nomad's JSON format. Only the fields that failure drills modify are typed; others pass through. */
 export interface RegisteredJob {
   readonly ID: string;
   readonly Name: string;
@@ -168,7 +168,7 @@ export class NomadOperatorClient {
     await this.setDrain(node, { DrainSpec: null, MarkEligible: true });
   }
 
-  /** Restores eligibility to nodes that an interrupted drill left draining or ineligible. @returns their names */
+  /** Re-enables scheduling on nodes that an interrupted drill left draining or ineligible. @returns their names */
   async restoreEligibility(names: readonly string[]): Promise<readonly string[]> {
     const nodes = nodesSchema.parse(await this.call("Nomad's nodes", "/v1/nodes?stale"));
     const closed = nodes

@@ -1,4 +1,4 @@
-/** The secret store in Nomad Variables: one variable for each path of the secrets catalog. */
+/** Stores secrets in Nomad Variables, one variable for each secret path in contracts/secrets.ts. */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { secretVariable } from "../../../contracts/secrets";
@@ -71,8 +71,8 @@ export class NomadSecretStore implements SecretStore {
     try {
       const variables = await new NomadVariablesClient(this.api.endpoint).list(secretVariable(folder).slice(0, -1));
       paths = variables.map((variable) => variable.slice(secretVariable("").length));
-      // Check that the list is complete, because Nomad silently omits variables that the token may not list. Reading a
-      // nonexistent name is allowed only by an ACL rule for the whole folder, which also permits listing all of it.
+      // Nomad silently omits variables that the token may not list. To detect that, read a variable that does not
+      // exist: this is denied unless the token's ACL policy covers the whole folder.
       await this.read(`${folder}unused-name`);
       return { paths, unlisted: [] };
     } catch (error) {

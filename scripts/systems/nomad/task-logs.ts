@@ -62,7 +62,7 @@ export class NomadTaskLogs {
             name,
             node: NodeName,
             status: ClientStatus,
-            // A lost allocation keeps the last task state that its node reported.
+            // Check the allocation's status too: on a lost node, a task keeps its last reported state, "running".
             running: State === "running" && ["pending", "running"].includes(ClientStatus),
             createdAt: CreateTime / 1e6,
             finishedAt: State === "dead" ? parseTime(FinishedAt) : undefined,
@@ -71,8 +71,8 @@ export class NomadTaskLogs {
   }
 
   /**
-   * Lists a task's rotated log files, oldest first. Listing needs `read-fs`; without it, each stream is one file, which
-   * `read-logs` can read.
+   * Lists a task's rotated log files, oldest first. If the token has the `read-logs` capability but not `read-fs`,
+   * returns one entry each for stdout and stderr.
    * @throws LogsUnavailable
    */
   async files({ allocation, name }: TaskWithLogs): Promise<LogFile[]> {
@@ -105,7 +105,7 @@ export class NomadTaskLogs {
       received = true;
       onData(chunk);
     };
-    // Fail over here, and only before the first byte: another server would send the file from its start again.
+    // Try the next Nomad server only if no data has arrived yet, because it would resend the file from the start.
     for (const [index, address] of this.endpoint.addresses.entries()) {
       try {
         const api = new NomadApi({ ...this.endpoint, addresses: [address], leaderTimeout: undefined });
@@ -123,7 +123,7 @@ function parseTime(text: string | null | undefined): number | undefined {
   return time > 0 ? time : undefined;
 }
 
-/** Classifies a failure by its text, because status 404 is also Nomad's answer for a node that is down. */
+/** Throws unless a log request succeeded. Takes the cause from the body, since 404 can also mean a node is down. */
 function requireAvailable(response: HttpResponse): HttpResponse {
   const { status, text } = response;
   if (status === 200) return response;

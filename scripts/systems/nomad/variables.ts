@@ -13,7 +13,7 @@ const READ_CONCURRENCY = 8;
 export class NomadVariablesClient {
   private readonly api: NomadApi;
 
-  /** @param tokenAdvice the token to use if Nomad denies a request */
+  /** @param tokenAdvice tells the operator which token is needed, in the error for a denied request */
   constructor(
     endpoint: NomadEndpoint,
     private readonly tokenAdvice: string = "the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)",

@@ -17,11 +17,11 @@ const UNSUPPORTED_VAULT_VARIABLES: readonly string[] = [
 
 interface ConsulConnectionTarget {
   readonly addresses: readonly string[];
-  /** Set for a `unix://` address. */
+  /** Path of Consul's Unix socket, if its address starts with `unix://`. */
   readonly socketPath?: string;
 }
 
-/** Returns Consul's addresses. CONSUL_HTTP_ADDR, which may point to a tunnel, replaces those of the environment. */
+/** Returns Consul's addresses. CONSUL_HTTP_ADDR, which may point to a tunnel, overrides the environment file. */
 export function resolveConsulConnectionTarget(
   env: Environment,
   variables: ProcessEnvVariables,

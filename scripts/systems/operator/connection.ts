@@ -125,8 +125,7 @@ function readNomadCa(env: Environment, variables: ProcessEnvVariables, readFile:
   try {
     committed = readCaFile(env);
   } catch (error) {
-    // If the CA file is invalid, for example after a merge conflict, use the foundation output that it was written
-    // from.
+    // If the CA file is invalid, for example after a merge conflict, read the CA from the foundation stack's state.
     committed = fromState();
     if (!committed) throw error;
   }

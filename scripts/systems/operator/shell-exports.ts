@@ -7,10 +7,10 @@ import type { ProcessEnvVariables } from "../../command/io";
 import { nomadCaVariables } from "../client-variables";
 import { terraformBinary } from "../terraform/binary";
 
-/** Holds a copy of the NOMAD_TOKEN that these exports set, to distinguish it from one that the operator chose. */
+/** Variable with a copy of the NOMAD_TOKEN that gvfx exported, to tell that token from one set by the operator. */
 const DEFAULT_TOKEN_VARIABLE = "GVFX_DEFAULT_NOMAD_TOKEN";
 
-/** Returns the shell's exports. They contain no secret: the shell itself reads the reader token from the state. */
+/** Returns `export` commands without secrets: the shell fetches Nomad's read-only token with `terraform output`. */
 export function formatOperatorShellExports(env: Environment, variables: ProcessEnvVariables): string {
   const { nomad, consul, vault } = env;
   const exports = Object.entries({
@@ -24,7 +24,7 @@ export function formatOperatorShellExports(env: Environment, variables: ProcessE
   return [...exports, ...formatReaderTokenExports(env, variables)].join("\n");
 }
 
-/** A plan in HCP Terraform has its workspace's token, so only a local state needs one in the shell. */
+/** Returns commands that export Nomad's read-only token. None with HCP Terraform, whose workspaces have a token. */
 function formatReaderTokenExports({ backend }: Environment, variables: ProcessEnvVariables): string[] {
   if (variables.NOMAD_TOKEN || backend.kind !== "local") return [];
   const state = resolve(backend.folder, "foundation.tfstate");
@@ -35,7 +35,7 @@ function formatReaderTokenExports({ backend }: Environment, variables: ProcessEn
   ];
 }
 
-/** Unsets the reader token that the exports set, so that each gvfx command still selects the token that it needs. */
+/** Unsets NOMAD_TOKEN if it is the read-only token that gvfx exported, so that each command selects its own token. */
 export function unsetDefaultNomadToken(variables: NodeJS.ProcessEnv): void {
   if (variables.NOMAD_TOKEN === variables[DEFAULT_TOKEN_VARIABLE]) delete variables.NOMAD_TOKEN;
 }

@@ -29,7 +29,7 @@ const BASE_TERRAFORM_VARIABLES: ChildProcessEnvOverrides = {
 
 /**
  * Returns Terraform's environment variables for a stack. Credentials are inherited from this process; without
- * NOMAD_TOKEN, the token comes from foundation's local state.
+ * NOMAD_TOKEN, Nomad's token comes from the foundation stack's local state.
  */
 export function operatorTerraformVariables(env: Environment, stack: string): ChildProcessEnvOverrides {
   // Reject CONSUL_, NOMAD_ and VAULT_ variables that the providers would ignore or misapply, before a first deploy

@@ -29,8 +29,8 @@ const isRenewal = ({ address, change: { before, after } }: Change): boolean =>
   );
 
 /**
- * Returns whether a node's provisioning step reruns only because its `bundle` trigger, which covers the certificate, is
- * unknown until apply.
+ * Returns whether a planned change re-provisions a node only because of its `bundle` replacement trigger. That trigger
+ * depends on the node's certificate, so a renewal makes it unknown until apply.
  */
 function isBundleDelivery({ address, change: { before, after } }: Change): boolean {
   const known = Object.entries(before?.triggers_replace ?? {}).filter(([name]) => name !== "bundle");

@@ -1,2 +1,2 @@
-/** Compatibility module: the main.ts of releases 4f862bd to 1.1.0 imports it. */
+/** Re-export for backward compatibility: main.ts imported this path from commit 4f862bd to release 1.1.0. */
 export { requireExistingState } from "../../../constructs/state/former-states";

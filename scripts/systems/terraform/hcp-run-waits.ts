@@ -19,7 +19,7 @@ const WAIT_REASONS: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^\d+ tasks still pending/, "the organization's run tasks have not finished"],
 ];
 
-/** @returns a handler for Terraform's output lines that logs what the run is waiting for */
+/** Returns a handler for Terraform's output lines that logs why an HCP Terraform run is waiting. */
 export function createRunWaitReasonLogger(stack: string, log: (line: string) => void): (line: string) => void {
   let run = "";
   return (line) => {

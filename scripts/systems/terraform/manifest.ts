@@ -12,7 +12,7 @@ interface TerraformBlock {
 /** Blocks by type and name. */
 export type TerraformBlocks = Readonly<Record<string, Readonly<Record<string, TerraformBlock>>>>;
 
-/** The parts of a synthesized stack that the preview reads. */
+/** The parts of a synthesized stack that `gvfx preview` reads. */
 export interface TerraformJson {
   readonly resource?: TerraformBlocks;
   readonly data?: TerraformBlocks;

@@ -27,8 +27,8 @@ function findNomadCa(env: Environment): string | undefined {
 }
 
 /**
- * Adds the cause from Nomad to the error of a failed apply, because the provider reports only that a deployment failed.
- * Adds a fix to a refusal by the state lock, because Terraform suggests only disabling that lock.
+ * Extends the error of a failed `terraform apply`. For a failed Nomad deployment, adds the cause, which the provider
+ * omits. For a locked state, adds safe advice, because Terraform suggests only disabling the lock.
  * @param began start of the apply in epoch milliseconds; older deployments are ignored
  */
 export async function explainApplyError(
@@ -40,7 +40,7 @@ export async function explainApplyError(
   if (!(error instanceof RunFailed)) return error;
   if (error.transcript.includes("Error acquiring the state lock"))
     return new Error(
-      `${error.message}\nAnother run holds the state of ${stack}; the machine that holds the state lock may be asleep.\n` +
+      `${error.message}\nAnother Terraform run holds the state lock of ${stack}; the machine that runs it may be asleep.\n` +
         "Fix: let that run finish or interrupt it, then repeat this command. Do not disable the lock",
       { cause: error },
     );

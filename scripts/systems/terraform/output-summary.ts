@@ -3,13 +3,13 @@ import { formatDuration, pluralize } from "../../command/format";
 
 /** Callbacks that receive the summary of a Terraform run. */
 export interface TerraformSummaryCallbacks {
-  /** Receives progress, which a later line may replace on a terminal. @default nothing is shown */
+  /** Receives progress lines. On a terminal, each may overwrite the previous one. @default nothing is shown */
   readonly say?: (line: string) => void;
   /** Receives lines that must stay visible: warnings and the log's path. @default `say` */
   readonly notify?: (line: string) => void;
 }
 
-/** Interval between progress lines. It shows that Terraform is still running, and fits ten minutes on one screen. */
+/** Interval between the lines that show that Terraform is still running. Ten minutes of them fit on one screen. */
 export const PROGRESS_INTERVAL_MS = 15_000;
 const NAMED_RESOURCES = 3;
 const LAST_PROVISIONER_LINES = 10;
@@ -19,14 +19,14 @@ const MAX_ERROR_LINES = 40;
 const CHANGE_STARTED = /^(\S.*?): (?:Creating|Modifying|Destroying)\.\.\./;
 const CHANGE_COMPLETED = /^(\S.*?): (?:Creation|Modifications|Destruction) complete/;
 const PROVISIONER_OUTPUT = /^(\S.*?) \((?:local|remote)-exec\): (.*)/;
-/** Matches the first line of a node script's error, which names the cause. */
+/** Matches the first line of an error from a node's provisioning script. That line names the cause. */
 const SCRIPT_ERROR = /\bERROR: /;
 /**
  * Matches the lines that are always shown: the final result, the wait for the state lock, and an HCP Terraform run's
  * URL.
  */
 const MILESTONE = /^(?:(?:Apply|Destroy) complete!|Acquiring state lock|https:\/\/\S+\/runs\/run-\S+$)/;
-/** Matches the start of any other section of output, which ends a warning. Uncoloured output has no end marker. */
+/** Matches a line of Terraform's output that ends a preceding warning. With -no-color, warnings have no end marker. */
 const SECTION_START =
   /^(?:Error: |Outputs:$|─|Saved the plan|Releasing state lock|\w+ has been successfully initialized|\S+: (?:Still |Reading\.|Read complete|Refreshing |Provisioning ))/;
 /**
@@ -79,8 +79,8 @@ export class TerraformOutputSummarizer {
   }
 
   /**
-   * Returns every error of a failed run, after the last output of the provisioners that did not finish, because the
-   * error of a remote provisioner holds only its exit status. Returns nothing if Terraform printed no error.
+   * Returns the last output of each unfinished provisioner, followed by Terraform's errors. That output is needed
+   * because Terraform reports only a remote provisioner's exit status. Returns nothing if Terraform printed no error.
    */
   describeFailure(transcript: string): string[] {
     const errors = transcript.split(/^(?=Error: )/m).filter((part) => part.startsWith("Error: "));

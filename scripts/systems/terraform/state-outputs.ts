@@ -17,7 +17,7 @@ const parsedStates = new Map<
 export function readStackOutputs(env: Environment, stack: string): TerraformStateOutputs | undefined {
   if (env.backend.kind !== "local")
     throw new Error(
-      `the state of "${env.name}" is in HCP Terraform; the lab keeps its own in files (backend.kind = "local")`,
+      `the state of "${env.name}" is in HCP Terraform, but outputs can be read only from local state files (backend.kind = "local")`,
     );
   const file = join(env.backend.folder, `${stack}.tfstate`);
   if (!existsSync(file)) return undefined;

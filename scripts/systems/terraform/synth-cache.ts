@@ -14,7 +14,7 @@ import { readSynthesizedStacks, type SynthesizedStack } from "./manifest";
 
 export interface SynthResult {
   readonly stacks: Readonly<Record<string, SynthesizedStack>>;
-  /** Number of guardrails that passed. */
+  /** Number of guardrails (policy checks on the stacks) that passed. */
   readonly held: number;
 }
 
@@ -68,7 +68,7 @@ export async function synthesizeCached(
 
 /** Returns the files that a synth reads besides the sources and the environment. */
 function synthInputFiles({ nomad, images }: Environment): string[] {
-  // The sources' hash covers the committed lock file only as it was when the process started.
+  // Include images.lock.json: it may have changed since the source code was hashed at process start.
   return [nomad.rotationFile, nomad.caFile, images.lockFile ?? join(SOURCE_ROOT, "images.lock.json")];
 }
 

@@ -42,7 +42,7 @@ const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
 
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
 
-/** `onLine` receives all of Terraform's output, for programs. The summary is for the operator. */
+/** Options of an apply or destroy. `onLine` receives Terraform's full output; `say` and `notify` get a summary. */
 type ChangeOptions = Pick<RunOptions, "onLine" | "signal"> & TerraformSummaryCallbacks;
 
 /** The Terraform operations needed by a command that deploys stacks itself. */
@@ -74,7 +74,7 @@ export class Terraform {
     await synthesizeCached(this.env);
   }
 
-  /** Addresses of the synthesized resources whose construct path matches. */
+  /** Returns the Terraform addresses of a stack's resources whose cdktf construct path matches `path`. */
   addresses(stack: PlatformOrLabStackId, path: RegExp): readonly string[] {
     const resources = Object.entries(
       readSynthesizedStacks(outputFolder(this.env.name))[stack].terraform.resource ?? {},
@@ -100,7 +100,7 @@ export class Terraform {
     { say = showNotice, notify }: TerraformSummaryCallbacks,
   ): Promise<void> {
     requireExistingState(this.env, stack);
-    // Allow planning again if synthesis disabled it because the state was lost: the state may have been restored since.
+    // Synthesis blocks `terraform plan` if the stack's state is missing. Lift that block: the state may be back by now.
     setPlanRefusal(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
     // Always report progress: any command may be the first to need the providers, whose download can take minutes.
@@ -165,7 +165,7 @@ export class Terraform {
     });
   }
 
-  /** Keeps a resource whose creation failed, instead of replacing it. */
+  /** Runs `terraform untaint`, so the next apply keeps a resource whose creation failed instead of replacing it. */
   async untaint(stack: PlatformOrLabStackId, address: string): Promise<void> {
     await this.init(stack);
     await this.change(stack, ["untaint", "-no-color", "-ignore-remote-version", LOCK_TIMEOUT_FLAG, address], {
@@ -174,7 +174,7 @@ export class Terraform {
   }
 
   async destroy(stack: PlatformOrLabStackId, say?: (line: string) => void): Promise<void> {
-    // Do not check for a lost state: an empty state is harmless for a destroy, and expected when one is repeated.
+    // Skip the check for a missing Terraform state: destroying an empty state is harmless, and normal on a second run.
     await this.prepare(stack, { say });
     await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG], { say });
   }

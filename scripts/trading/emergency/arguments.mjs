@@ -1,11 +1,12 @@
 // @ts-check
-/** Recognizes `trading halt` and `trading status` before any source is compiled. */
+/** Parses `gvfx trading halt` and `status` in plain JavaScript, so they work if the TypeScript does not compile. */
 import { recoverSwallowedFlags } from "../../command/npm-flags.mjs";
 
 /** @typedef {{ readonly args: readonly string[], readonly refusal?: string }} EmergencyCommand */
 
 /**
- * Returns undefined for any other command line. Every word of a halt that is not one of its options is its reason.
+ * Parses the arguments of `trading halt` or `trading status`; undefined for any other command. For a halt, all words
+ * that are not options form the halt's reason.
  * @param {readonly string[]} args
  * @param {NodeJS.ProcessEnv} variables
  * @returns {EmergencyCommand | undefined}

@@ -1,4 +1,4 @@
-/** Validates an environment for the trading commands, which a mistake in an unrelated section must not stop. */
+/** Validates an environment file leniently, so that an error in an unrelated section cannot block a trading halt. */
 import { EnvironmentError, parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { writeStderr } from "../../command/output";
@@ -37,7 +37,7 @@ export function parseEnvironmentForTrading(label: string, file: unknown): Enviro
     const paths = error.findings.map(({ path }) => path);
     const invalid: string[] = UNUSED_SECTIONS.filter((section) => paths.some((path) => path.split(".")[0] === section));
     if (invalid.length === 0) throw error;
-    // Drop `tuning` together with `app`, because it may set variables that `app` declares.
+    // If the `app` section is ignored as invalid, ignore `tuning` too: it may set variables that `app` declares.
     if (invalid.includes("app")) invalid.push("tuning");
     const env = parseEnvironment(
       label,

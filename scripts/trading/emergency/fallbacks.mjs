@@ -15,7 +15,7 @@ const [EXIT_REFUSED, EXIT_ERROR, EXIT_INTERRUPTED] = [1, 2, 130];
 const RESULT = /^ +gateway on |"gateways":/m;
 
 /**
- * Runs the command with a program, and returns its exit status, or undefined if it printed no result.
+ * Runs one version of the trading command in Node, and returns its exit status; undefined if it printed no result.
  * @typedef {(nodeArguments: readonly string[], cwd?: string) => number | undefined} Attempt
  */
 
@@ -37,7 +37,7 @@ export function runWithFallbacks({ args, refusal }, variables) {
     return EXIT_REFUSED;
   }
   const selector = resolveSelector(variables);
-  // The arguments already include the flags that npm swallowed.
+  // Unset npm_lifecycle_script: the flags that `npm run` consumed have already been restored to the arguments.
   const env = { ...variables, GVFX_ENV: selector, npm_lifecycle_script: undefined };
   /** @type {Attempt} */
   const attempt = (program, cwd) => {
@@ -83,7 +83,7 @@ function runSavedCopy(selector, attempt) {
   const copies = names.flatMap((name) => {
     const file = join(folder, name, "trading.cjs");
     if (!read(file).startsWith(`// ${JSON.stringify(selector)} `)) return [];
-    // If the environment is selected by file path, check that the file still names the saved copy's environment.
+    // If GVFX_ENV is a file path, use the saved command only if that file still has the same environment name.
     if (!selector.includes("/") || new RegExp(`\\bname["']?: *["']${name}["']`).test(read(selector))) return [file];
     console.error(
       `${selector} no longer names "${name}". To act on that environment, run the command with: node ${file}`,
@@ -93,7 +93,11 @@ function runSavedCopy(selector, attempt) {
   return copies.length === 1 ? attempt(copies) : undefined;
 }
 
-/** Returns the nearest .gvfx with a saved copy at or above the working directory, else the checkout's, else "". @returns {string} */
+/**
+ * Finds a .gvfx folder with a saved copy of `gvfx trading`: in the working directory or a parent, or else in the
+ * checkout. Returns "" if there is none.
+ * @returns {string}
+ */
 function findStateFolder() {
   const parents = process
     .cwd()
@@ -109,7 +113,12 @@ function findStateFolder() {
   );
 }
 
-/** Runs an export of HEAD, with links to the checkout's state and packages. @param {string} selector @param {Attempt} attempt @returns {number | undefined} */
+/**
+ * Runs the trading command from a temporary copy of Git's HEAD, with symlinks to the checkout's state and packages.
+ * @param {string} selector
+ * @param {Attempt} attempt
+ * @returns {number | undefined}
+ */
 function runLastCommit(selector, attempt) {
   const env = { PATH: process.env.PATH, HOME: process.env.HOME };
   const hasChanges = spawnSync("git", ["--no-optional-locks", "diff", "--quiet", "HEAD", "--"], { env }).status === 1;

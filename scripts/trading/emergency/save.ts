@@ -15,8 +15,8 @@ import { replaceFile } from "../../systems/replace-file";
 export const savedTradingCommandPath = ({ name }: Environment): string => join(".gvfx", name, "trading.cjs");
 
 /**
- * Saves the standalone copy of `gvfx trading`. Call it once the environment is known to describe the running platform.
- * A failure keeps the previous copy, and warns.
+ * Saves the standalone copy of `gvfx trading`. Call it only when the environment file matches what is deployed. A
+ * failure keeps the previous copy, and warns.
  * @param sources hash of the running source code. Without one, as in a test, nothing is saved
  */
 export function saveTradingCommand(
@@ -31,7 +31,7 @@ export function saveTradingCommand(
   const inputs = createHash("sha256")
     .update(JSON.stringify([sources, env]))
     .digest("hex");
-  // fallbacks.mjs selects a copy by this line.
+  // fallbacks.mjs reads this header line to find the saved command for the selected environment.
   const header = `// ${JSON.stringify(selector)} ${inputs}\n`;
   const candidate = `${file}.${process.pid}.cjs`;
   try {

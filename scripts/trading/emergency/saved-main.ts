@@ -1,4 +1,4 @@
-/** Entry point of the saved copy of `gvfx trading`, which contains its environment. */
+/** Entry point of the standalone fallback bundle of `gvfx trading`, which embeds the environment's configuration. */
 import { Command } from "commander";
 import { environmentSchema } from "../../../environments/schema";
 import { exitWithError, runToCompletion } from "../../command/exit";
@@ -8,18 +8,18 @@ import { unsetDefaultNomadToken } from "../../systems/operator/shell-exports";
 import { createTradingCommand } from "../command";
 import { parseEmergencyCommand } from "./arguments.mjs";
 
-/** Defined by `saveTradingCommand`. */
+/** The environment, its GVFX_ENV value and the time of saving, which `saveTradingCommand` embeds in this bundle. */
 declare const SAVED: { readonly environment: unknown; readonly selector: string; readonly at: string };
 
 const env = environmentSchema.parse(SAVED.environment);
 process.env.GVFX_ENV = SAVED.selector;
-// The saved copy must not replace itself.
+// Unset GVFX_BUNDLE, so that this fallback bundle never saves a new bundle over itself.
 delete process.env.GVFX_BUNDLE;
 unsetDefaultNomadToken(process.env);
 tolerateClosedOutput();
 console.error(`\nFalling back to environment "${env.name}" as it was last deployed or checked (saved ${SAVED.at}).`);
 const program = addExampleEnvironmentGuard(new Command("gvfx").addCommand(createTradingCommand(() => env)));
-// The operator may run this file without the launcher.
+// Parse the arguments here too, because the operator may run this bundle directly with `node`.
 const emergency = parseEmergencyCommand(process.argv.slice(2), process.env);
 if (emergency?.refusal) exitWithError(emergency.refusal);
 else void runToCompletion(program.parseAsync(emergency?.args ?? process.argv.slice(2), { from: "user" }));

@@ -34,11 +34,11 @@ export type UncopyableSettingReason =
 export interface SettingDifference {
   readonly key: string;
   /**
-   * The environment fields that differ, such as `tuning.api` or `markets.gold`. Empty for a key that is not in the
-   * catalog.
+   * The fields of the environment file that hold this setting, such as `tuning.api` or `markets.gold`. Empty for a
+   * variable that the platform does not know.
    */
   readonly fields: readonly string[];
-  /** The effective value on each side: null if unset, and omitted if it may be a secret. */
+  /** The effective value on the legacy host and on the platform: null if unset, and omitted if it may be a secret. */
   readonly legacy?: string | null;
   readonly platform?: string | null;
   /** Why the legacy value cannot be copied into `fields`; omitted if it can. */
@@ -64,13 +64,13 @@ const REPLACED_KEYS: ReadonlySet<string> = new Set([
 const STORE_SWITCH_KEYS = Object.values(STORE_SWITCHES);
 
 /**
- * Keys that are compared only if legacy sets them. The platform deliberately avoids the app's defaults for
- * RL_SERVICE_TIMEOUT_MS (ends training after 15 s) and CORS_ORIGIN (allows any origin). The variables that enable the
- * Postgres stores are checked by the data move instead, in the running processes.
+ * Variables that are compared only if the legacy host sets them. The platform deliberately overrides the app's defaults
+ * for RL_SERVICE_TIMEOUT_MS (ends training after 15 s) and CORS_ORIGIN (allows any origin). The flags that make the app
+ * store data in Postgres are checked separately, by `gvfx data move`.
  */
 const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...STORE_SWITCH_KEYS]);
 
-/** Settings of Convex's CLI and of the lease program, which share the app's env files. */
+/** Matches variables in the app's env files that configure the Convex CLI or the worker-lease wrapper, not the app. */
 const TOOL_KEY = /^((NEXT_PUBLIC_)?CONVEX|WORKER_LEASE)_/;
 const MARKET_KEY = /^((NEXT_PUBLIC_)?MARKET_(GOLD|CRYPTO)|BINGX_MARKET_DATA)_PAIRS$/;
 const FILE_KEY = /(?<!HEALTH)_PATH$/;
@@ -104,7 +104,7 @@ function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSetting
     if (OPTIONAL_KEYS.has(key) && !(key in legacy)) continue;
     for (const [section, service] of Object.entries(SERVICE_BY_TUNING_SECTION) as [TuningSection, AppService][]) {
       if (!entry.services.includes(service)) continue;
-      // For a setting that the environment file declares, skip the services without it if `tuning` sets it for another.
+      // A custom setting (one not in ENV_CONTRACT) that `tuning` sets for some services is compared only for those.
       const isSetElsewhere = !(key in tuning[section]) && Object.values(tuning).some((values) => key in values);
       if (!ENV_CONTRACT.includes(entry) && isSetElsewhere) continue;
       const store = STORE_SWITCH_KEYS.find((name) => name === key);
@@ -112,7 +112,7 @@ function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSetting
       const after = effectiveValue(entry, store ? String(inPostgres(tuning[section], store)) : tuning[section][key]);
       if (before === after) continue;
       const obstacle = findObstacle(entry, service, before);
-      // Merge the services in which a key has identical legacy and platform values into one reported difference.
+      // If a setting differs in the same way for several services, report it as one difference.
       const id = JSON.stringify([key, before, after, obstacle]);
       const fields = [...(differences.get(id)?.fields ?? []), `tuning.${section}`];
       differences.set(id, { key, fields, legacy: before, platform: after, obstacle });
@@ -121,15 +121,14 @@ function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSetting
   return [...differences.values()];
 }
 
-/** Returns the value that the app would use, normalized to the format that `tuning` requires. */
+/** Returns a setting's value after the app's defaults apply, in the format of the environment file's `tuning`. */
 function effectiveValue({ key, kind, default: fallback }: EnvEntry, written: string | undefined): string | null {
   const value = (written ?? fallback)?.trim();
   if (value === undefined) return null;
   if (kind === "boolean")
     return /^(1|true|yes|on)$/i.test(value) ? "true" : /^(0|false|no|off|)$/i.test(value) ? "false" : value;
   if (kind === "int" || kind === "number") {
-    // An empty value means the default only for keys outside ENV_RANGES; for the others, the app's schema coerces it to
-    // 0.
+    // The app reads an empty numeric setting as 0 if it is listed in ENV_RANGES, and as its default otherwise.
     if (value === "" && !ENV_RANGES.some(({ keys }) => keys.includes(key))) return fallback;
     return Number.isFinite(Number(value)) ? String(Number(value)) : value;
   }
@@ -167,8 +166,8 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
     const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";
     return [{ key, fields: [`markets.${field}`], legacy: before.join(), platform: after.join(), obstacle }];
   };
-  // Without an explicit list of pairs to ingest, the app ingests its gold and crypto pairs. Differences in those are
-  // reported under MARKET_GOLD_PAIRS and MARKET_CRYPTO_PAIRS.
+  // If BINGX_MARKET_DATA_PAIRS is unset, the app ingests market data for all its gold and crypto trading pairs.
+  // Differences in these two lists are reported under MARKET_GOLD_PAIRS and MARKET_CRYPTO_PAIRS.
   const sections = [...gold, ...crypto];
   const ingested = readPairs(legacy.BINGX_MARKET_DATA_PAIRS) ?? sections;
   // Drop pair aliases, so that the suggested settings never ingest one exchange symbol under two names.
@@ -190,8 +189,8 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
 }
 
 /**
- * Reports legacy's environment variables that are not in the app's env catalog. A newer release of the app, or its
- * runtime, may read them (TZ, HTTPS_PROXY).
+ * Reports legacy's environment variables that are not among the app's known settings. A newer release of the app, or
+ * its runtime, may read them (TZ, HTTPS_PROXY).
  */
 function findUnknownKeys(legacy: AppEnvVariables, platform: PlatformSettings): SettingDifference[] {
   const known = new Set([...contractOf(platform).map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
@@ -208,7 +207,7 @@ function withholdValues(difference: SettingDifference, siblings: AppEnvVariables
   const isSecret = (value: string | null | undefined): boolean =>
     typeof value === "string" && looksSecret(key, value, siblings);
   const obstacle = difference.obstacle ?? (isSecret(legacy) ? "secret" : undefined);
-  // Withhold malformed values too, since one may be a secret that was pasted on the wrong line.
+  // Hide a malformed value from the report, since it may be a secret that was pasted on the wrong line.
   const isWithheld = legacy === undefined || isSecret(legacy) || obstacle === "invalid" || obstacle === "ambiguous";
   return {
     key,
