@@ -6,10 +6,10 @@ import { SOURCE_ROOT } from "../environments/source-root";
 const PLACEHOLDER = /@@([A-Z][A-Z0-9_]*)@@/g;
 const COMMENT_LINE = /^[ \t]*#(?: .*)?\n/gm;
 
-/** Script texts by path. Defined only in the emergency bundle of `gvfx trading` (scripts/trading/emergency/save.ts). */
+/** Shell scripts by path. Defined only in the standalone `gvfx trading` build (scripts/trading/emergency/save.ts). */
 declare const EMBEDDED_SHELL_SCRIPTS: Readonly<Record<string, string>> | undefined;
 
-/** The scripts that this process has loaded, by path. */
+/** Contents of the shell scripts that this process has loaded, by path. */
 export const shellScriptSources: Record<string, string> = {};
 
 /** Removes a shell script's whole-line comments, except the shebang, so that editing a comment restarts no job. */

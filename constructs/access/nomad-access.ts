@@ -56,7 +56,9 @@ const ROLES: Readonly<Record<NomadRole, Role>> = {
 
 export class NomadAccess extends Construct {
   readonly namespace: Namespace;
-  /** One client token per role. Their secret IDs are stored in this stack's Terraform state (see docs/decisions). */
+  /**
+   * One client token per role. The ACL tokens' secrets are stored in this stack's Terraform state (see docs/decisions).
+   */
   readonly tokens: Readonly<Record<NomadRole, AclToken>>;
 
   constructor(scope: Construct, id: string, props: NomadAccessProps) {
@@ -66,7 +68,7 @@ export class NomadAccess extends Construct {
     this.namespace = new Namespace(this, "namespace", {
       name: props.namespace,
       description: "tv-goldviewfx",
-      // Allow only Docker: exec and raw_exec tasks would run directly on the node, which holds the keys.
+      // Allow only the Docker driver: exec and raw_exec tasks would run on the host, next to its private keys.
       capabilities: { enabledTaskDrivers: ["docker"] },
       lifecycle: { preventDestroy: props.protect },
       dependsOn,

@@ -82,12 +82,12 @@ const BACKUP_VARIABLES = [
   REHEARSAL_STATUS_VARIABLE,
   DISK_USAGE_VARIABLE,
 ];
-/** Glob that matches the Nomad variables of all cutover ledger entries. */
+/** Glob that matches the Nomad variables of all entries in the cutover's audit log (ledger). */
 const LEDGER_GLOB = `${CUTOVER_VARIABLES}/*`;
 
 /**
- * Returns the deployer's Nomad ACL rules: manage jobs, their host volumes, and the Nomad variables with the market
- * catalog and the app's tuning settings. The rules cover the data-plane and app stacks, and the cutover stack's job.
+ * Returns the deployer's Nomad ACL rules: manage jobs, their host volumes, and the Nomad variables with the app's
+ * market and tuning settings. The rules cover the data-plane and app stacks, and the cutover stack's job.
  */
 export function deployerRules(namespace: string): NomadRules {
   return {
@@ -103,8 +103,8 @@ export function deployerRules(namespace: string): NomadRules {
 }
 
 /**
- * Returns the operator's rules: the deployer's, plus node drains, logs, exec, restarts, deployment control,
- * silences and snapshots. The cutover ledger is read-only; only the cutover operator writes it.
+ * Returns the operator role's Nomad ACL rules: the deployer's, plus node drains, logs, exec, restarts, deployment
+ * control, alert silences and snapshots. Only the cutover operator may write the cutover's audit log (ledger).
  * @param secrets paths of the variables that hold secrets. `destroy` is not granted, because a missing secret stops the
  * jobs that read it
  */
@@ -161,8 +161,8 @@ export function readerRules(namespace: string): NomadRules {
 }
 
 /**
- * Returns the rules of the guardian role: read jobs and allocations, and write verdicts to the cutover ledger.
- * Rollbacks are done through Consul keys, so they need no Nomad capability.
+ * Returns the Nomad ACL rules of the guardian (monitoring service) role: read jobs and allocations, and write the
+ * cutover's audit log (ledger). A cutover is rolled back through Consul keys, which needs no Nomad capability.
  */
 export function guardianRules(namespace: string): NomadRules {
   return {
@@ -172,9 +172,9 @@ export function guardianRules(namespace: string): NomadRules {
   };
 }
 
-/** Nomad access that the cutover operator needs only without Vault, or in a cluster that also runs unmanaged jobs. */
+/** Optional Nomad permissions of the cutover operator: reading secret variables, and listing all namespaces' jobs. */
 export interface MigrationRights {
-  /** Paths of the Nomad variables that hold the secrets for the data move and the cutover. @default none */
+  /** Paths of the Nomad variables with the secrets for the data migration and the cutover. @default none */
   readonly secretVariables?: readonly string[];
   /**
    * Allows listing jobs in all namespaces, to detect an app worker that the platform does not manage.
@@ -184,8 +184,8 @@ export interface MigrationRights {
 }
 
 /**
- * Returns the cutover operator's rules, which cover preflight checks, smoke tests and the ledger. `destroy` is not
- * granted, because ledger entries are never deleted.
+ * Returns the cutover operator's Nomad ACL rules, for preflight checks, smoke tests and the cutover's audit log
+ * (ledger). `destroy` is not granted, because ledger entries are never deleted.
  */
 export function cutoverOperatorRules(
   namespace: string,
@@ -211,8 +211,8 @@ export function cutoverOperatorRules(
 /**
  * Returns the rules for the guardian job's workload identity.
  *
- * - Variables: the guardian appends its ledger entries, reads them back after a write with an unknown outcome, and
- *   reads the backup status and the silences. `destroy` covers only its own ledger entries, not the cutover's.
+ * - Variables: the guardian appends to the audit log (ledger), reads an entry back if the write's outcome is unknown,
+ *   and reads the backup status and alert silences. `destroy` covers only the guardian's own entries.
  * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying
  *   (docs/decisions/0017-failed-deployments.md).
  *   A revert needs a temporary version tag and access to the job's host volume, and cannot register new content.
@@ -263,9 +263,9 @@ export function backupRehearsalJobRules(namespace: string): NomadRules {
 }
 
 /**
- * Returns the Nomad ACL rules of the gvfx-backup-stream job: write its status variable, and force a base backup and
- * its rehearsal. `list-jobs` shows whether a run is in progress. Nomad grants both capabilities only
- * for an entire namespace.
+ * Returns the Nomad ACL rules of the gvfx-backup-stream job: write its status variables, and trigger a base backup and
+ * its restore test (`force-periodic-job`) unless one is running (`list-jobs`). Nomad grants both capabilities only for
+ * an entire namespace.
  */
 export function backupStreamJobRules(namespace: string): NomadRules {
   return {
@@ -279,8 +279,8 @@ export function backupStreamJobRules(namespace: string): NomadRules {
 }
 
 /**
- * Returns ACL rules that let a service read its market catalog and tuning variables. Nomad itself grants
- * `nomad/jobs/<job>`.
+ * Returns ACL rules that let a service read the Nomad variables with its market and tuning settings. By default, Nomad
+ * lets a job read only the variables under `nomad/jobs/<job>`.
  */
 export function variableReaderRules(namespace: string, service: AppService): NomadRules {
   return { namespace: { [namespace]: { variables: variableRules(variablesFor(service), ["read"]) } } };

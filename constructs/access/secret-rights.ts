@@ -4,7 +4,7 @@ import type { Environment } from "../../environments/schema";
 
 const HISTORY_PREFIX = "secret-history";
 
-/** Glob that matches all secrets, including those that are no longer declared. */
+/** Glob that matches the Nomad variables of all secrets, including secrets that are no longer in the catalog. */
 export const ALL_SECRETS = secretVariable("*");
 
 /** Glob that matches the saved previous versions of all secrets. No job reads them. */
@@ -27,8 +27,8 @@ export function secretVariables(fields?: readonly string[], catalog: readonly Se
 }
 
 /**
- * Returns the Nomad variables with the secrets that the data move and the cutover read: the credentials to call the
- * API, import into Convex, send alerts about the write freeze and, optionally, copy a database. Returns none if the
+ * Returns the Nomad variables with the secrets that the data migration and the cutover read: the credentials to call
+ * the API, import into Convex, send alerts about the write freeze and, optionally, copy a database. Returns none if the
  * environment uses Vault.
  */
 export function migrationSecretVariables({ vault, dataMove }: Environment): string[] {

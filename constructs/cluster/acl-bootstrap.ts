@@ -34,7 +34,7 @@ export class AclBootstrap extends Construct {
   readonly managementToken: string;
   /** Completes once ACLs are bootstrapped and the management token is verified. */
   readonly done: ITerraformDependable;
-  /** Terraform address of the bootstrap resource (`done`). */
+  /** Terraform address of the resource that bootstraps Nomad's ACLs. */
   readonly address: string;
 
   constructor(scope: Construct, id: string, props: AclBootstrapProps) {

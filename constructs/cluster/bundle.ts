@@ -15,7 +15,7 @@ import type { IssuedCertificate } from "./certificates";
 import { CONSUL_USER, consulUnit, nomadUnit } from "./units";
 
 export interface BundleFile {
-  /** The service that is restarted when the file changes. */
+  /** The systemd service that is restarted when the file changes. */
   readonly unit: "nomad" | "consul" | typeof EGRESS_SERVICE | typeof IMAGE_GC_SERVICE;
   readonly path: string;
   /** File mode in octal, for example "0640". */

@@ -56,7 +56,7 @@ export interface CertificateProps {
   readonly dnsNames: string[];
   readonly ipAddresses: string[];
   readonly validity: Duration;
-  /** How long before expiry a deploy renews the certificate. @default no early renewal */
+  /** A deploy renews the certificate if it expires within this time. @default no early renewal */
   readonly renewal?: Duration;
 }
 

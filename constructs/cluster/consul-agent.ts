@@ -30,11 +30,11 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
     // Leaving the cluster invalidates the node's sessions, including the worker's lease (measured). A restart without
     // leaving does not.
     leave_on_terminate: false,
-    // By default a client agent also leaves on SIGINT, which would invalidate its sessions.
+    // Stay in the Consul cluster on SIGINT too. By default a client agent leaves, which invalidates its sessions.
     skip_leave_on_interrupt: true,
     addresses: {
-      // Containers can reach the tailnet address, but not loopback. Plain HTTP suffices: the tailnet encrypts traffic,
-      // and ACLs deny by default.
+      // Listen on the node's tailnet address too, because containers cannot reach the host's loopback. Plain HTTP
+      // suffices: the tailnet encrypts traffic, and Consul's ACLs deny by default.
       http: `127.0.0.1 ${node.address}`,
       dns: `127.0.0.1 ${node.address}`,
     },

@@ -1,6 +1,6 @@
 /**
- * Shell functions that keep a node's egress on a healthy exit node. They require `$exits`, `$known`, `$urls`, `$hosts`
- * and `ensure_routing`.
+ * Shell functions that keep a node's outbound traffic on a healthy Tailscale exit node. They require `$exits`,
+ * `$known`, `$urls`, `$hosts` and `ensure_routing`.
  */
 import { loadShellScript } from "../shell-script";
 

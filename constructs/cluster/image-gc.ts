@@ -6,8 +6,8 @@ import { PROGRAMS, UNITS } from "./paths";
 
 export const IMAGE_GC_SERVICE = "gvfx-image-gc";
 /**
- * Time between image prunes. It spans two runs of the pre-pull job gvfx-images, whose containers mark the current
- * images as in use.
+ * How long the image GC records container starts before it removes unused images. The period spans two runs of the
+ * hourly job gvfx-images, which starts a container from every current image.
  */
 const WATCH = Duration.minutes(130);
 

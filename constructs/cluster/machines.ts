@@ -1,4 +1,7 @@
-/** Prepares the cluster's three machines for the rollout: the tailnet, the witness and the ownership check. */
+/**
+ * Prepares the cluster's three machines before Nomad is installed: sets up the tailnet, creates the witness (the third
+ * Nomad server), and checks that no machine belongs to another cluster.
+ */
 import type { ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
@@ -20,13 +23,13 @@ export interface Machines {
   readonly nodes: readonly ClusterNode[];
   /** Private SSH key for all nodes. If undefined, the operator's SSH agent is used. */
   readonly sshPrivateKey?: string;
-  /** Resources that complete once every machine is on the tailnet and has passed the ownership check. */
+  /** Resources that complete once every machine is on the tailnet and is known not to belong to another cluster. */
   readonly ready: ITerraformDependable[];
 }
 
 /**
- * Declares the tailnet, the witness and the ownership check. They are declared directly in `scope`, because a parent
- * construct would change their Terraform addresses.
+ * Declares the tailnet, the witness machine, and the check that no machine belongs to another cluster. The constructs
+ * go directly in `scope`, because a parent construct would change their Terraform addresses.
  */
 export function prepareMachines(scope: Construct, { environment, lab }: MachinesProps): Machines {
   const login = lab && labLogin(scope, lab);

@@ -33,7 +33,7 @@ export interface WitnessClusterNode extends Node {
 
 export type ClusterNode = AppClusterNode | WitnessClusterNode;
 
-/** Attributes of the witness that are known only after Vultr has created it. */
+/** Attributes of the witness (the third Nomad server's machine) that are known only after Vultr has created it. */
 export interface MadeWitness {
   readonly address: string;
   readonly hostKey: string;

@@ -83,8 +83,8 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
       ca_file: paths.ca,
       cert_file: paths.certificate,
       key_file: paths.key,
-      // Nomad clients without a certificate need `rpc_upgrade_mode` and no hostname verification. With verification on,
-      // Nomad accepts their connections but denies their requests.
+      // If the cluster has Nomad clients without a TLS certificate, enable `rpc_upgrade_mode` and disable hostname
+      // verification. With verification on, Nomad accepts those clients' connections but denies their requests.
       verify_server_hostname: !hasPlainClients,
       ...(hasPlainClients && { rpc_upgrade_mode: true }),
       // Require no client certificate, because Vault and Consul fetch JWKS without one. ACL tokens protect the HTTP
@@ -93,8 +93,8 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     },
     // A client detects an unresponsive server within the RPC keep-alive interval plus the write timeout, 40 s by
     // default. That is too slow to reach another server within the heartbeat grace, so healthy nodes would be marked
-    // down (`silent-server` in docs/design/worker.md). HashiCorp advises the defaults, but Raft's own lease of 0.5 s is
-    // stricter than these values.
+    // down (`silent-server` in docs/design/worker.md). HashiCorp advises keeping the defaults, but Raft's 0.5 s leader
+    // lease is already stricter.
     rpc: {
       keep_alive_interval: `${nomad.rpcKeepAliveInterval}`,
       connection_write_timeout: `${nomad.rpcConnectionWriteTimeout}`,
@@ -146,9 +146,9 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     // (`detection` in docs/design/worker.md).
     min_heartbeat_ttl: `${nomad.minHeartbeatTtl}`,
     heartbeat_grace: `${nomad.heartbeatGrace}`,
-    // How long a new leader waits for each node's heartbeat. During the default of five minutes, a lost worker is not
-    // replaced. With 15 s, a ten-minute loss of quorum in the lab ended with a worker restart, because the worker's
-    // healthy node had not retried its heartbeat yet. See `detection-leader` and `failover-retry` in
+    // How long a new leader waits for each node's heartbeat. The default of five minutes would delay replacing a worker
+    // whose node is down. 15 s is too short: after a ten-minute loss of quorum in the lab, a healthy node had not
+    // retried its heartbeat in time, and its worker was restarted. See `detection-leader` and `failover-retry` in
     // docs/design/worker.md.
     failover_heartbeat_ttl: `${nomad.failoverHeartbeatTtl}`,
     // Keep finished evaluations and deployments, so that a failure can be diagnosed after a night or a weekend.
@@ -158,17 +158,17 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     deployment_gc_threshold: `${GC_THRESHOLD}`,
     job_gc_threshold: `${JOB_GC_THRESHOLD}`,
     // Keep few Raft log entries: the log is mapped into memory, and holds the job specification twice per periodic run.
-    // A server that lags further receives a snapshot, which is smaller than the default of 10,240 entries.
+    // A server that falls further behind receives a snapshot, which is smaller than the 10,240 entries kept by default.
     raft_trailing_logs: 1024,
-    // Keep more job versions: during an outage, the guardian resubmits the last healthy version every minute, and each
-    // submission adds a version.
+    // Keep more job versions than Nomad's default: during an outage, the guardian (monitoring service) reverts a failed
+    // job every minute, and each revert adds a version.
     job_tracked_versions: 50,
   };
 }
 
 /**
- * Returns an app node's `client` block. An adopted client keeps its class, default network and drivers, because the
- * operator's own jobs depend on them.
+ * Returns an app node's `client` block. An adopted client keeps its node class, default network and task drivers,
+ * because the operator's own jobs depend on them.
  */
 function clientBlock(env: Environment, node: AppClusterNode): Block {
   const { reserved, volumesRoot } = node.spec;
@@ -177,8 +177,8 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
     enabled: true,
     ...(!adopt && {
       node_class: NODE_CLASS.app,
-      // Publishes ports without a host network on the tailnet interface too. By default they would use the interface of
-      // the default route.
+      // Use the tailnet interface for job ports that name no `host_network`. By default, Nomad would publish them on
+      // the interface of the default route.
       network_interface: `{{ GetAllInterfaces | include "network" "${TAILNET_CIDR}" | attr "name" }}`,
     }),
     host_network: [{ [HOST_NETWORK]: { cidr: TAILNET_CIDR } }],
@@ -187,7 +187,7 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
       ...(adopt ? { [APP_NODE_META.key]: APP_NODE_META.value } : { node: node.name }),
     },
     reserved: { cpu: reserved.cpuMhz, memory: reserved.memory.mib, disk: reserved.disk.mib },
-    // Above either GC limit, a client deletes all finished allocations and their logs, including the worker's. Periodic
+    // Raise the GC limits: above either one, a Nomad client deletes all finished allocations and their logs. Periodic
     // jobs leave about 80 allocations, or 400 with the Binance backfill. The disk alert fires earlier, at 85 %.
     gc_max_allocs: 1000,
     ...(!adopt && { gc_disk_usage_threshold: 90 }),
@@ -196,8 +196,8 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
       // The nodes have no cloud metadata service. Probing for one would send requests outside the tailnet and delay
       // every start.
       "fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce",
-      // Allow only Docker: exec tasks would run on the host that stores the keys, and inherit the agent's protection
-      // from the OOM killer.
+      // Allow only the Docker driver: exec tasks would run on the host, next to its private keys, and inherit the Nomad
+      // agent's protection from the OOM killer.
       ...(adopt ? dockerOptions(env) : { "driver.allowlist": "docker" }),
     },
     // Retry without limit. By default a template gives up about five minutes into an outage of Consul, Vault or Nomad,
@@ -248,7 +248,7 @@ function consulBlock({ nomad }: Environment): Block {
   const identity = { aud: [CONSUL_AUDIENCE], ttl: `${IDENTITY_TTL}` };
   return {
     address: `127.0.0.1:${CLUSTER_PORTS.consulHttp}`,
-    // Restore defaults that an adopted configuration file may have changed.
+    // Set Nomad's default Consul settings explicitly, because an adopted agent's own files may have changed them.
     ...(nomad.adopt && {
       ssl: false,
       server_service_name: NOMAD_SERVER_SERVICE,
@@ -258,7 +258,7 @@ function consulBlock({ nomad }: Environment): Block {
     // Point Consul's health checks at Nomad's advertised address. HTTP also listens on loopback, which JWKS clients on
     // other machines cannot reach.
     checks_use_advertise: true,
-    // A Nomad server whose check is in the warning state stays in DNS, but the rollout does not count it as healthy.
+    // One failed check puts a Nomad server in Consul's warning state: still in DNS, but unhealthy for the rollout.
     server_failures_before_warning: 1,
     server_failures_before_critical: SERVER_FAILURES_BEFORE_CRITICAL,
     // The servers are listed explicitly. Discovery by service name could join another Nomad cluster that uses the same

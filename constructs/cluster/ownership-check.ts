@@ -28,7 +28,7 @@ export interface OwnershipCheckProps {
  * the check on every later rollout.
  */
 export class OwnershipCheck extends Construct {
-  /** Resources that complete once every node is known to be blank, managed by the platform, or adoptable. */
+  /** Resources that complete once every node is known to be unused, managed by the platform, or safe to adopt. */
   readonly passed: ITerraformDependable[];
 
   constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey: privateKey, dependsOn }: OwnershipCheckProps) {
@@ -47,8 +47,8 @@ export class OwnershipCheck extends Construct {
           {
             type: "remote-exec",
             inline: [script],
-            // Terraform overwrites a finished script with an empty file. To leave nothing on the node, the script
-            // deletes the two directories in its own path, so that this write fails.
+            // After running a script, Terraform overwrites it with an empty file, which would stay on the node. The
+            // script prevents that by deleting its own directory and that directory's parent.
             connection: sshConnection(node, { privateKey, scriptPath: `./${CHECK_DIRECTORY}/run/%RAND%.sh` }),
           },
         ],

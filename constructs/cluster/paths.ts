@@ -5,7 +5,7 @@ import type { Environment } from "../../environments/schema";
 export const PROGRAMS = "/usr/local/bin";
 /** Directory of the systemd unit files. */
 export const UNITS = "/etc/systemd/system";
-/** Directory in which the apply script records its last run. Readable only by root. */
+/** Directory in which the script that configures a node records its last run. Readable only by root. */
 export const ROLLOUT_STATE = "/var/lib/gvfx-rollout";
 /** Directory in which adoption stores the former Nomad agent's files and the rollback script. Readable only by root. */
 export const ADOPTION_STATE = "/var/lib/gvfx-adoption";
@@ -15,8 +15,8 @@ export const ADOPTION_STATE = "/var/lib/gvfx-adoption";
  */
 export const PROGRAM_CACHE = "/var/cache/gvfx-rollout";
 /**
- * Directory to which the bundle is uploaded. It is relative to the SSH user's home, so that other users cannot access
- * it.
+ * Directory to which a node's configuration bundle is uploaded. It is relative to the SSH user's home, so that other
+ * users cannot access it.
  */
 export const STAGING = ".gvfx-rollout";
 

@@ -56,8 +56,8 @@ export class ClusterPki extends Construct {
   /** Concatenated certificates of all accepted CAs. Public. */
   readonly caCertPem: string;
   /**
-   * Concatenated certificates of the accepted CAs, up to the CA that currently signs. A rotation's next CA is excluded,
-   * because its certificate is unknown while the deploy that creates it is planned.
+   * PEM bundle of the trusted CAs, without the new CA of a rotation until that CA signs the node certificates. The new
+   * CA's certificate is unknown at plan time in the deploy that creates it.
    */
   readonly establishedCaPem: string;
   /** Nomad's gossip keys, each 32 bytes in base64. The primary key is first. Sensitive. */

@@ -1,4 +1,4 @@
-/** Delivers and applies each node's bundle without breaking the cluster's quorum. */
+/** Delivers and applies each node's configuration bundle without breaking the Nomad servers' quorum. */
 import {
   Fn,
   TerraformLocal,
@@ -102,8 +102,8 @@ export class NodeRollout extends Construct {
     dependsOn: ITerraformDependable[],
   ): TerraformData {
     const inFolder = connection(`./${STAGING}/apply-%RAND%.sh`);
-    // The script that creates the staging directory must be uploaded outside that directory. The script's path starts
-    // with "./", because a bare name would be looked up on the PATH.
+    // This script creates the bundle's upload directory (STAGING), so it must itself be uploaded elsewhere. Its path
+    // starts with "./", because the shell would look up a bare name on the PATH.
     const folder: RemoteExecProvisioner = {
       type: "remote-exec",
       inline: [`#!/bin/sh\numask 077; rm -rf ${STAGING}; mkdir ${STAGING}`],
@@ -131,8 +131,8 @@ export class NodeRollout extends Construct {
               bundle: Fn.nonsensitive(Fn.sha256(bundle.asString)),
               settings: Fn.sha256(settings.asString),
               script: Fn.sha256(script.asString),
-              // A changed host key triggers a new delivery: a replacement machine may have the lost machine's name and
-              // address, but has its own host key.
+              // Upload the node's configuration again when its SSH host key changes: a replacement machine may have the
+              // old machine's name and address, but has its own host key.
               hostKey: Fn.sha256(node.ssh.hostKey),
               ...(machineId ? { machine: machineId } : {}),
             },

@@ -92,8 +92,8 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
       ...(needsJwksHostsEntry(env, node.address)
         ? [`ExecStartPre=-/bin/sh -c 'grep -qxF "${hostsEntry}" /etc/hosts || echo "${hostsEntry}" >>/etc/hosts'`]
         : []),
-      // Name each file: Nomad would load everything in a directory, including a package's example configuration or the
-      // registry credentials.
+      // Pass each configuration file by name. Given a directory, Nomad would load every file in it, including a
+      // package's example configuration or the registry credentials.
       `ExecStart=${PROGRAMS}/nomad agent ${configs.map((path) => `-config=${path}`).join(" ")}`,
       "ExecReload=/bin/kill -HUP $MAINPID",
       // SIGINT stops the agent immediately without leaving the cluster (leave_on_interrupt = false). Containers and
@@ -121,7 +121,7 @@ export function consulUnit(env: Environment, node: ClusterNode): string {
       `ExecStart=${PROGRAMS}/consul agent -config-file=${paths.config} -config-file=${paths.secrets} -config-file=${paths.gossip}`,
       "ExecReload=/bin/kill -HUP $MAINPID",
       "KillSignal=SIGINT",
-      // Protect the agent from the OOM killer: the worker's lease and every DNS lookup depend on it.
+      // Protect the Consul agent from the OOM killer: the worker's lock (lease) and every DNS lookup depend on it.
       "OOMScoreAdjust=-800",
       `# Port ${CLUSTER_PORTS.dns}, the only one that split DNS speaks.`,
       "AmbientCapabilities=CAP_NET_BIND_SERVICE",

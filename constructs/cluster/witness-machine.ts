@@ -1,4 +1,4 @@
-/** Combines the witness's Vultr instance with its tailnet device. */
+/** Creates the machine of the witness (the third Nomad server) and joins it to the tailnet. */
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";

@@ -25,8 +25,8 @@ export interface WitnessProps {
   /** Hostname under which the machine joins the tailnet. @default `witness.name` */
   readonly tailnetName?: string;
   /**
-   * Terraform address of a resource that can serve only one machine, such as the Tailscale auth key. Replacing that
-   * resource replaces the machine.
+   * Terraform address of a single-use resource, such as the Tailscale auth key, for the machine's
+   * `replace_triggered_by`. Replacing that resource replaces the machine.
    * @default none
    */
   readonly madeWith?: string;
@@ -131,12 +131,11 @@ export class Witness extends Construct {
       activationEmail: false,
       backups: "disabled",
       dependsOn,
-      // No `prevent_destroy`: the other two servers have the same data, and a machine that never joined must be
-      // replaceable.
+      // No `prevent_destroy`: the other Nomad servers have the same data, and a failed witness must be replaceable.
       lifecycle: {
-        // Ignore the changes that would replace or erase the machine. User data changes with every new version, but is
-        // only for the first boot; the node bundle delivers later changes. A machine from an earlier release keeps its
-        // IP address, and only its replacement gets the reserved one. A new OS image would erase the disk.
+        // Ignore the changes that would replace or erase the machine. `user_data` changes with every Nomad or Consul
+        // version, but applies only to the first boot. A machine that was created without a reserved IP keeps its
+        // address, and only its replacement gets the reserved one. A new OS image would erase the disk.
         ignoreChanges: ["user_data", "reserved_ip_id", "os_id"],
         ...(madeWith ? { replaceTriggeredBy: [madeWith] } : {}),
       },

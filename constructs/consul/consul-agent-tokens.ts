@@ -20,7 +20,7 @@ export interface ConsulAgentTokensProps {
   /** Nodes with a pre-existing Consul agent, which keeps its own tokens. @default none */
   readonly existingAgents?: readonly string[];
   /**
-   * Set in an adopted cluster, whose Nomad agents also run jobs outside the platform's `namespace`.
+   * Set if the platform took over an existing Nomad cluster, which also runs jobs outside the platform's `namespace`.
    * @default not adopted
    */
   readonly adopted?: { readonly namespace: string };

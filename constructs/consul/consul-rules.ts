@@ -1,6 +1,6 @@
 /**
  * Consul ACL rules for each job, agent and operator. Rules use exact names instead of prefixes wherever the name is
- * known. Only the worker and the legacy lease token may write the lease key; a test checks every policy for this.
+ * known. Only the Nomad and legacy workers may write the worker's lock key; a test checks every policy for this.
  */
 import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES, servicesOf } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
@@ -29,18 +29,18 @@ function grantToEach(names: readonly string[], access: Access): Rules {
   return Object.fromEntries(names.map((name) => [name, access]));
 }
 
-/** Returns the jobs that register a Consul service. The platform's other jobs get no role, and cannot log in. */
+/** Returns the jobs that register a Consul service. Other jobs get no Consul ACL role, and cannot log in to Consul. */
 export function jobsOfConsul(): JobName[] {
   return JOB_KEYS.map((key) => JOBS[key]).filter((job) => servicesOf(job).length > 0);
 }
 
 /** Environment settings that affect a job's Consul rules. */
 export interface JobRulesOptions {
-  /** Nodes on which a lease session may be created: those that can run the worker. */
+  /** Nodes that can run the worker, and so may have the Consul session for its lock (lease). */
   readonly leaseNodes: readonly string[];
   /**
-   * In `act` mode the guardian may write the worker-owner and traffic keys in Consul. In `advise` mode it only reads
-   * them.
+   * Whether the guardian job may roll back a cutover by writing Consul's `worker-owner` and `traffic` keys (`act`), or
+   * may only read those keys (`advise`).
    */
   readonly guardianMode: "advise" | "act";
 }
@@ -60,8 +60,8 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
         key: {
           ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
           ...grantToEach([workerLease, claims, dataMove], READ),
-          // The guardian may write the trading halt key even in `advise` mode, because it completes a halt that was
-          // requested while Consul was down.
+          // The guardian job may always write the key that halts trading, even when it may not roll back (`advise`
+          // mode), because it applies a halt that was requested while Consul was down.
           [tradingHalt]: WRITE,
         },
       };
@@ -74,8 +74,8 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
 }
 
 /**
- * Returns the rules for the legacy worker's wrapper, which takes the worker lease from outside Nomad.
- * @param leaseNodes nodes on which its session may be created
+ * Returns the Consul ACL rules that let the worker on the legacy host acquire the worker's lock (lease).
+ * @param leaseNodes nodes on which the lock's Consul session may be created
  */
 export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[]): ConsulRules {
   const { workerOwner, workerLease } = kvPaths(namespace);
@@ -83,8 +83,8 @@ export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[
 }
 
 /**
- * Returns the cutover operator's Consul ACL rules: write the cutover switches, the trading halt and the cutover gates'
- * verdicts. The worker lease and its session are read-only.
+ * Returns the cutover operator's Consul ACL rules: write the keys that control the cutover, halt trading and record the
+ * results of the cutover's checks. The worker's lock (lease) and its session are read-only.
  */
 export function cutoverOperatorRules(namespace: string, nodes: readonly string[]): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, evidence } = kvPaths(namespace);

@@ -11,13 +11,13 @@ import { jobRules, jobsOfConsul } from "./consul-rules";
 import { WorkloadRole } from "./workload-role";
 
 export interface ConsulWorkloadsProps {
-  /** Nomad namespace of the jobs. It is also the KV prefix of the cutover's keys. */
+  /** Nomad namespace of the jobs. It is also the prefix of the platform's keys in Consul KV. */
   readonly namespace: string;
   /** Consul's DNS domain, used in the default `jwksUrl`. */
   readonly domain: string;
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];
-  /** In `act` mode the guardian may write the worker-owner and traffic keys. */
+  /** In `act` mode, the guardian job may write the Consul keys that roll back a cutover (`worker-owner`, `traffic`). */
   readonly guardianMode: "advise" | "act";
   /** Sets `prevent_destroy` on the auth method. Destroying it revokes the tokens of all running allocations. */
   readonly protect: boolean;
@@ -28,7 +28,7 @@ export interface ConsulWorkloadsProps {
    * @default the Consul DNS name of the healthy Nomad servers
    */
   readonly jwksUrl?: string;
-  /** The jobs in the environment's `app.jobs`. They may read Consul's `worker-owner` key. @default none */
+  /** Custom jobs from `app.jobs`. They may read Consul's `worker-owner` key (Nomad or legacy). @default none */
   readonly declaredJobs?: readonly JobName[];
   /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];

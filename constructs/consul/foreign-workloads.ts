@@ -12,7 +12,7 @@ import { consulPolicyText, foreignTaskRules } from "./consul-rules";
 export interface ForeignWorkloadsProps {
   /** Name of the auth method that jobs log in with. */
   readonly authMethod: string;
-  /** The platform's namespace. Jobs in any other namespace are foreign. */
+  /** The platform's Nomad namespace. The binding rules apply only to jobs in other namespaces. */
   readonly namespace: string;
 }
 

@@ -11,16 +11,16 @@ import { consulPolicy } from "../../contracts/identity";
 import { legacyLeaseRules, consulPolicyText } from "./consul-rules";
 
 export interface LegacyLeaseProps {
-  /** The Nomad namespace, which is the KV prefix of the cutover's keys. */
+  /** The platform's Nomad namespace, which is also the prefix of its keys in Consul KV. */
   readonly namespace: string;
-  /** Consul nodes on which the lease's session may be created. */
+  /** Consul nodes on which the legacy worker may create the session for the worker's lock (lease). */
   readonly leaseNodes: readonly string[];
   /** Whether the legacy host is permanently retired. If so, no policy or token is created. */
   readonly retired: boolean;
 }
 
 export class LegacyLease extends Construct {
-  /** Token secret ID for the legacy worker's wrapper. Undefined once legacy is retired. */
+  /** Secret ID of the Consul token for the legacy worker's lock (lease). Undefined once the legacy host is retired. */
   readonly secretId: string | undefined;
 
   constructor(scope: Construct, id: string, props: LegacyLeaseProps) {

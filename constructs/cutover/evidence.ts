@@ -1,28 +1,28 @@
-/** Reads the verdicts of the cutover's gates into Terraform. Each gate records its verdict in one Consul key. */
+/** Reads the results of the cutover's required checks (gates) into Terraform. Each result is in one Consul key. */
 import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import type { TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
 import { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
 
-/** @deprecated Import from evidence.ts. */
+/** @deprecated Import from contracts/evidence.ts. */
 export { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
 
-/** Reads the cutover gates' verdicts from Consul, for use in Terraform preconditions. */
+/** Reads the results of the cutover's checks (gates) from Consul, for use in Terraform preconditions. */
 export class Evidence extends Construct {
   private readonly keys: DataConsulKeys;
 
   constructor(scope: Construct, id: string, props: { readonly namespace: string }) {
     super(scope, id);
     const folder = kvPaths(props.namespace).evidence;
-    // A missing key is not an error: it reads as "none", meaning that the gate has no verdict yet.
+    // A missing Consul key reads as "none", meaning that this cutover check (gate) has no result yet.
     this.keys = new DataConsulKeys(this, "gates", {
       key: EVIDENCE_GATES.map((gate) => ({ name: gate, path: `${folder}/${gate}`, default: "none" })),
     });
   }
 
   /**
-   * Returns a Terraform precondition that requires the gate's latest verdict to be `pass`.
+   * Returns a Terraform precondition that requires the latest result of a cutover check (gate) to be `pass`.
    * @param what the guarded change, for the error message
    */
   requires(gate: EvidenceGate, what: string): NonNullable<TerraformResourceLifecycle["precondition"]> {

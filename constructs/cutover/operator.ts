@@ -1,6 +1,6 @@
 /**
- * Creates the cutover operator's Nomad and Consul tokens, limited to preflight checks, the cutover ledger and the
- * cutover's Consul keys.
+ * Creates the cutover operator's Nomad and Consul tokens, limited to preflight checks, the cutover's audit log (ledger)
+ * and the cutover's Consul keys.
  */
 import { AclPolicy as ConsulPolicy } from "@cdktf/provider-consul/lib/acl-policy";
 import { AclToken as ConsulToken } from "@cdktf/provider-consul/lib/acl-token";

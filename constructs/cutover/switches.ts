@@ -1,6 +1,6 @@
 /**
- * The cutover switches: Consul keys that select whether legacy or Nomad runs the worker, which of them receives
- * traffic, and whether the app's gold and crypto sections are open.
+ * The cutover switches: Consul keys that select whether the legacy host or Nomad runs the worker, which of them
+ * receives traffic, and whether the app's gold and crypto pages are accessible.
  */
 import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import { Keys } from "@cdktf/provider-consul/lib/keys";
@@ -8,14 +8,14 @@ import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
 
 /**
- * Initial values of the cutover switches: legacy runs the worker and receives the traffic, and the market sections are
- * closed.
+ * Initial values of the Consul keys that control the cutover: the legacy host runs the worker and receives the traffic,
+ * and the gateway blocks the app's gold and crypto pages.
  */
 const INITIAL_VALUES = { workerOwner: "legacy", traffic: "legacy", sections: "closed" } as const;
 
 /**
- * Creates the switch keys and then ignores their values. They are changed at run time with check-and-set, so an apply
- * never undoes a rollback. A key that already exists (for example after the state was lost) keeps its value.
+ * Creates the cutover's Consul keys and then ignores their values. They are changed at run time with check-and-set, so
+ * an apply never undoes a rollback. A key that already exists (for example after the state was lost) keeps its value.
  */
 export class CutoverSwitches extends Construct {
   /** The resource that creates the keys, for use in `dependsOn`. */

@@ -17,7 +17,7 @@ const POSITION_OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opens
   path.split("/").at(-1),
 );
 
-/** Returns the write routes that are served on a service's port. */
+/** Returns the HTTP routes that change data (writes) and are served on a service's gateway port. */
 export function listKnownWrites({ lab }: Environment, service: "api" | "frontend"): readonly Write[] {
   // The lab's load tests write to a route that exists only in the API's test double.
   const api: readonly Write[] = lab ? [...API_WRITES, { method: "POST", path: "/lab/echo" }] : API_WRITES;

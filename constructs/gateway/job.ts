@@ -65,7 +65,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
           templates: [
             { data: haproxyConfig(env), destination: "local/haproxy.cfg" },
             { data: GATEWAY_SCRIPT, destination: "local/gateway.sh" },
-            // A change of the switches map file needs no restart or signal, because gateway.sh polls the file.
+            // A change to this HAProxy map file needs no restart or signal, because gateway.sh polls the file.
             { data: switchesTemplate(env.nomad.namespace), destination: "local/switches.map", atOnce: true },
           ],
           readsConsul: true,

@@ -1,6 +1,6 @@
 /**
- * Propagates the traffic, section and trading switches from Consul KV to a map file, and from there to HAProxy's admin
- * socket.
+ * Propagates the gateway's run-time flags (switches) from Consul KV to a map file, and from there to HAProxy. They
+ * select where traffic goes, whether the gold and crypto pages are open, and whether trading is halted.
  */
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
@@ -9,8 +9,8 @@ import { loadShellScript } from "../shell-script";
 import { ADMIN_SOCKET_PORT, CONFIG_FILE, SWITCHES_MAP } from "./haproxy";
 
 /**
- * Returns the Nomad template of the switches map file. If keys are missing, traffic goes to legacy, sections are
- * closed, and trading is not halted.
+ * Returns the Nomad template that renders the gateway's Consul keys as an HAProxy map file. If keys are missing,
+ * traffic goes to the legacy host, the gold and crypto pages are blocked, and trading is not halted.
  */
 export function switchesTemplate(namespace: string): string {
   const { traffic, sections, tradingHalt } = kvPaths(namespace);
@@ -27,12 +27,12 @@ export function switchesTemplate(namespace: string): string {
 export const SWITCH_SKEW = Duration.seconds(1);
 
 /**
- * Number of consecutive failed attempts to apply the switches before HAProxy is restarted. HAProxy reads the map file
- * at startup, so this limits how long a node can keep a stale switch.
+ * Number of consecutive failed attempts to update HAProxy's map through the admin socket before HAProxy is restarted.
+ * HAProxy reads the map file at startup, so this limits how long a node can route by stale values.
  */
 export const MAX_FAILED_POLLS = 10;
 
-/** The gateway's main process, which runs HAProxy and keeps its switches in sync with the map file. */
+/** The gateway's entrypoint script, which runs HAProxy and applies each change of the map file to it. */
 export const GATEWAY_SCRIPT = loadShellScript("constructs/gateway/gateway.sh", {
   CONFIG_FILE,
   SWITCHES_MAP,

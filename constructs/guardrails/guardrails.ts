@@ -201,8 +201,8 @@ export function secretsInSynthesized(stackId: string, text: string): string[] {
 }
 
 /**
- * The guardrail rules that check Terraform resources instead of jobs. Each lists the deliberate defects that its test
- * must detect.
+ * The guardrail rules that check Terraform resources instead of jobs. Each rule's `defects` names the invalid test
+ * cases that the rule must reject.
  */
 export const RESOURCE_RULES: readonly {
   readonly id: string;

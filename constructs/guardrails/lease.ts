@@ -1,4 +1,4 @@
-/** The guardrail that the worker runs only under the lease program, with settings that keep the lease safe. */
+/** Checks that the worker job starts the worker through the wrapper that holds its Consul lock (lease). */
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import {
@@ -16,7 +16,7 @@ import { tasks, type JobRule, type ReadJob, type ReadTask } from "./rule";
 
 const FIX_HINT = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
 
-/** The lease settings as parsed from a job, before validation. Any field may be missing. */
+/** The settings of the worker's lock (lease) as parsed from a job, before validation. Any field may be missing. */
 interface ParsedLeaseSettings {
   readonly owner?: unknown;
   readonly keys?: { readonly owner?: unknown; readonly lease?: unknown };
@@ -62,7 +62,7 @@ function commandViolations({ Config = {} }: ReadTask): (string | false)[] {
 const parseMilliseconds = (value: unknown): Duration | undefined =>
   typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? Duration.ms(value) : undefined;
 
-/** Checks the lease timings in a job's settings against the safety constraints of environments/singleton. */
+/** Checks that the timeouts of the worker's Consul lock (lease) meet the constraints in environments/singleton. */
 function timingViolations(timing: NonNullable<ParsedLeaseSettings["timing"]>, task: ReadTask): (string | false)[] {
   const names = ["ttlMs", "lockDelayMs", "requestTimeoutMs", "terminateAfterMs", "killAfterMs", "stopGraceMs"] as const;
   const [ttl, lockDelay, requestTimeout, terminateAfter, killAfter, stopGrace] = names.map((name) =>
@@ -121,7 +121,7 @@ function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
   ];
 }
 
-/** Guardrail: the worker runs only under the lease program, with safe lease settings. */
+/** Guardrail: the worker runs only under the wrapper that holds its Consul lock (lease), with safe settings. */
 export const leasedWorker: JobRule = {
   id: "leased-worker",
   rule:

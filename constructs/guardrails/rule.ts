@@ -25,7 +25,7 @@ export interface JobRule {
   /** Identifies the rule in docs, tests and messages. */
   readonly id: string;
   readonly rule: string;
-  /** Names of the deliberate defects that the rule's test inserts into a job, and that the rule must detect. */
+  /** Names of the rule's test cases. Each makes a job invalid in one way, which the rule must detect. */
   readonly defects: readonly string[];
   /** Returns one message per violation, stating what is wrong, why it matters and how to fix it. */
   check(job: ReadJob, secrets?: readonly Secret[]): string[];

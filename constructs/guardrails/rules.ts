@@ -69,8 +69,8 @@ export const JOB_RULES: readonly JobRule[] = [
       ),
       ...tasks(job, ({ Config = {} }) => [
         Config.network_mode !== undefined &&
-          // Allow the egress network as a `network_mode`: like the default bridge, it publishes only the ports that
-          // Nomad specifies.
+          // The Docker network for traffic to the exchange (EGRESS_NETWORK) is an allowed `network_mode`: like the
+          // default bridge, it publishes only the ports that Nomad specifies.
           Config.network_mode !== EGRESS_NETWORK &&
           `sets network_mode ${JSON.stringify(Config.network_mode)}: it bypasses the host network. Fix: remove it`,
         Config.port_map !== undefined && "uses port_map, which publishes on every address. Fix: use ports",
@@ -125,8 +125,8 @@ export const JOB_RULES: readonly JobRule[] = [
         ),
         hasIncompleteRestartPolicy(group) &&
           "has no complete restart policy: Nomad's default gives up after a few attempts. Fix: set every field",
-        // The backup stream job needs no Consul service, because it has no callers. The guardian monitors the age of
-        // its latest recovery point.
+        // The continuous backup job needs no Consul service, because it has no callers. Instead of a health check, the
+        // guardian job monitors the age of the latest recovery point.
         !isBatch(job) &&
           job.ID !== JOBS.backupStream &&
           !group.Services?.length &&

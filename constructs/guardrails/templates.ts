@@ -13,8 +13,8 @@ interface StoreSyntax {
 }
 
 /**
- * Builds the patterns for one secret store. A field may only be piped to functions without arguments, which rules out a
- * hard-coded fallback value.
+ * Builds the regular expressions that recognize how a template reads secrets from one store. A secret's field may only
+ * be piped to functions without arguments, which rules out a hard-coded fallback value.
  */
 function storeSyntax(opens: RegExp, value: RegExp): StoreSyntax {
   const field = String.raw`\{\{-?\s*(?:${value.source})(?: \| \w+)*\s*-?\}\}`;
@@ -44,7 +44,7 @@ function findSecretBlockRanges(template: string, opens: RegExp): (readonly [from
     if (/^(if|range|with|define|block)\b/.test(action))
       open.push({ at: match.index + whole.length, secret: opens.test(action) });
     else if (/^else\b/.test(action)) {
-      // The else branch is rendered when the secret is absent, so it is outside the secret's range.
+      // An `else` ends the part of the block that can read the secret, because it is rendered if the secret is absent.
       const block = open.at(-1);
       close(block, match.index);
       if (block) block.secret = false;

@@ -86,7 +86,7 @@ function marketValues(env: Environment, service: AppService): Record<string, str
   return Object.fromEntries(Object.entries(marketVariableItems(env)).filter(([key]) => read.has(key)));
 }
 
-/** Returns the settings that a backend job inherits: the API's and the worker's, except those that start a scheduler. */
+/** Returns the API's and the worker's environment variables for other backend jobs, without the worker-only ones. */
 export function inheritedSettings(env: Environment): Record<string, string> {
   const all = { ...backendValues(env), ...marketValues(env, "worker"), ...env.tuning.api, ...env.tuning.worker };
   return Object.fromEntries(Object.entries(all).filter(([key]) => !WORKER_ONLY_KEYS.has(key)));
@@ -124,8 +124,8 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
 }
 
 /**
- * The worker's metrics port inside its container. The lease program scrapes it and serves the metrics along with its
- * own.
+ * The worker's metrics port inside its container. The worker's wrapper process (runtime/worker-lease) scrapes it, and
+ * serves the metrics along with its own.
  */
 export const WORKER_METRICS_PORT = 9465;
 

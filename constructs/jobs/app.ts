@@ -44,8 +44,7 @@ export function apiJob(env: Environment, lock: ImageLock): JobSpec {
     healthPath: "/health",
     // The API exits immediately on SIGTERM, even while an order is in flight, so it needs the drain script.
     drains: true,
-    // The kill timeout lets the API's longest request (a backfill or a training run) finish, and ends the drain after
-    // that.
+    // Give the API's longest request (a backfill or a training run) time to finish before Nomad kills the task.
     killTimeout: drain,
     rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time`,
   });
@@ -76,7 +75,7 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
     node: env.rlServiceNode,
     resources: env.resources.rlService,
     healthPath: "/health",
-    // The RL server finishes in-flight requests by itself, so it needs no drain script.
+    // On a stop signal, rl-service finishes its in-flight requests by itself, so it needs no drain script.
     killTimeout: drain,
     // Delay the restart of an unhealthy replica, because it may fail its health checks throughout a training run.
     hangsAfter: long,

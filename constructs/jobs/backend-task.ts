@@ -1,4 +1,4 @@
-/** Adds the preload, TCP settings and TradingView's cookies file to the tasks that run the app's backend. */
+/** Adds a Bun preload script, TCP settings and TradingView's cookies file to the tasks that run the app's backend. */
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { secretFor, secretsFor, secretsOf } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
@@ -13,12 +13,12 @@ import { TCP_SETTINGS } from "./tcp-settings";
 
 const PRELOAD_PATH = "local/app-preload.mjs";
 /**
- * Folder in which the preload records the app's work in progress. The task's secrets folder is a tmpfs, so it is
- * writable on a full disk. It also survives a restart of the task.
+ * Directory in which the Bun preload script (runtime/app-preload) records the app's unfinished work. It is under
+ * /secrets, a tmpfs that stays writable when the disk is full, and survives a restart of the task.
  */
 const WORK_FOLDER = "/secrets/work";
 
-/** Adds runtime/app-preload and the TCP settings to a task. */
+/** Makes a task's Bun processes preload runtime/app-preload, and sets the kernel's TCP timeouts (TCP_SETTINGS). */
 export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "sysctl">>(
   task: Task,
   { marketDataCorrections, marketDataRepair }: Pick<Environment, "marketDataCorrections" | "marketDataRepair"> = {},
@@ -37,7 +37,7 @@ export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "s
   };
 }
 
-/** Adds the preload and TradingView's cookies to a task. */
+/** Adds the Bun preload script (runtime/app-preload) and TradingView's cookies file to a task. */
 export function backendTask(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
   const { templates = [], ...preloaded } = withPreload(task, env);
   return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)] };

@@ -27,11 +27,11 @@ import { programText } from "./program";
 import { secretAccess } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
-/** Time between runs. Most runs find that no rehearsal is due. */
+/** Time between runs of the job. Most runs find that no restore test (rehearsal) is due. */
 const INTERVAL = Duration.hours(1);
 /** Delay before a failed restore rehearsal is retried. It limits the downloads from S3. */
 const RETRY_DELAY = Duration.hours(6);
-/** Timeout of each step. A rehearsal is throttled, so it gets several times as long as a backup's step. */
+/** Timeout of each step of a restore test. It is several times a backup step's, because the test is CPU-throttled. */
 const STEP_TIMEOUT = Duration.hours(6);
 const MEMORY = { memory: Size.mebibytes(256), memoryMax: Size.gibibytes(1) };
 const MOUNT = { volume: "backups", destination: BACKUP_MOUNT };
@@ -43,7 +43,7 @@ const MOUNT = { volume: "backups", destination: BACKUP_MOUNT };
 const sharedTaskSettings = (env: Environment): Omit<TaskSpec, "name" | "image"> => ({
   user: "root",
   killSignal: "SIGTERM",
-  // A short kill timeout is enough: a rehearsal changes only its own restored copy.
+  // A short kill timeout is enough: a restore test changes only its own temporary copy of the data.
   killTimeout: Duration.seconds(5),
   dnsServer: NODE_TAILNET_ADDRESS,
   init: true,
@@ -111,7 +111,7 @@ function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
       LOCAL_REPOSITORY,
       RESTIC_PASSWORD_FILE: "/secrets/backup-key",
       SNAPSHOT_HOST: env.nomad.namespace,
-      // Longest time between rehearsals of the local repository. Normally a new base backup triggers one sooner.
+      // Longest time between restore tests of the local repository. Normally a new base backup triggers one sooner.
       LOCAL_SECONDS: String(baseEvery.plus(INTERVAL).seconds),
       S3_SECONDS: String(rehearseS3Every.seconds),
       RETRY_SECONDS: String(RETRY_DELAY.seconds),
@@ -159,7 +159,7 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...secretAccess(env, JOBS.backupRehearsal),
     name: "report",
     ...REPORT_LIFECYCLE,
-    // Reserve less for this task: its reservation adds to the other tasks', and hashing needs less than a restore.
+    // Reserve less CPU and memory than for the restore tasks: reservations add up, and hashing files needs less.
     resources: { ...MEMORY, cpuMhz: Math.ceil(env.dataPlane.backup.rehearsalCpuMhz / 2), memory: Size.mebibytes(128) },
     image: imageOfRole(env.images, lock, "runtime"),
     command: "bun",

@@ -19,7 +19,7 @@ const AWK_EPOCH_FUNCTION = `function epoch(text,   year, month, days, zone, offs
 }
 `;
 
-/** The restic tags and tag prefixes of new snapshots, by their placeholders in the scripts. */
+/** Maps placeholder names in the backup's shell scripts to the restic snapshot tags and tag prefixes that fill them. */
 export const TAG_PLACEHOLDERS: Readonly<Record<string, string>> = {
   SNAPSHOT_TAG,
   STREAM_SNAPSHOT_TAG,

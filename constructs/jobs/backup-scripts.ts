@@ -4,7 +4,7 @@ import { loadShellScript } from "../shell-script";
 import { REPOSITORY_FUNCTIONS } from "./backup-repository";
 import { SNAPSHOT_FUNCTIONS } from "./backup-snapshots";
 
-/** Returns the paths, error handling and disk space checks with which both scripts start. */
+/** Returns the start of the `database` and `restic` tasks' scripts: paths, error handling and disk space checks. */
 function scriptPrelude(task: string): string {
   return loadShellScript("constructs/jobs/backup/prelude.sh", { TASK: task });
 }

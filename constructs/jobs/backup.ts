@@ -1,7 +1,8 @@
 /**
  * The periodic backup job. Each run stores either a base backup (Postgres, then every object that a row may reference)
- * or a snapshot of the stream from gvfx-backup-stream, plus snapshots of Nomad, Consul and, if used, Vault. It writes
- * them to an encrypted restic repository on its node's volume, and copies them to S3. See docs/guides/backup.md.
+ * or the WAL and objects that the gvfx-backup-stream job has collected, plus snapshots of Nomad, Consul and, if used,
+ * Vault. It writes them to an encrypted restic repository on its node's volume, and copies them to S3. See
+ * docs/guides/backup.md.
  */
 import { existsSync } from "node:fs";
 import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY } from "../../contracts/backup";
@@ -81,7 +82,7 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
         collectTask(env, lock),
         resticTask(env, lock),
         reportTask(env, lock),
-        // Keep manifest.json, which contains no app data.
+        // The cleanup list omits manifest.json, which contains no app data and need not be deleted.
         cleanupTask(env, lock, ["postgres", "objects", "objects.jsonl", "cluster", "nomad.snap"]),
       ],
     },
@@ -143,7 +144,7 @@ function collectTask(env: Environment, lock: ImageLock): TaskSpec {
       ]),
     ],
     ...(vault?.permitted ? { callsVault: true } : {}),
-    // The task's memory covers one page of an object listing and eight concurrent streams. If the task is restarted, it
+    // Enough memory for one page of an S3 object listing and eight concurrent transfers. If the task is restarted, it
     // repeats its work.
     resources: { cpuMhz: 200, memory: Size.mebibytes(192), memoryMax: Size.mebibytes(512) },
     hook: "poststart",
@@ -155,7 +156,7 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...backupProgramTask(env, lock, "report"),
     ...REPORT_LIFECYCLE,
     templates: [
-      // The `collect` task runs this file too. It is embedded once, because Nomad stores the job three times per run.
+      // Share one copy of backup.mjs with the `collect` task, because Nomad stores the job spec three times per run.
       { data: programText("backup.mjs"), destination: "../alloc/backup.mjs" },
       settingsTemplate(env),
       secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS),

@@ -1,6 +1,6 @@
 /**
  * Jobs that ingest Binance market data with the app's own programs: a live feed, and a backfill of its gaps. They place
- * no orders and request only public data, so they need neither the lease nor an exchange API key.
+ * no orders and request only public data, so they need neither the worker's lock (lease) nor an exchange API key.
  */
 import { BINANCE_BACKFILLS } from "../../contracts/binance";
 import type { ImageLock } from "../../contracts/images";
@@ -49,7 +49,7 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
       // A temporary second instance is harmless, because both write the same rows.
       disconnect: { replace: true, reconcile: "keep_replacement" },
       update: updatePolicy(env),
-      // Use a shutdown delay of one second only because Nomad warns about 0.
+      // No shutdown delay is needed, but Nomad prints a warning if it is 0.
       shutdownDelay: Duration.seconds(1),
     },
     tasks: [

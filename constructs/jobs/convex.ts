@@ -30,7 +30,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
       { label: "site", to: DEFAULT_PORTS.convexSite, static: env.ports.convexSite },
     ],
     services: [
-      // Convex serves /version once its database, lease and storage are ready.
+      // /version works as a readiness check: Convex serves it only once its database and file storage are ready.
       {
         name: serviceName("convex"),
         port: "api",

@@ -1,4 +1,4 @@
-/** The jobs of the environment's `app.jobs`. See docs/decisions/0033-declared-jobs.md. */
+/** Builds the custom Nomad jobs declared in `app.jobs`. See docs/decisions/0033-declared-jobs.md. */
 import type { ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { findJobCron } from "../../contracts/schedule";
@@ -15,7 +15,7 @@ import { programText } from "./program";
 import { secretEnvTemplate } from "./templates";
 
 const RUNNER_PATH = "local/job-runner.mjs";
-/** Container port on which the job runner tells the guardian which of the app's ingest locks the job holds. */
+/** Container port on which runtime/job-runner reports the job's data ingestion locks to the guardian job. */
 const REPORT_PORT = port(9466);
 
 export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {

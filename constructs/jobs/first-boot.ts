@@ -1,6 +1,6 @@
 /**
- * Shell fragments that refuse to start on an empty volume, which usually means the wrong disk, unless a first boot is
- * permitted.
+ * Shell fragments that refuse to start on an empty volume, which usually means the wrong disk, unless a permit file
+ * allows initializing the volume.
  */
 import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 import { loadShellScript } from "../shell-script";

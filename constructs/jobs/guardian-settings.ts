@@ -16,14 +16,14 @@ import { serviceUrl } from "./app-environment";
 
 export type GuardianSettings = GuardianConfig;
 
-/** The port, URLs, Consul keys and ledger path that the guardian uses. */
+/** The port, URLs, Consul keys and audit log (ledger) path that the guardian, the monitoring service, uses. */
 export interface GuardianPlaces {
   readonly port: Port;
   /** Base URL of the API. Like `rlService`, it points at the gateway, so probes take the same route as users. */
   readonly api: string;
   readonly rlService: string;
   readonly keys: GuardianSettings["keys"];
-  /** Nomad variable prefix of the guardian's ledger entries. */
+  /** Nomad variable prefix of the entries that the guardian writes to the audit log (ledger). */
   readonly ledger: string;
 }
 
@@ -48,13 +48,13 @@ const PROBE_INTERVAL = { longest: Duration.seconds(10), shortest: Duration.secon
  */
 const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.seconds(1) };
 /**
- * Bounds of the interval between the guardian's summaries in the cutover ledger. Each one adds to Nomad's state, so
- * the cutover's watch period gets only about 50.
+ * Bounds of the interval between the guardian's status summaries in the audit log (ledger). Each summary adds to
+ * Nomad's state, so only about 50 are written during the monitoring period after a cutover (`cutover.watch`).
  */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
 const SUMMARIES_PER_WATCH = 50;
 const DEFAULT_REPEAT_INTERVAL = Duration.hours(1);
-/** Time added to the cutover's watch period to get the retention of the guardian's routine ledger entries. */
+/** The guardian's routine audit log (ledger) entries are kept for `cutover.watch` plus this margin. */
 const LEDGER_MARGIN = Duration.days(7);
 
 /**
@@ -97,8 +97,8 @@ const REBALANCE_DELAY = Duration.seconds(15);
 const REBALANCE_LIMIT_PERIOD = Duration.hours(1);
 
 /**
- * Number of samples that each rollback trigger gets from one round of the guardian's checks. A round requests the API's
- * health and data, the RL service's health, the ingestion runs and the retry queue.
+ * Number of samples per polling round for each metric that can trigger a cutover rollback. In one round, the guardian
+ * requests the API's health and data, rl-service's health, the ingestion runs and the queue of failed Convex writes.
  */
 const SAMPLES_PER_ROUND = {
   apiErrorRatio: 2,
@@ -235,8 +235,8 @@ function appNodeFilter({ nomad, nodes }: Environment): { readonly nodes?: readon
 }
 
 /**
- * Returns how often the guardian records the state of all rollback triggers in the cutover ledger, even if nothing has
- * changed.
+ * Returns how often the guardian records the state of all rollback conditions in the cutover's audit log (ledger), even
+ * if nothing has changed.
  */
 export function guardianSummaryInterval({ cutover }: Environment): Duration {
   return Duration.ms(clamp(cutover.watch.milliseconds / SUMMARIES_PER_WATCH, SUMMARY_INTERVAL));
@@ -277,7 +277,7 @@ function clamp(
 
 /**
  * Returns the time after which the app abandons an unfinished ingestion run. If the app's timeout is disabled (0),
- * returns the length of the cutover's watch period, so that no run counts as abandoned.
+ * returns the monitoring period after a cutover (`cutover.watch`), so that no run counts as abandoned.
  */
 export function runTimeout(env: Environment): Duration {
   const minutes = numericWorkerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");

@@ -1,4 +1,4 @@
-/** Limits for restore rehearsals and disk space, which the guardian and `gvfx status` both apply. */
+/** Alert thresholds for backup restore tests and free disk space, shared by the guardian job and `gvfx status`. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { JOB_RECORDS, type JobRecord } from "../../contracts/services";
 import { BACKUP_DISK_RESERVE } from "../../contracts/volumes";
@@ -12,7 +12,7 @@ export function storageSettings(env: Environment): StorageMonitorSettings {
     backupVariable: BACKUP_STATUS_VARIABLE,
     rehearsals: { local: baseEvery.milliseconds, ...(s3 && { s3: rehearseS3Every.milliseconds }) },
     disks: {
-      // Postgres retains up to maxSlotWal whenever the backup node is down.
+      // The data node needs extra space: Postgres retains up to maxSlotWal of WAL while the backup node is down.
       data: { minFreeBytes, reserveBytes: minFreeBytes + maxSlotWal.bytes },
       backup: { minFreeBytes, reserveBytes: minFreeBytes },
     },

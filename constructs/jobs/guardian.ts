@@ -1,6 +1,6 @@
 /**
- * The guardian job. It runs a small program, embedded in the job, that continuously evaluates the cutover's rollback
- * triggers.
+ * The guardian job. It runs a small program, embedded in the job, that monitors the platform and continuously checks
+ * whether the cutover must be rolled back.
  */
 import { imageOfRole, type ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
@@ -31,7 +31,7 @@ import { secretEnvTemplate } from "./templates";
 /** Progress deadline of the guardian's deployment: enough for a ten-minute outage and the startup after it. */
 const PROGRESS_DEADLINE = Duration.minutes(15);
 
-/** @deprecated Import from the module that defines it. */
+/** @deprecated Import from contracts/services.ts. */
 export { GUARDIAN_PORT };
 
 export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
@@ -71,8 +71,8 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       // A temporary second guardian is harmless, because all of its writes use check-and-set.
       disconnect: { replace: true, reconcile: "keep_replacement" },
-      // The guardian restarts jobs that Nomad has stopped retrying, but nothing does that for the guardian. Its
-      // deployment must therefore outlast an outage.
+      // The guardian restarts jobs that Nomad has stopped retrying, but nothing restarts the guardian itself. Its
+      // progress deadline is therefore long enough that an outage does not fail its deployment.
       update: { ...updatePolicy(env), progressDeadline: PROGRESS_DEADLINE },
       shutdownDelay: SHUTDOWN_DELAY,
       tasks: [

@@ -4,7 +4,7 @@ import type { TaskSpec } from "../nomad/spec";
 
 /**
  * Returns a task whose process receives `args` and `env` as written. Nomad has no escape for `${` in `env`, but does
- * not interpolate an env file, so such values move to one.
+ * not interpolate an env file, so values that contain it are passed in an env file.
  */
 export function literalTask(task: TaskSpec): TaskSpec {
   const entries = Object.entries(task.env ?? {});

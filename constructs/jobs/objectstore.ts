@@ -107,8 +107,8 @@ function jsonTemplate(name: string, value: unknown): TemplateSpec {
 }
 
 /**
- * Bucket for the marker object that the backup's `mirror` task overwrites every second to end a batch of MinIO events.
- * The bucket is not versioned, because each write would add a version.
+ * Bucket for a marker object that the backup's `mirror` task overwrites every second, so that the write's MinIO
+ * notification ends a batch of events. The bucket is not versioned, because each write would add a version.
  */
 export const MARKER_BUCKET = "gvfx-backup-marker";
 
@@ -184,8 +184,8 @@ export function lifecycle(retention: Duration) {
 }
 
 /**
- * The lifecycle configuration of EXPIRING_BUCKETS. An object expires a day after Convex last starts or resumes an import
- * of it, so that this attempt can finish. Expiry only adds a delete marker; the space is freed one day later.
+ * The lifecycle configuration of EXPIRING_BUCKETS. An upload expires a day after the latest time at which Convex may
+ * start or resume importing it (MAX_IMPORT_AGE). Expiry only adds a delete marker; the space is freed one day later.
  */
 const EXPIRY_LIFECYCLE = {
   Rules: [

@@ -31,7 +31,7 @@ export const CONVEX_ROLE = "convex";
 export const APP_ROLE = "gvfx";
 /** The Postgres role for backups. It may only use the replication protocol, and cannot query any table. */
 export const BACKUP_ROLE = "gvfx_backup";
-/** The replication slot that retains WAL for the receiver (runtime/wal-receiver.sh). */
+/** The Postgres replication slot that retains WAL for the backup's WAL receiver (runtime/wal-receiver.sh). */
 export const WAL_SLOT = "gvfx_wal";
 /**
  * Name prefix of the replication slot that records which continuous WAL backup (stream) a Postgres data directory
@@ -80,7 +80,8 @@ export function walArguments(maxSlotWal: Size): string[] {
     "-c",
     "wal_compression=lz4",
     // The first change to a page after a checkpoint logs the whole page, so fewer checkpoints mean less WAL to back up.
-    // Outside an import, max_wal_size is 1 GiB: it bounds crash recovery, and how far a slot can exceed its limit.
+    // Except during a data import, max_wal_size is 1 GiB, which limits crash recovery time and how far a replication
+    // slot can exceed max_slot_wal_keep_size.
     "-c",
     "checkpoint_timeout=30min",
   ];

@@ -79,8 +79,8 @@ export function releasePullJob(env: Environment, id: string, images: readonly Im
 }
 
 /**
- * Returns each distinct image reference once, with the first image role (its key in images.lock.json) that uses it. The
- * `runtime` role is always listed, even if it uses the backend image, so that a release adds no task to the job.
+ * Returns each distinct image reference once, with its first key (role) in images.lock.json. `runtime` is listed even
+ * if it equals the backend image, so that the pre-pull job keeps the same tasks when a release makes the two differ.
  */
 function distinctImages(env: Environment, lock: ImageLock): readonly [ImageToPull, ...ImageToPull[]] {
   const all = imageRolesOf(env).map((role) => ({ role, image: imageOfRole(env.images, lock, role) }));
@@ -103,7 +103,7 @@ function pullTask({ role, image }: ImageToPull): TaskSpec {
     // Override the entrypoint so that the image's program never starts. Every platform image has a shell.
     entrypoint: ["/bin/sh", "-c"],
     args: ["exit 0"],
-    // The task only exits, but its memory limit must also cover what runc uses before the shell starts.
+    // The container exits immediately, but its memory limit must cover what runc needs to start it.
     resources: { cpuMhz: 20, memory: Size.mebibytes(32) },
     killSignal: "SIGTERM",
     // The task exits by itself, so a short kill timeout is enough.

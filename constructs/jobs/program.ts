@@ -11,7 +11,10 @@ const bundleTexts = new Map<BundleName, string>();
 
 function readBundle(output: string): string {
   const name = (Object.keys(BUNDLES) as BundleName[]).find((name) => BUNDLES[name].output === output);
-  if (!name) throw new Error(`runtime/${output} is not a bundle. Fix: add it to constructs/jobs/runtime-bundle.cjs`);
+  if (!name)
+    throw new Error(
+      `runtime/${output} is not the output of any esbuild bundle. Fix: add it to constructs/jobs/runtime-bundle.cjs`,
+    );
   if (!bundleTexts.has(name)) bundleTexts.set(name, loadBundle(SOURCE_ROOT, name).text);
   return bundleTexts.get(name)!;
 }

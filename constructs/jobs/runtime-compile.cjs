@@ -7,8 +7,8 @@ const { basename, dirname, join } = require("node:path");
 const { compileSources } = require("../../environments/compile.cjs");
 
 /**
- * Placeholder for a bundle's version, which is the hash of the text that contains this placeholder. See
- * runtime/shared/version.ts.
+ * Placeholder in a compiled program that is replaced with its version: the hash of the text before that replacement.
+ * See runtime/shared/version.ts.
  */
 const VERSION_PLACEHOLDER = "@@BUNDLE_VERSION@@";
 

@@ -29,7 +29,7 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
   );
 }
 
-/** Returns the secret fields that a job deliberately does not receive, although it may read their path. */
+/** Returns the secret fields that are deliberately not passed to a job, although its ACL policy lets it read them. */
 function withheldSecrets({ dataPlane: { backup } }: Environment, { id }: JobSpec): string[] {
   return id === JOBS.backup && backup.clusterSnapshots.consul.permitted ? [] : ["CONSUL_SNAPSHOT_TOKEN"];
 }

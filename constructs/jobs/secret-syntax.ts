@@ -62,13 +62,13 @@ const variableSyntax = (catalog: readonly Secret[]): SecretSyntax => ({
   open: (path) => `{{ with nomadVar "${secretVariable(path)}" }}`,
   block(path, body) {
     const block = `${this.open(path)}${body}{{ end }}`;
-    // Guard with nomadVarExists if all of a variable's secrets are optional. Nomad stores no empty variable, so it may
-    // never exist, and nomadVar would block forever.
+    // If all secrets in a Nomad variable are optional, the variable may not exist, because Nomad stores no empty ones.
+    // Check with nomadVarExists first, because nomadVar would block forever.
     const mayBeAbsent = !catalog.some((secret) => secret.path === path && secret.required);
     return mayBeAbsent ? `{{ if nomadVarExists "${secretVariable(path)}" }}${block}{{ end }}` : block;
   },
-  // Use .Value, because an item is a struct: it is always true in an `if`, and toJSON would quote it with Go's escapes
-  // instead of JSON's.
+  // Use .Value, because a Nomad variable's item is a struct: it is always true in an `if`, and toJSON would quote it
+  // with Go's escapes instead of JSON's.
   required: (field) => `.${field}.Value`,
   optional: (field) => `(index . "${field}").Value`,
 });

@@ -7,8 +7,8 @@ import type { JobSpec, PortSpec, ServiceSpec, SingletonGroup, TaskSpec } from ".
 import { PRIORITY, RESCHEDULE_WITHOUT_LIMIT, RESTART_FOR_EVER, STAYS_WHERE_IT_IS, updatePolicy } from "./policies";
 
 /**
- * Minimum healthy deadline of a stateful job. A database must replay its log first, and reverting would not help, so a
- * short deadline would only fail the deploy.
+ * Minimum healthy deadline of a stateful job. A database may have to replay its write-ahead log at startup. A short
+ * deadline would then fail the deploy, and reverting the job would not make it start sooner.
  */
 const MIN_HEALTHY_DEADLINE = Duration.minutes(5);
 

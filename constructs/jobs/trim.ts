@@ -13,7 +13,7 @@ import { secretAccess } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 const INTERVAL = Duration.days(1);
-/** Feeds whose old rows are deleted. Candles and funding rates are kept, because the worker would load them again. */
+/** Market data feeds whose old rows are deleted. Candles and funding rates are kept: the worker would reload them. */
 const TRIMMED_FEEDS = [FEED_RECORDS.trades, FEED_RECORDS.orderbook, FEED_RECORDS.ticker, FEED_RECORDS.mark_index];
 
 export function trimJob(env: Environment, lock: ImageLock): JobSpec {

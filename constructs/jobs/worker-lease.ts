@@ -1,6 +1,6 @@
 /**
- * Delivers the lease program and its settings (runtime/worker-lease/settings.ts) with the worker job. Nomad fills in
- * the node's name and address when it renders the settings.
+ * Adds the lease program to the worker job: a wrapper that runs the worker only while it holds a Consul lock. Nomad
+ * fills in the node's name and address when it renders the program's settings (runtime/worker-lease/settings.ts).
  */
 import { existsSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
@@ -13,7 +13,7 @@ import type { TemplateSpec } from "../nomad/spec";
 import { WORKER_METRICS_PORT } from "./app-environment";
 import { programText } from "./program";
 
-/** Container port of the lease program's /healthz, /state and /metrics. Nomad publishes it on a dynamic port. */
+/** Container port of the worker wrapper's /healthz, /state and /metrics. Nomad publishes it on a dynamic port. */
 export const LEASE_PORT = port(9464);
 
 export const LEASE_PROGRAM_PATH = "local/worker-lease.mjs";
@@ -21,12 +21,12 @@ export const LEASE_SETTINGS_PATH = "local/worker-lease.json";
 const TOKEN_PATH = "secrets/consul-token";
 const CONSUL_CA_PATH = "local/consul-ca.pem";
 
-/** Returns the command line that runs `command` as a child of the lease program. */
+/** Returns the command line that runs `command` under the wrapper that holds the worker's Consul lock (lease). */
 export function leasedCommand(command: readonly [string, ...string[]]): readonly [string, ...string[]] {
   return ["bun", `/${LEASE_PROGRAM_PATH}`, `/${LEASE_SETTINGS_PATH}`, "--", ...command];
 }
 
-/** Returns the lease program's settings, with Nomad template actions for the node-specific values. */
+/** Returns the settings of runtime/worker-lease, with Nomad template expressions for the node-specific values. */
 export function leaseSettings(env: Environment) {
   const { lease, nomad } = env;
   const { workerOwner, workerLease } = kvPaths(nomad.namespace);
@@ -42,10 +42,10 @@ export function leaseSettings(env: Environment) {
     tokenFile: `/${TOKEN_PATH}`,
     port: LEASE_PORT,
     childMetricsUrl: `http://127.0.0.1:${WORKER_METRICS_PORT}/metrics`,
-    // The lease program needs no PID namespace of its own to contain the worker's processes, because Docker gives the
-    // container one.
+    // The container's PID namespace already confines the worker's processes, so the worker's wrapper
+    // (runtime/worker-lease) does not need to create one.
     containment: "container",
-    // The worker runs on Bun, which can set up the fence: a kernel timer that kills the worker when its lease expires.
+    // Fencing: a kernel timer kills the worker when its Consul lock (lease) expires. Setting the timer requires Bun.
     fence: "kernel-timer",
     ...(env.egress ? { egress: { addresses: env.egress.addresses, askedAt: env.egress.addressServices } } : {}),
     timing: {
@@ -66,8 +66,8 @@ export function leaseTemplates(env: Environment): TemplateSpec[] {
   return [
     { data: programText("worker-lease.mjs"), destination: LEASE_PROGRAM_PATH },
     { data: `${stableJson(leaseSettings(env), 2)}\n`, destination: LEASE_SETTINGS_PATH },
-    // Write a readable copy of the token: Nomad's secrets/consul_token is owned by root with mode 0640, and the image
-    // runs as user 1000. On the node, only root can access the directory.
+    // Write a readable copy of the Consul token: Nomad's secrets/consul_token is owned by root with mode 0640, and the
+    // image runs as user 1000. On the node, only root can access the directory.
     { data: "{{ env `CONSUL_HTTP_TOKEN` }}\n", destination: TOKEN_PATH, perms: "0644" },
     ...(caPem === undefined ? [] : [{ data: caPem, destination: CONSUL_CA_PATH }]),
   ];
@@ -82,7 +82,7 @@ function fallbackServerUrls(env: Environment): string[] {
   const api = new URL(consul.address);
   const https = api.protocol === "https:";
   if (!lease.fallback.enabled || (https && consulCaPem(env) === undefined)) return [];
-  // If consul.address is not one of the servers, its port may be a forwarded one, so use Consul's standard port.
+  // Use the port of consul.address only if its host is a Consul server. Otherwise it may be a forwarded port.
   const number =
     consul.servers.includes(api.hostname) && api.port
       ? api.port

@@ -55,8 +55,8 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       name: "worker",
       constraints: onAppNodes(env),
       ports: [{ label: "metrics", to: LEASE_PORT }],
-      // A worker that is waiting for the lease counts as healthy. Otherwise no deployment could succeed while the
-      // legacy host runs the worker.
+      // A worker that is waiting for its Consul lock (lease) counts as healthy. Otherwise no deployment could succeed
+      // while the legacy host runs the worker.
       services: [
         {
           name: serviceName("worker"),
@@ -72,8 +72,8 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       // replacement when the node returns, because Nomad has already marked the original allocation to stop.
       disconnect: { replace: true, reconcile: "keep_replacement" },
       update: updatePolicy(env),
-      // The worker has no callers, so it needs no delay, but Nomad warns about 0. It keeps running during this second,
-      // so no data is missed.
+      // The worker has no callers, so it needs no shutdown delay, but Nomad prints a warning if the delay is 0. The
+      // worker keeps running during this second, so no data is missed.
       shutdownDelay: Duration.seconds(1),
       tasks: [
         backendTask(env, JOBS.worker, {
@@ -88,15 +88,15 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
             [FLUSH_VARIABLE]: String(numericWorkerSetting(env, "BINGX_WS_FLUSH_INTERVAL_MS")),
           },
           templates: [...app.templates, ...leaseTemplates(env)],
-          // The lease program needs the role's Consul token to write the lease key, create sessions and read the owner
-          // key.
+          // The worker's wrapper (runtime/worker-lease) needs the job's Consul token to create a session, acquire the
+          // worker's lock and read the `worker-owner` key.
           readsConsul: true,
           resources: env.resources.worker,
           killSignal: "SIGTERM",
           killTimeout,
           ...toExchange(env),
           dnsServer: NODE_TAILNET_ADDRESS,
-          // The init process reaps the worker's orphans, so that the lease program sees no zombie processes.
+          // The init process reaps the worker's orphans, so that its wrapper sees no zombie processes.
           init: true,
         }),
       ],

@@ -1,2 +1,2 @@
-/** @deprecated Use ca.ts. */
+/** @deprecated Use `LabCa` from constructs/lab/ca.ts. */
 export { LabCa as LabAuthority } from "./ca";

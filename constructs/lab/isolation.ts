@@ -6,7 +6,7 @@
 import type { Lab } from "../../environments/schema";
 import { containerAddress } from "./names";
 
-/** Placeholder address from whose last octet `containerAddress` derives the container network's gateway address. */
+/** Dummy address that `containerAddress` turns into the Docker network's gateway address, using its last octet. */
 const ENGINE_GATEWAY = "0.0.0.1";
 const REPLY_TABLE = 100;
 
@@ -19,7 +19,7 @@ export function isolationScript(lab: Lab, address: string, published: readonly {
   const isExchange = address === tailnetAddress;
   return [
     "set -e",
-    // The simulated exchange's machine acts as the lab's internet, and forwards no traffic further.
+    // Any default route leads to the simulated exchange's machine, which stands in for the internet.
     lab.tailnet && publicAddress && !isExchange
       ? `ip route replace default via ${containerAddress(lab, tailnetAddress)}`
       : "ip route replace unreachable default",
@@ -43,8 +43,8 @@ function routeReplies(lab: Lab, published: readonly { readonly port: number }[])
 }
 
 /**
- * Returns the upstream DNS server that replaces the host's for a lab container. It resolves nothing or does not
- * respond, so only the container network's own names resolve.
+ * Returns a dummy upstream DNS server for the lab's containers. It answers no query with an address, so a container can
+ * resolve only the names in its Docker network, and none on the internet.
  */
 export function isolatedResolver(lab: Lab): string {
   return containerAddress(lab, lab.existing?.releases ?? lab.exchange.tailnetAddress);

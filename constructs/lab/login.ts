@@ -5,7 +5,7 @@ import { FromOtherStack } from "../state/platform-stack";
 export interface LabLogin {
   /** Public host keys by machine. */
   readonly hostKeys: Readonly<Record<string, string>>;
-  /** Container IDs by machine. The witness's container ID substitutes for a Vultr instance ID. */
+  /** Docker container IDs by machine name. For the witness machine, this ID takes the place of a Vultr instance ID. */
   readonly machines: Readonly<Record<string, string>>;
   /** OpenSSH private key that every lab machine accepts. Sensitive. */
   readonly sshPrivateKey: string;

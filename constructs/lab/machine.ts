@@ -26,8 +26,8 @@ const LOOPBACK = "127.0.0.1";
 const HEALTHY_TIMEOUT = Duration.minutes(2);
 
 /**
- * Container attributes for `ignore_changes`, so that the provider does not replace a container to remove them: the
- * Docker health checks of a lab from an earlier release, and the `log-opts` and ulimits that Docker adds by default.
+ * Container attributes for Terraform's `ignore_changes`, because a difference in them would replace the container.
+ * Docker adds default `log-opts` and ulimits, and containers created by an earlier release have a Docker health check.
  */
 export const KEPT_BY_ENGINE = ["healthcheck", "log_opts", "ulimit"] as const;
 
@@ -45,7 +45,7 @@ export interface LabNetworkProps {
   readonly lab: Lab;
   /** Name of the container network, as a Terraform expression that creates a dependency on it. */
   readonly network: string;
-  /** The tailnet that the machines join. @default none: the container network substitutes for it */
+  /** The tailnet that the machines join. @default none: they communicate over the Docker network */
   readonly tailnet?: LabTailnetAccess;
 }
 
@@ -74,8 +74,8 @@ export interface LabMachineProps extends LabNetworkProps {
   readonly aliases?: string[];
   /**
    * Ports to publish on the host's loopback.
-   * @default the machine's entries in `lab.published`; none on a tailnet, where the operator's tailnet device forwards
-   * them
+   * @default the machine's entries in `lab.published`; none if the lab has a tailnet, because the operator's container
+   * then forwards the ports
    */
   readonly published?: readonly { readonly port: number; readonly on: number }[];
   /**
@@ -127,7 +127,7 @@ export class LabMachine extends Construct {
         content,
         permissions: mode ?? "0644",
       })),
-      // The container restarts with the engine or the host, unless it was stopped manually.
+      // Restart the container after Docker or the host restarts, unless it was stopped manually.
       restart: "unless-stopped",
       mustRun: true,
       ...(props.healthy && healthCheckSettings(name, props.healthy)),
@@ -161,7 +161,7 @@ export class LabMachine extends Construct {
       TS_STATE_DIR: "/var/lib/tailscale",
       TS_USERSPACE: "false",
       TS_ACCEPT_DNS: "false",
-      // The image defaults to iptables-legacy, which many current kernels lack.
+      // Detect the firewall backend: the Tailscale image defaults to iptables-legacy, which many kernels lack.
       TS_DEBUG_FIREWALL_MODE: "auto",
     };
     return new Container(this, "member", {
@@ -186,7 +186,10 @@ export class LabMachine extends Construct {
   }
 }
 
-/** Waits for a new machine's health check. Docker's own health check would keep starting processes in an idle lab. */
+/**
+ * Returns container settings that make the deploy wait until `check` passes on a new machine. Docker's own health check
+ * is not used, because it would keep running after the deploy.
+ */
 function healthCheckSettings(name: string, check: string): Partial<ContainerConfig> {
   const command = `deadline=$(($(date +%s) + ${HEALTHY_TIMEOUT.seconds}))
 until docker exec ${containerName(name)} timeout 10 sh -c "$CHECK" >/dev/null 2>&1; do

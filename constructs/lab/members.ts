@@ -1,17 +1,17 @@
-/** The devices on the lab's tailnet, with the user or tags that own each before the foundation stack is deployed. */
+/** The devices on the lab's tailnet, and each one's initial owner: a Tailscale user or ACL tags. */
 import type { Lab } from "../../environments/schema";
 import { tailnetTags, witnessTags } from "../tailnet/policy";
 import type { TailnetEnvironment } from "../tailnet/policy-types";
 
-/** Tag of the machines that simulate external services: the registry, the exchange and the alert receiver. */
+/** Tailscale tag of the machines that simulate external services: the registry, the exchange and the alert receiver. */
 export const OUTSIDE = "tag:outside";
 
-/** Tag of an exit node that was on the tailnet before the platform. */
+/** Tailscale tag of an exit node that already exists when the platform is first deployed. */
 export const EXIT = "tag:exit";
 
 /** Name of the additional Nomad client's machine. It exists only in a lab that simulates an existing Nomad cluster. */
 export const CLIENT = "client-1";
-/** Name of the machine that serves release downloads, in a lab that simulates an existing Nomad cluster. */
+/** Name of the machine that serves Nomad and Consul downloads, in a lab that simulates an existing Nomad cluster. */
 export const RELEASES = "releases";
 
 /** A tailnet user who is in none of the platform's groups. */

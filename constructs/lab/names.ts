@@ -12,8 +12,8 @@ export function containerAddress({ network }: Lab, tailnetAddress: string): stri
 }
 
 /**
- * Placeholder tailnet address from whose last octet `containerAddress` derives the address of the headscale server,
- * which is not a tailnet member. No machine's tailnet address ends in this octet.
+ * Dummy tailnet address of the headscale control server, which has no real one. `containerAddress` takes only its last
+ * octet, which no other machine uses, to build the server's address in the Docker network.
  */
 export const CONTROL_ADDRESS = "0.0.0.5";
 

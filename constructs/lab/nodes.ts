@@ -61,7 +61,7 @@ const MASK_DOCKER_ARGS = ["docker.service", "docker.socket", "containerd.service
 
 /** Health check that passes once all of the machine's systemd units have started. */
 const BOOTED_CHECK = "systemctl is-system-running";
-/** Health check that requires only SSH, because the witness has not joined the tailnet yet when it boots. */
+/** Health check that requires only SSH, for machines such as the witness that are not yet on the tailnet at boot. */
 const SSH_ACTIVE_CHECK = "systemctl is-active ssh";
 
 /** Adds a lab machine with systemd and tailscaled. It runs Docker only if `props.docker` is set. */
@@ -111,7 +111,7 @@ export class LabNodes extends Construct {
         ...(vault?.caFile ? [{ path: vault.caFile, content: existing.caPem }] : []),
       ]),
     ];
-    // Machines that simulate an existing cluster keep their Docker images in containerd's image store.
+    // Machines that simulate an existing cluster store Docker images in containerd, so its directory needs a volume.
     const dockerVolumes = { "/var/lib/docker": "docker", ...(agents && { "/var/lib/containerd": "containerd" }) };
     const node = {
       // On a node with pre-existing Nomad and Consul agents, check only SSH: their units keep restarting until the

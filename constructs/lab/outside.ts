@@ -17,12 +17,12 @@ export function registryMachine(scope: Construct, network: LabNetworkProps, { im
 }
 
 /**
- * Lifts Docker's default restrictions to match a plain Linux host: the lease program, as an unprivileged user, creates
- * a PID namespace for the worker.
+ * Disables Docker's seccomp and AppArmor profiles to match a plain Linux host. They would prevent the worker's
+ * unprivileged wrapper (runtime/worker-lease) from creating a PID namespace.
  */
 const UNCONFINED_CONTAINER = { securityOpts: ["seccomp=unconfined", "apparmor=unconfined"] };
 
-/** Creates the legacy host: test doubles of the app's manually started processes, and an SSH server. */
+/** Creates the lab's simulation of the pre-Nomad (legacy) host, with mock app processes and an SSH server. */
 export function legacyMachine(
   scope: Construct,
   network: LabNetworkProps,

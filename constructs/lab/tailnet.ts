@@ -1,7 +1,7 @@
 /**
- * The lab's tailnet: a headscale control server, and each machine's owner before foundation is deployed. The initial
- * policy is that of an operator who already runs Consul and Vault on a tailnet. Foundation merges the platform's rules
- * into it.
+ * The lab's tailnet: a headscale control server, and each machine's initial owner. The initial access policy simulates
+ * an operator who already runs Consul and Vault on a tailnet. The foundation stack merges the platform's rules into
+ * that policy.
  */
 import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
@@ -38,7 +38,7 @@ export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
 
 export class LabTailnet extends Construct {
   readonly membership: Membership;
-  /** Image that joins the tailnet for a machine without tailscaled. */
+  /** Image of the Tailscale sidecar container, for machines that do not run tailscaled themselves. */
   readonly memberImage: string;
 
   constructor(scope: Construct, id: string, { environment, authority: ca, ...network }: LabTailnetProps) {
@@ -149,8 +149,8 @@ function existingPolicy(environment: TailnetEnvironment): object {
           `tcp:${new URL(consul.address).protocol === "https:" ? CLUSTER_PORTS.consulHttps : CLUSTER_PORTS.consulHttp}`,
         ],
       },
-      // Let the operator use SSH between their own devices, which include the nodes until the foundation stack has
-      // checked and tagged them.
+      // Let the operator use SSH between their own devices, which include the Nomad nodes until the foundation stack
+      // gives the nodes their Tailscale tags.
       { src: [operator], dst: [operator], ip: [`tcp:${CLUSTER_PORTS.ssh}`] },
       { src: [operator], dst: [vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
       // Let every member reach the simulated external services and the exit node, because headscale hides a machine
@@ -211,8 +211,8 @@ export function operatorMachine(
   const forwards = lab.published.flatMap(({ machine, port, on }) =>
     members.filter(({ name }) => name === machine).map(({ address }) => ({ to: `${address}:${port}`, on })),
   );
-  // The control server is not a tailnet member. HAProxy connects to it over TLS, because the Tailscale provider does
-  // not trust the lab's CA.
+  // Reach the headscale server over the Docker network, since it is not a tailnet member. HAProxy makes the TLS
+  // connection on behalf of Terraform's Tailscale provider, which does not trust the lab's CA.
   const control = lab.published.filter(({ machine }) => machine === CONTROL_SERVER_NAME);
   const api = `${containerAddress(lab, CONTROL_ADDRESS)}:443 ssl verify required ca-file ${CA_PATH}`;
   const all = [...forwards, ...control.map(({ on }) => ({ to: api, on }))];

@@ -1,7 +1,7 @@
 /**
- * Joins the lab's witness to the tailnet with foundation's single-use auth key, like a Vultr witness. Vultr delivers
- * the key in user data; a container has none, so the key is written with `docker exec`. A recreated witness gets a new
- * key.
+ * Joins the lab's witness (the third Nomad server) to the tailnet with a single-use auth key, as in production. Vultr
+ * delivers the key in cloud-init user data; a container has no user data, so the key is written with `docker exec`. A
+ * recreated witness gets a new key.
  */
 import { Fn, type ITerraformDependable, type LocalExecProvisioner } from "cdktf";
 import { Construct } from "constructs";
@@ -18,7 +18,8 @@ import { containerName } from "./names";
 const AUTH_KEY_PATH = "/var/lib/tailscale/key";
 
 /**
- * Returns a `WitnessSource` for the lab's witness, or undefined if it has a `tailnetName` and so has already joined.
+ * Returns a `WitnessSource` that joins the lab's witness container to the tailnet. Returns undefined if
+ * `witness.tailnetName` is set, which means that the witness is already on the tailnet.
  */
 export function labWitness(scope: Construct, environment: Environment, login: LabLogin): WitnessSource | undefined {
   const machineId = login.machines[environment.witness.name];
@@ -53,8 +54,8 @@ export class WitnessJoin extends Construct {
         inside(name, WRITE_AUTH_KEY_SCRIPT, { KEY: tailnet.witnessAuthKey }),
         inside(name, `address=${tailnetAddress}\n${WAIT_FOR_JOIN_SCRIPT}`),
       ],
-      // Run after the nodes are tagged: the control server restarts to assign the witness's address, so no other
-      // request to it may be in flight.
+      // Wait until the nodes have their Tailscale tags. The headscale server restarts to assign the witness's address,
+      // which would interrupt the tagging requests.
       dependsOn: tailnet.nodes,
     });
   }

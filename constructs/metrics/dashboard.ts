@@ -1,6 +1,4 @@
-/**
- * Defines the metrics page. Its panels are generated from the contracts, so a new feed or service appears automatically.
- */
+/** Defines the metrics dashboard. Its panels are generated from the market data feeds and services in contracts/. */
 import { FEED_NAMES } from "../../contracts/markets";
 import type { Environment } from "../../environments/schema";
 import type { Dashboard } from "../../contracts/dashboard";
@@ -43,7 +41,7 @@ export function defineDashboard(env: Environment): Dashboard {
     pages: `max by (id, severity, summary, silenced_until) (${recentSamples("gvfx_guardian_page")})`,
     marks: [
       {
-        // Prometheus carries a sample forward for five minutes, so only the sample count reveals a gap.
+        // Count samples to find gaps in the metrics: a plain query would repeat the last sample for five minutes.
         what: "No metrics: gvfx-metrics or its node was down",
         expr: `max(count_over_time(up{job="nomad"}[20s]))`,
         by: "",

@@ -31,7 +31,7 @@ export { screenSources } from "./dashboard-files";
 const PROMETHEUS_PORT = port(9090);
 const EXPORTER_PORT = port(9187);
 const DISK_SIZE = Size.gibibytes(3);
-/** Prometheus' retention size. It is below the disk size, to leave room for samples that are not yet in a block. */
+/** Size limit of Prometheus' storage. It is below the disk size, to leave room for samples not yet compacted. */
 const RETENTION_SIZE = "2500MB";
 
 export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
@@ -47,7 +47,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       kind: "singleton",
       name: "metrics",
       constraints: onAppNodes(env),
-      // Avoid the data node with an affinity instead of a constraint, because it may be the only node left.
+      // Prefer not to run on the database's node. This is only an affinity, because it may be the only node left.
       avoidsNode: env.dataPlane.node,
       ports: [
         { label: "screen", to: PROMETHEUS_PORT, static: env.metrics?.port ?? PROMETHEUS_PORT },
@@ -72,7 +72,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       disconnect: STAYS_WHERE_IT_IS,
       // Allow time to migrate Prometheus' data to a new allocation, or to pull the images onto a replaced node.
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
-      // Use a shutdown delay of one second only because Nomad warns about 0.
+      // No shutdown delay is needed, but Nomad prints a warning if it is 0.
       shutdownDelay: Duration.seconds(1),
       tasks: [prometheusTask(env, lock), exporterTask(env, lock)],
     },

@@ -1,2 +1,2 @@
-/** @deprecated Use queries.ts. */
+/** @deprecated Import from constructs/metrics/queries.ts. */
 export * from "./queries";

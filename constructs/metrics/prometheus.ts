@@ -41,7 +41,7 @@ export function prometheusConfig(env: Environment, agent: string): object {
       ...MEASURED.map(({ name, service, path }) => ({
         job_name: name,
         metrics_path: path,
-        // Omit HAProxy's metrics per server slot, which would make the output six times as large.
+        // Omit HAProxy's metrics for individual backend servers, which would make each scrape six times as large.
         ...(name === "gateway" ? { params: { scope: ["frontend", "backend"] } } : {}),
         dns_sd_configs: dnsDiscovery(service),
         relabel_configs: nodeRelabelConfigs,

@@ -7,7 +7,7 @@ import type { Environment } from "../../environments/schema";
 export const ERROR_RATIO = `sum(rate(haproxy_frontend_http_responses_total{code="5xx"}[5m])) / sum(rate(haproxy_frontend_http_requests_total[5m]))`;
 /** PromQL for the outages that the guardian reports, with one series per kind of outage (the `finding` label). */
 export const OUTAGES = "max by (finding) (gvfx_guardian_outage)";
-/** PromQL that is 1 for the node on which the worker is active. */
+/** PromQL that is 1 for the node whose worker is active, meaning that it holds the Consul lock (lease). */
 export const WORKER_RUNS = `max by (node) (gvfx_worker_lease_phase{phase="active"})`;
 
 /**
@@ -79,7 +79,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
       ? [
           {
             name: "gvfx_orders",
-            // Report "failed" even when its count is 0, because a series that begins at 1 shows no increase.
+            // Always report a count of failed orders, even 0: a series that began at 1 would show no increase.
             sql: "SELECT status, count(id) AS count FROM trade_executions FULL JOIN (VALUES ('failed')) AS known (status) USING (status) GROUP BY status",
             labels: ["status"],
             numbers: ["count"],
@@ -101,9 +101,9 @@ export function exporterQueries(env: Environment): object {
 }
 
 /**
- * PromQL for the usage of each disk, without read-only images such as snaps, which are always full. Nomad reports no
- * file system type. An image has no free block at all, and is on a loop device, in an optical drive, or smaller than
- * 1 GiB, like a cloud's configuration drive. The first condition alone would also hide a full ZFS dataset.
+ * PromQL for the usage of each disk, except read-only images such as snaps, which are always full. Nomad reports no
+ * file system type, so a disk counts as an image if it is completely full and is also a loop device, an optical drive,
+ * or under 1 GiB (a cloud-init drive). Excluding every full disk would hide a full ZFS dataset.
  */
 export const DISK_USED_PERCENT =
   "nomad_client_host_disk_used_percent unless (nomad_client_host_disk_used == nomad_client_host_disk_size and " +

@@ -1,6 +1,6 @@
 /**
  * Prometheus alert rules. They omit conditions that the guardian reports itself: no worker, a late backup, or a job
- * that Nomad has stopped retrying. Each fault raises one alert, and its consequences raise no others.
+ * that Nomad has stopped retrying. The rules avoid raising several alerts for one root cause.
  */
 import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
@@ -13,18 +13,17 @@ export interface AlertRule {
   readonly expr: string;
   readonly for: Duration;
   /**
-   * How long the condition must be absent before the guardian sends the resolution. Prometheus resolves the alert at
-   * once, so that `gvfx status` does not report a condition that has ended. @default no delay
+   * How long the condition must be absent before the "resolved" notification is sent. Prometheus itself resolves the
+   * alert at once, so that `gvfx status` does not report a condition that has ended.
+   * @default no delay
    */
   readonly keepFiringFor?: Duration;
-  /** Further thresholds of the alert's value, in order of severity. Crossing each one pages again. @default none */
+  /** Escalation thresholds, least severe first. The alert pages again each time its value crosses one. @default none */
   readonly worseAt?: readonly number[];
   readonly severity: "warning" | "critical";
   /** The alert's text. It may use `$labels` and `$value` in Prometheus' template syntax. */
   readonly summary: string;
-  /**
-   * For a rule with the labels `feed` and `pair`: the text of a single page that covers all affected feeds and pairs.
-   */
+  /** For a rule with the labels `feed` and `pair`: the text of one notification for all affected feeds and pairs. */
   readonly groupSummary?: string;
   /** The command that the operator should run next. */
   readonly help: string;
@@ -40,8 +39,8 @@ export const RENEW_WITHIN = Duration.days(30);
  */
 const DISK_ALERT_PERCENT = 85;
 /**
- * Fraction of Postgres' connection limit that raises an alert. A deploy runs replicas of both versions, so it needs
- * additional connections.
+ * Fraction of Postgres' connection limit that raises an alert. It leaves spare connections for a deploy, during which
+ * old and new replicas run together.
  */
 const CONNECTION_ALERT_RATIO = 0.9;
 /** Postgres keeps this many connections for superusers, so the app gets none of them. */
@@ -59,7 +58,7 @@ export function alertRules(env: Environment): AlertRule[] {
   const errors = env.cutover.rollback.apiErrorRatio.threshold;
   return [
     {
-      // The guardian has already paged for the outage, and ignores this alert.
+      // This alert sends no notification: the guardian job, which detected the outage, has already sent one.
       alert: "Outage",
       expr: OUTAGES,
       for: Duration.seconds(0),
@@ -77,7 +76,7 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "FeedsSilent",
-      // Fire only while a worker is active. Otherwise the actual fault is the missing worker.
+      // Alert on stale market data only while a worker is active. Otherwise the root cause is the missing worker.
       expr: `max by (feed, pair) (${silent}) and on () max(gvfx_worker_lease_phase{phase="active"}) == 1`,
       for: Duration.minutes(2),
       keepFiringFor: SAME_INCIDENT,
@@ -88,14 +87,14 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "OrdersFailed",
-      // Aggregate across instances, because the exporter gets a new port when it is replaced.
+      // Aggregate across instances, because a replaced Postgres exporter gets a new port and so a new series.
       expr: `max by (status) (${FAILED_ORDERS}) - min by (status) (min_over_time(${FAILED_ORDERS}[10m])) > 0`,
       for: Duration.seconds(0),
       severity: "critical",
       worseAt: [2, 5, 10, 20, 50, 100],
       summary: 'Failed orders in the last 10 minutes: {{ $value | printf "%.0f" }}',
-      // Suggest the API's logs, because the API places the orders. It also records an order as failed if the exchange's
-      // reply is lost.
+      // Suggest the API's logs, because the API places the orders. The API also records an order as failed if the
+      // exchange's reply is lost.
       help: `gvfx logs api; a failed order may have been filled, so see ${RECONCILE_RUNBOOK}`,
     },
     {

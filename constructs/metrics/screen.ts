@@ -1,2 +1,2 @@
-/** @deprecated Use dashboard.ts. */
+/** @deprecated Use `defineDashboard` from constructs/metrics/dashboard.ts. */
 export { defineDashboard as screen } from "./dashboard";

@@ -1,4 +1,4 @@
-/** Records the version behind each image digest, so that a later diff can show which version is deployed. */
+/** Records the version behind each image digest, so that a later deploy's diff can name the deployed version. */
 import { TerraformOutput, type TerraformStack } from "cdktf";
 import { IMAGE_ROLES, IMAGE_VERSIONS_OUTPUT, type ImageLock } from "../../contracts/images";
 import type { JobSpec } from "./spec";

@@ -8,7 +8,7 @@ import { Duration } from "../../contracts/units";
 import { renderJobJson } from "./render";
 import { runsAtTimes, type GroupSpec, type JobSpec, type PeriodicGroup, type SysbatchGroup } from "./spec";
 
-/** @deprecated Import from the module that defines it. */
+/** @deprecated Import from contracts/escaping.ts. */
 export { escapeTemplates, unescapeTemplates } from "../../contracts/escaping";
 
 export interface NomadJobProps {

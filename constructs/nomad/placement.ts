@@ -5,8 +5,8 @@ import type { Environment } from "../../environments/schema";
 import type { Constraint } from "./spec";
 
 /**
- * Returns a constraint that excludes the witness. The witness runs no Nomad client, so this matters only if an operator
- * enables one.
+ * Returns a constraint that excludes the witness, the node that exists only for the Nomad servers' quorum. It runs no
+ * Nomad client, so this matters only if an operator enables one.
  */
 export function notOnWitness(): Constraint {
   return { attribute: "${node.class}", operator: "!=", value: NODE_CLASS.witness };

@@ -13,7 +13,7 @@ export interface JobSpec {
   readonly namespace: string;
   /** Scheduling priority, from 1 to 100. Jobs with a higher priority are placed first. */
   readonly priority: number;
-  /** Explains the job's timings. It is shown in the preview and stored in the job's meta. */
+  /** Text that explains the job's timeouts and update policy. Shown by `gvfx preview`, and stored in the job's meta. */
   readonly rationale: string;
   /** Hashes of the data that the job reads at run time, so that changing the data redeploys the job. */
   readonly contentHashes?: Readonly<Record<string, string>>;
@@ -123,7 +123,7 @@ export interface Constraint {
   readonly value: string;
 }
 
-/** A port of the group, always on the tailnet host network. */
+/** A port of a task group. It is always published on the node's tailnet address. */
 export interface PortSpec {
   readonly label: string;
   /** Port inside the container. */
@@ -241,7 +241,8 @@ export interface TaskSpec {
   readonly killTimeout: Duration;
   /**
    * Lifecycle hook: runs this task before the main task starts, after the main task starts, or after the main task
-   * exits with any status. A poststop task can use no secret and no API: after a failure, its identity is invalid.
+   * exits with any status. A poststop task cannot read secrets or call APIs, because its workload identity is invalid
+   * once the allocation has failed.
    */
   readonly hook?: "prestart" | "poststart" | "poststop";
   /** Keeps a hook task running until the group's other tasks have ended. @default it runs to completion */

@@ -26,8 +26,8 @@ export class VariableWorkloads extends Construct {
         name: `${namespace}-secrets-${jobId}`,
         description: `Secrets that ${jobId} reads`,
         rulesHcl: nomadPolicyText(secretReaderRules(namespace, jobId, secrets)),
-        // Attaching the policy to the parent job suffices: Nomad gives each run of a periodic or dispatched job the
-        // policies of its parent.
+        // Attach the ACL policy by job ID. This also covers the runs of a periodic or dispatched job, because Nomad
+        // gives each child job the policies of its parent.
         jobAcl: { namespace, jobId },
         dependsOn,
       });

@@ -17,7 +17,7 @@ export type VaultRules = {
   readonly path: Readonly<Record<string, { readonly capabilities: readonly VaultCapability[] }>>;
 };
 
-/** @deprecated Import from the module that defines it. */
+/** @deprecated Import from contracts/secrets.ts. */
 export { jobsWithSecrets } from "../../contracts/secrets";
 
 /**

@@ -29,8 +29,8 @@ const emptyStateSchema = z.object({
 });
 
 /**
- * Returns the folders that may hold a stack's old local state: that of the last initialized backend, and this
- * repository's default.
+ * Returns the folders that may hold a stack's old local state: the folder that `terraform init` last used, and this
+ * repository's default state folder.
  */
 function formerStateFolders(env: Environment, stack: string): string[] {
   const outdir = outputFolder(env.name);
@@ -61,7 +61,7 @@ export function findUnmigratedLocalStates(env: Environment, folder?: string): Un
 }
 
 /**
- * Lists the state files and backups left by Terraform and by a state move. They still contain secrets.
+ * Lists the state files and backups that remain on disk after a move to HCP Terraform. They still contain secrets.
  * @param folder an additional folder to search
  */
 export function findLeftoverStateFiles(env: Environment, folder?: string): string[] {

@@ -22,8 +22,8 @@ export function missingStateError({ name, nomad: { caFile } }: Environment, stat
 }
 
 /**
- * Returns an error if a deployed environment's local Terraform state is missing. Any stack whose own state exists can
- * be deployed without the foundation stack's state.
+ * Returns an error if a deployed environment's local Terraform state is missing. The state counts as missing only if
+ * the states of both `stack` and the foundation stack are empty.
  */
 export function findMissingState(env: Environment, stack: string): ProblemError | undefined {
   const { backend, nomad } = env;
@@ -44,9 +44,9 @@ export function isStateEmpty(file: string): boolean {
 }
 
 /**
- * Writes a file that makes Terraform refuse to plan a stack, or removes it if there is no problem. Synth cannot fail
- * instead: it does not know whether cdktf will deploy, and must work in a fresh clone. A separate file keeps
- * cdk.tf.json the same on every machine.
+ * Writes a file that makes Terraform refuse to plan a stack, or removes it if there is no problem. Failing the synth is
+ * not an option: it also runs without a deploy, and must work in a fresh clone, which has no state. A separate file
+ * keeps cdk.tf.json the same on every machine.
  * @param folder directory of the synthesized stack
  */
 export function setPlanRefusal(folder: string, problem: Error | undefined): void {

@@ -1,4 +1,4 @@
-/** Base class for stacks in which only providers and `FromOtherStack` locals may refer to other stacks. */
+/** Base class of the platform's stacks. To speed up synth, it restricts where cross-stack references may appear. */
 import {
   DefaultTokenResolver,
   StringConcat,
@@ -12,8 +12,8 @@ import {
 import { withFastResolution } from "./token-resolution";
 
 /**
- * A local that imports a value from another stack. Anything other than a provider must use its `expression` to refer to
- * that value.
+ * A Terraform local that imports a value from another stack. Only providers may refer to another stack directly;
+ * everything else must use this local's `expression`.
  */
 export class FromOtherStack extends TerraformLocal {}
 

@@ -20,7 +20,7 @@ export function makeStatesPrivate({ name, backend }: Environment, outdir = outpu
   const states = backend.kind === "local" ? backend.folder : join(".gvfx", "state", name);
   ignoreAccessErrors(() => {
     if (backend.kind === "local") mkdirSync(states, { recursive: true, mode: 0o700 });
-    // Leave the permissions of a directory with other content, such as the checkout, unchanged.
+    // Restrict the directory only if it holds just state files and dotfiles, because it may be the Git checkout.
     if (readdirSync(states).every((file) => isStateFile(file) || file.startsWith("."))) chmodSync(states, 0o700);
   });
   // Terraform writes errored.tfstate beside the stack when the backend fails.

@@ -23,7 +23,7 @@ export function anchorStatePaths({ name, backend }: Environment, folder: string)
   const root = resolve(realpathSync(folder), "../../..");
   const isDeployedFrom = (project: string): boolean =>
     !isStateEmpty(join(project, backend.folder, "foundation.tfstate"));
-  // An environment that has only ever been deployed from this folder has its state at the relative path.
+  // No override is needed for the default output folder, or if the state exists only relative to the custom one.
   if (root === realpathSync(".") || (isDeployedFrom(root) && !isDeployedFrom("."))) return;
   const anchor = ({ path }: { path: string }) => ({ path: resolve(outputFolder(name), "stacks", "stack", path) });
   const { terraform, data } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as StateReferences;

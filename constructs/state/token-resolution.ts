@@ -31,7 +31,7 @@ export function withFastResolution<T>(work: () => T): T {
 
 function resolveTokens(value: unknown, options: ResolveOptions): unknown {
   if (isLiteral(value)) return value;
-  // A list token is encoded in an element, and a map token in a key, so cdktf must receive such lists and maps intact.
+  // cdktf encodes a list token in an element and a map token in a key, so it must resolve those containers whole.
   if (Array.isArray(value) && value.every((item) => typeof item === "object" || isLiteral(item)))
     return value.map((item) => resolveTokens(item, options)).filter((item) => item !== undefined);
   if (!isPlainObject(value) || !Object.keys(value).every(isLiteral)) return resolveWithCdktf(value, options);

@@ -26,7 +26,7 @@ const DNS_PORTS = [`tcp:${P.dns}`, `udp:${P.dns}`];
 /** Nomad's dynamic port range, on which allocations are published. */
 const ALLOCATION_PORT_RANGE = `${NOMAD_DYNAMIC_PORTS.min}-${NOMAD_DYNAMIC_PORTS.max}`;
 
-/** Whether the platform's witness is one of the exit nodes. */
+/** Returns whether the witness (the third Nomad server's machine) is also a Tailscale exit node. */
 export function witnessIsExit({ egress }: Pick<TailnetEnvironment, "egress">): boolean {
   return egress?.exitNodes?.includes("witness") ?? false;
 }
@@ -40,7 +40,7 @@ export function accessGrants(environment: TailnetEnvironment, tags: TailnetTags)
   ].filter(({ src, dst }) => src.length > 0 && dst.length > 0);
 }
 
-/** Returns the SSH ports of the machines that have the server tag. */
+/** Returns the SSH ports of the Nomad servers: the app nodes and the witness. */
 export function serverSshPorts({ nodes, witness }: TailnetEnvironment): number[] {
   return [...new Set([...nodes, witness].map(({ ssh }) => sshPort(ssh)))];
 }
@@ -133,8 +133,8 @@ function clusterGrants(environment: TailnetEnvironment, tags: TailnetTags): Acce
       purpose: "Consul agents reach their servers; the worker renews its lease",
     },
     { src: consul, dst: agents, ip: gossip, purpose: "Consul servers gossip with the agents" },
-    // The grant between Consul servers is needed only if one of them runs on a node. Otherwise the operator's own rules
-    // for those servers still apply after the nodes are tagged.
+    // Grant traffic between the Consul servers only if one runs on a Nomad node, because tagging that node removes it
+    // from the operator's existing tailnet rules. Servers on other machines stay covered by those rules.
     ...(consulServersOnNodes(environment).length > 0
       ? [
           {
@@ -207,7 +207,7 @@ function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGr
 /** Returns the metrics page's port as a list, which is empty if metrics are disabled. */
 export const metricsPort = ({ metrics }: TailnetEnvironment): number[] => (metrics ? [metrics.port] : []);
 
-/** Returns the ports of the legacy processes, grouped by who must reach them. */
+/** Returns the ports of the app's processes on the pre-Nomad (legacy) host, grouped by who must reach them. */
 export function legacyPorts({ legacy }: TailnetEnvironment): {
   readonly gateway: readonly number[];
   readonly users: readonly number[];
@@ -223,7 +223,7 @@ export function legacyPorts({ legacy }: TailnetEnvironment): {
   };
 }
 
-/** Returns the grants that are needed only until the legacy processes are retired. */
+/** Returns the tailnet grants that are needed only until the pre-Nomad (legacy) host is retired. */
 function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGrant[] {
   const { legacy, tailnet, ports, dataMove } = environment;
   if (legacy.retired) return [];

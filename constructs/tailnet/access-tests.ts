@@ -4,8 +4,8 @@
  *
  * Before the first deploy the nodes have no tags, so a test that relied on a device's tags would make Tailscale reject
  * the policy that defines them. An IP address therefore appears only in accept tests for connections that a grant
- * allows for that address. A test without an address or a shared tag targets either the platform's tags or other tags,
- * never both, because merge.ts decides from a test's tags whether the platform owns it.
+ * allows for that address. merge.ts tells the platform's tests from the operator's by their tags. Unless a test has an
+ * address or a shared tag, it must therefore target only the platform's tags or only other tags.
  */
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS as DYNAMIC } from "../../contracts/services";
 import { legacyPorts, metricsPort, serverSshPorts, sshPort } from "./access-grants";
@@ -95,8 +95,8 @@ function denyConsulAndVault(src: string, environment: TailnetEnvironment, tags: 
 }
 
 /**
- * Returns the `src` for Tailscale policy tests of user access: the users' group. Those tests do not support autogroups,
- * so for `autogroup:member` it returns a member who is not an operator, or undefined if there is none.
+ * Returns the `src` for Tailscale policy tests of user access: the users' group. Policy tests do not support
+ * autogroups, so for `autogroup:member` it returns a member who is not an operator, or undefined if there is none.
  */
 function userTestSource({
   tailnet: { userGroup, userGroupMembers, operators },
@@ -253,7 +253,7 @@ function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): Acc
     // A Nomad client needs only a server's RPC port, never its gossip port or HTTP API.
     deny(tags.app, "tcp", ...hostPortTargets(tags.server, ...ssh, P.nomadHttp, P.nomadSerf)),
     deny(tags.app, "udp", ...hostPortTargets(tags.server, P.nomadSerf)),
-    // The witness has the witness tag and the server tag, and neither may give it access to the app or to secrets.
+    // The witness (the third Nomad server) has both of these tags. Neither may grant access to the app or to Vault.
     ...[tags.witness, tags.server].flatMap((src) => [
       deny(src, "tcp", ...app, ...data),
       deny(src, "tcp", ...vaultDenyTargets(environment)),
@@ -262,8 +262,8 @@ function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): Acc
     ...tagsAmong([...consulServers(environment), ...vaultServers(environment)]).map((src) =>
       deny(src, "tcp", ...app, ...data, ...hostPortTargets(tags.server, ...ssh, P.nomadRpc, P.nomadSerf)),
     ),
-    // The machine that plans a pull request runs that request's code. It may reach only Nomad's API, with a read-only
-    // token.
+    // The CI runner that runs `terraform plan` for a pull request executes untrusted code. It may reach only Nomad's
+    // API, with a read-only token.
     ...(tailnet.reviewTag
       ? [
           accept(tailnet.reviewTag, "tcp", ...hostPortTargets(tags.server, P.nomadHttp)),
@@ -349,6 +349,6 @@ function legacyTests(environment: TailnetEnvironment, tags: TailnetTags): Access
     deny(host, "tcp", ...vaultDenyTargets(environment)),
     deny(tags.stranger, "tcp", ...hostPortTargets(host, sshPort(legacy.host.ssh), ...own.operators)),
   ];
-  // Omit the deny tests for an untagged legacy host: it also has whatever access the operator's rules give its user.
+  // Omit the deny tests if the legacy host has no Tailscale tag: it then also has all the access of its owner.
   return isAddress(host) ? tests.filter((test) => !test.deny) : tests;
 }

@@ -13,7 +13,7 @@ export const APP_JOB_ID =
 /** Matches the specification of an app job that was renamed: one of the app's images, or the worker's entry point. */
 export const APP_JOB_CONTENT = "tv-goldviewfx-(backend|frontend|rl-service)|jobs/(binance_)?worker[.]ts";
 
-/** Part of an error message: why the platform refuses a cluster that already runs the app. */
+/** Part of an error message: why the platform refuses to adopt a Nomad cluster that already runs the trading app. */
 export const APP_JOBS_RISK = "The platform's worker would run beside theirs";
 
 /** Part of an error message: what to do about a cluster that already runs the app. */

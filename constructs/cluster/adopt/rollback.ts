@@ -19,8 +19,8 @@ export const HOSTS_MARK = "# gvfx-jwks";
 export const KILL_AGENT = loadShellScript("constructs/cluster/adopt/kill-agent.sh");
 
 /**
- * Body of the script that restores a node's former Nomad agent. The shell function `keep` prepends the script's
- * variables. Every step is idempotent.
+ * Body of the idempotent script that restores the Nomad agent that a node ran before adoption. The script's variables
+ * are prepended when it is installed on the node.
  */
 export const ROLLBACK = loadShellScript("constructs/cluster/adopt/rollback.sh", {
   KILL_AGENT,

@@ -1,7 +1,7 @@
 /**
- * The settings of an existing Nomad agent that adoption resets or refuses. Any other setting is kept, unless the
- * platform's file also sets it. Nomad merges files in order, but a later file cannot set a boolean to false, clear a
- * value or shorten a list.
+ * The settings that the platform overwrites or rejects when it takes over (adopts) an existing Nomad agent. Other
+ * settings are kept, unless the platform's configuration file also sets them. That file alone is not enough: when Nomad
+ * merges files, a later one cannot set a boolean to false, clear a value or shorten a list.
  */
 import { NODE_CLASS, NOMAD_DYNAMIC_PORTS } from "../../../contracts/services";
 import { loadShellScript } from "../../shell-script";

@@ -17,14 +17,14 @@ import { SETTINGS } from "./settings";
 const OLDEST_VERSION = "1.10.0";
 
 /**
- * Command-line flags of the former agent that the platform's configuration overrides anyway. Any other flag would be
- * lost when the systemd unit is replaced.
+ * Command-line flags that an existing Nomad agent may use and still be adopted, because the platform's configuration
+ * replaces them. The effect of any other flag would be lost when the agent's systemd unit is replaced.
  */
 const REPLACED_FLAGS = "config|server|bootstrap-expect|data-dir|bind|dc|region|node|log-level|join|retry-join|encrypt";
 
 /**
- * Returns the shell variables that SURVEY reads in addition to those of `ownershipSettings`. Empty unless the
- * environment adopts a cluster.
+ * Returns the shell variables for the script that checks whether an existing Nomad cluster can be adopted (SURVEY),
+ * which also needs `ownershipSettings`. Empty unless `nomad.adopt` is set.
  * @param root prefix of every path, for tests
  */
 export function adoptionSettings(env: Environment, name: string, root: string = ""): Readonly<Record<string, string>> {

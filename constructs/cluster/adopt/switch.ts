@@ -19,8 +19,8 @@ const WATCHDOG = loadShellScript("constructs/cluster/adopt/watchdog.sh", {
 });
 
 /**
- * Defines the shell function `switch_agents`, which replaces the former Nomad agent under the watchdog. Requires
- * SURVEY, BUNDLE_FILES, KILL_AGENT, `assign` and the variables of `applySettings`.
+ * Defines the shell function `switch_agents`, which replaces a node's Nomad agent with the platform's, and rolls back
+ * on failure. Requires SURVEY, BUNDLE_FILES, KILL_AGENT, `assign` and the variables of `applySettings`.
  */
 export const SWITCH = loadShellScript("constructs/cluster/adopt/switch.sh", {
   WATCHDOG_UNIT,

@@ -11,9 +11,9 @@ import { TRIAL } from "./trial";
 const BACKUP_FUNCTIONS = loadShellScript("constructs/cluster/adopt/backup.sh", { ROLLBACK: ROLLBACK.trim() });
 
 /**
- * Defines the shell function `carry_over`, which copies the former agent's configuration files with RESETS applied. The
- * new agent reads the copies first, then the platform's files. A plugin block completely replaces an earlier one, so
- * `carry_over` merges the Docker plugin's block itself.
+ * Defines the shell function `carry_over`, which copies the existing Nomad agent's configuration files and overwrites
+ * the settings that conflict with the platform's (RESETS). The new agent reads the copies first, then the platform's
+ * files. A plugin block completely replaces an earlier one, so `carry_over` merges the Docker plugin's block itself.
  */
 const CONFIG_CARRY_OVER_FUNCTIONS = loadShellScript("constructs/cluster/adopt/carry-over.sh", {
   IMAGE_DELAY: IMAGE_DELAY.toString(),

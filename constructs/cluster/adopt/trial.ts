@@ -1,4 +1,4 @@
-/** Shell functions that verify, while the former agent still runs, that Nomad starts with the merged configuration. */
+/** Shell functions that verify, before an existing Nomad agent is replaced, that its new configuration works. */
 import { loadShellScript } from "../../shell-script";
 import { formatRewrites, type Rewrite } from "./config-reader";
 
@@ -16,8 +16,9 @@ const ISOLATION: readonly Rewrite[] = [
 ];
 
 /**
- * Defines the shell functions `check_before_restart` and `check_merged_config`. `nomad config validate` omits the checks that an agent makes at
- * startup, such as those of the join settings, so the latter also starts a trial server without a network, and with a
- * private, empty data directory and /run. Requires CONFIG_READER, BUNDLE_FILES and the variables of `applySettings`.
+ * Defines the shell functions `check_before_restart` and `check_merged_config`. `nomad config validate` omits the
+ * checks that an agent makes at startup, such as those of the join settings, so `check_merged_config` also starts a
+ * test server without a network, and with a private, empty data directory and /run. Requires CONFIG_READER,
+ * BUNDLE_FILES and the variables of `applySettings`.
  */
 export const TRIAL = loadShellScript("constructs/cluster/adopt/trial.sh", { ISOLATION: formatRewrites(ISOLATION) });

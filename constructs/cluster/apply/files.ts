@@ -5,7 +5,7 @@ import { loadShellScript } from "../../shell-script";
 export const FILE_MARK = "@@file";
 
 /**
- * Defines the shell functions that unpack and install a bundle. A bundle is text: for each file, a header line `@@file
- * UNIT MODE GROUP PATH` followed by its content. Requires `$work`, `$bundle`, `$state` and `say`.
+ * Defines the shell functions that unpack and install a node's configuration bundle. A bundle is text: for each file, a
+ * header line `@@file UNIT MODE GROUP PATH` followed by its content. Requires `$work`, `$bundle`, `$state` and `say`.
  */
 export const BUNDLE_FILES = loadShellScript("constructs/cluster/apply/files.sh");

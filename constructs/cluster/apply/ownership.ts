@@ -1,6 +1,6 @@
 /**
- * Shell functions that find Nomad and Consul installations which the platform did not create. Used by foundation and
- * doctor.
+ * Shell functions that find Nomad and Consul installations which the platform did not create. Used by the foundation
+ * stack and `gvfx doctor`.
  */
 import { hasExistingConsul, type Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
@@ -15,7 +15,7 @@ export const FOREIGN_AGENT_FIX =
   "If nothing needs this installation, stop its agents and move the listed units and files away";
 
 /**
- * Returns the shell variables that FOREIGN_AGENTS reads.
+ * Returns the shell variables for the script that finds unmanaged Nomad and Consul installations (FOREIGN_AGENTS).
  * @param root prefix of every path, for tests
  * @param name the node's name. If omitted, the node is assumed to have no existing Consul agent
  */

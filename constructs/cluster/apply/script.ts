@@ -1,4 +1,4 @@
-/** Assembles the apply script, which installs a bundle on one node. It runs on the node as root, under /bin/sh. */
+/** Assembles the apply script, which installs one node's configuration files. It runs there as root, under /bin/sh. */
 import { posix } from "node:path";
 import { quoted } from "../../../contracts/shell";
 import { NOMAD_SERVER_SERVICE } from "../../../contracts/identity";
@@ -22,7 +22,7 @@ import { MAIN } from "./main";
 import { ownershipSettings, REFUSE_FOREIGN_NODE } from "./ownership";
 import { QUORUM } from "./quorum";
 
-/** @deprecated Import from the module that defines it. */
+/** @deprecated Import from contracts/shell.ts. */
 export { quoted };
 
 /**
@@ -62,12 +62,12 @@ export interface ApplyTimings {
   readonly poll: Duration;
   /**
    * How long an adopted cluster has to become healthy before it is rolled back.
-   * @default 60 s: the former cluster then serves again within 90 s
+   * @default 60 s: the original Nomad agents are then running again within 90 s
    */
   readonly switchWait?: Duration;
   /**
    * How long an adopted server waits for the other servers to stop their former Nomad agents before it rolls back.
-   * @default 15 s, which is less than the 20 s without a heartbeat after which a former leader marks a client down
+   * @default 15 s, because the original cluster's leader marks a client down after 20 s without a heartbeat
    */
   readonly switchGrace?: Duration;
 }
