@@ -8,8 +8,8 @@ import { tolerateClosedOutput } from "./command/interrupt";
 import { refuseMistypedCommandLine } from "./command/mistyped";
 import { addMigrationHooks } from "./migration/hooks";
 import { createCoreProgram } from "./program";
-import { unsetDefaultNomadToken } from "./systems/operator/shell-exports";
-import { reportPausedRunsAfterProcedures } from "./trading/agent";
+import { unsetExportedNomadReaderToken } from "./systems/operator/shell-exports";
+import { addPausedTradingRunsReportHook } from "./trading/agent";
 
 /**
  * Returns whether the arguments name a subcommand of `group`. A bare `gvfx data` does not count, because its help must
@@ -27,11 +27,11 @@ async function main(): Promise<void> {
   const core = createCoreProgram(load);
   const program = hasCommand(core, args) ? core : (await import("./registry")).createProgram(load);
   addMigrationHooks(program, () => loaded ?? load());
-  reportPausedRunsAfterProcedures(program, () => loaded ?? load());
+  addPausedTradingRunsReportHook(program, () => loaded ?? load());
   refuseMistypedCommandLine(program, args, process.env);
   await program.parseAsync(args, { from: "user" });
 }
 
-unsetDefaultNomadToken(process.env);
+unsetExportedNomadReaderToken(process.env);
 tolerateClosedOutput();
 void runToCompletion(main());

@@ -17,8 +17,8 @@ import { MINUTE_MS } from "../../runtime/app-preload/time";
 import {
   readWorkReport,
   MARKET_REPAIR_ENV_VARIABLE,
-  WORK_FOLDER_VARIABLE,
-  WORKER_ENTRY_VARIABLE,
+  WORK_REPORT_DIR_ENV_VARIABLE,
+  WORKER_ENTRY_POINT_ENV_VARIABLE,
 } from "../../runtime/shared/work-report";
 import { reload, replace } from "../support/replace-export";
 import { createMarket, EXCHANGE_URL } from "./support/app-double";
@@ -67,7 +67,11 @@ function preload(main: string, env: Record<string, string> = {}, lacks?: string)
   replace(globalThis, "Bun", bun);
   replace(globalThis, "fetch", send);
   replace(globalThis, "WebSocket", EventTarget);
-  const own = { [WORK_FOLDER_VARIABLE]: folder, [WORKER_ENTRY_VARIABLE]: WORKER, BINGX_BASE_URL: EXCHANGE_URL };
+  const own = {
+    [WORK_REPORT_DIR_ENV_VARIABLE]: folder,
+    [WORKER_ENTRY_POINT_ENV_VARIABLE]: WORKER,
+    BINGX_BASE_URL: EXCHANGE_URL,
+  };
   replace(process, "env", { ...own, ...env });
   const upkeep = require.resolve("../../runtime/app-preload/worker-upkeep");
   reload(require.resolve("../../runtime/app-preload/main"));
@@ -102,7 +106,7 @@ test.each([
 );
 
 test("the preload wraps neither fetch nor Bun.serve if its work folder variable is empty, or outside the main thread", () => {
-  expect(preload(API, { [WORK_FOLDER_VARIABLE]: "" }).isWrapped).toEqual({ fetch: false, serve: false });
+  expect(preload(API, { [WORK_REPORT_DIR_ENV_VARIABLE]: "" }).isWrapped).toEqual({ fetch: false, serve: false });
   replace(threads, "isMainThread", false);
   expect(preload(API).isWrapped).toEqual({ fetch: false, serve: false });
 });

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
 import { AppSource } from "../../scripts/release/app-source";
 import { releaseCommand } from "../../scripts/release/command";
-import { createFunctionOperations } from "../../scripts/release/functions";
-import { createGitRunner, FUNCTION_SUPPORT_PATHS } from "../../scripts/systems/app/repository";
+import { createConvexFunctionOperations } from "../../scripts/release/functions";
+import { createGitRunner, CONVEX_DEPLOY_SUPPORT_PATHS } from "../../scripts/systems/app/repository";
 import type { ConvexInstance } from "../../scripts/systems/convex/instance";
 import { createConvexQueryClient } from "../../scripts/systems/convex/queries";
 import { parsed } from "../command/support/parsed";
@@ -71,7 +71,7 @@ async function gvfx(argument: string, interruptAt?: RegExp) {
     write,
     logError: write,
     createOperations(context) {
-      const real = createFunctionOperations(instance.access, source, context);
+      const real = createConvexFunctionOperations(instance.access, source, context);
       // The step reporter shows only some of the Convex CLI's lines, depending on time.
       return {
         ...platform.operations(),
@@ -99,7 +99,7 @@ async function expectServing(subject: string, id: string) {
 }
 
 step("the app's functions are deployed beside 200,000 candles, as after the data move", 20, async () => {
-  for (const path of ["convex", ...FUNCTION_SUPPORT_PATHS].filter((it) => existsSync(join(APP, it))))
+  for (const path of ["convex", ...CONVEX_DEPLOY_SUPPORT_PATHS].filter((it) => existsSync(join(APP, it))))
     cpSync(join(APP, path), join(app.folder, path), { recursive: true });
   platform = new PlatformDouble(commit("moved"));
   const clients = createClients(convex.access("nomad"));

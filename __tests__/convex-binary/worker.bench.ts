@@ -10,7 +10,7 @@ import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { catalogEnv } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
-import { waitForCatchUp } from "../../scripts/build/bench/lab-growth/catch-up";
+import { waitForCandleBackfill } from "../../scripts/build/bench/lab-growth/catch-up";
 import { BUN } from "../data/convex/support/double-process";
 import { log, step } from "../e2e/support/sequence";
 import { environment } from "../jobs/support/example-environment";
@@ -63,7 +63,7 @@ step("the worker catches up", 70, async () => {
     (child) => new Promise((done) => (child.exitCode === null ? child.once("exit", done) : done(0))),
   );
   const exitLog = Promise.race(exits).then(() => readFileSync(join(convex.folder, "bun.log"), "utf8").slice(-2_000));
-  expect(await Promise.race([waitForCatchUp(instance, log), exitLog])).toBeUndefined();
+  expect(await Promise.race([waitForCandleBackfill(instance, log), exitLog])).toBeUndefined();
 });
 
 step(`it keeps writing to Convex for ${MINUTES} minutes`, 2 * MINUTES, async () => {

@@ -11,7 +11,7 @@ import {
   longestInterval,
   findOverlaps,
   totalIntervalLength,
-  clipToWindow,
+  clipIntervalsToWindow,
   type WorkerInstanceInterval,
 } from "../../scripts/drill/analysis-intervals";
 import {
@@ -157,7 +157,7 @@ describe("overlaps and gaps between workers' running intervals", () => {
           times.filter((time) => time.to > time.from),
           window,
         );
-        expect(totalIntervalLength(findOverlaps(clipToWindow(times, window)))).toBe(brute.twoOrMore);
+        expect(totalIntervalLength(findOverlaps(clipIntervalsToWindow(times, window)))).toBe(brute.twoOrMore);
         expect(longestInterval(gaps) ? totalIntervalLength([longestInterval(gaps)!]) : 0).toBe(brute.longestNone);
       }),
       { numRuns: 500 },

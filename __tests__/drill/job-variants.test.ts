@@ -6,7 +6,7 @@ import { findEnvViolations } from "../../lab/doubles/backend/settings";
 import {
   hasFakeWallClock,
   hasDrillChanges,
-  isStoppedOrHasDrillEnv,
+  isJobStoppedOrHasDrillEnvVars,
   withoutDrillChanges,
   buildLeaselessWorkerJob,
   withWorkerCount,
@@ -73,9 +73,9 @@ describe("the drill's changes to the worker job", () => {
 
   test("a forced new job version needs no reset between cases, but environment variables set by the drill do", () => {
     expect([
-      isStoppedOrHasDrillEnv(withForcedJobVersion(worker, "1")),
-      isStoppedOrHasDrillEnv(withCrashingWorker(worker)),
-      isStoppedOrHasDrillEnv(withFakeWallClock(worker)),
+      isJobStoppedOrHasDrillEnvVars(withForcedJobVersion(worker, "1")),
+      isJobStoppedOrHasDrillEnvVars(withCrashingWorker(worker)),
+      isJobStoppedOrHasDrillEnvVars(withFakeWallClock(worker)),
     ]).toEqual([false, true, true]);
     expect([
       hasFakeWallClock(worker),

@@ -12,7 +12,7 @@ import {
 import { measureAlertDelivery, receivedAlertsSchema } from "../../scripts/drill/recovery/paging";
 import { measureApiDowntime } from "../../scripts/drill/recovery/api-downtime";
 import {
-  listQuickModeMatrixCells,
+  listQuickRecoveryScenarios,
   RECOVERY_FAULTS,
   INTERRUPTED_OPERATIONS,
   sampleRecoveryMatrixCells,
@@ -89,11 +89,11 @@ class LabDouble implements RecoveryLab {
   };
 }
 
-const [vault] = listQuickModeMatrixCells();
-const quorum = listQuickModeMatrixCells().find(({ fault }) => fault.stopsNomad)!;
+const [vault] = listQuickRecoveryScenarios();
+const quorum = listQuickRecoveryScenarios().find(({ fault }) => fault.stopsNomad)!;
 
 test("the recovery drill's quick mode has twelve fault scenarios, the first being a 90 s Vault outage during a worker deploy", () => {
-  expect(listQuickModeMatrixCells()).toHaveLength(12);
+  expect(listQuickRecoveryScenarios()).toHaveLength(12);
   expect([vault.fault.id, vault.moment.id, vault.lasts.seconds]).toEqual(["vault", "deploy-worker", 90]);
 });
 

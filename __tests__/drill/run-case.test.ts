@@ -1,7 +1,7 @@
 /** A case from its arrangement to its verdict, on a double of the lab. */
 import { Duration } from "../../contracts/units";
 import type { DrillCase } from "../../scripts/drill/case";
-import { DRILL_CASES, EXPECT_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../scripts/drill/cases";
+import { DRILL_CASES, EXPECT_PLANNED_WORKER_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../scripts/drill/cases";
 import { hasRunPassed } from "../../scripts/drill/result";
 import { runCase, WORKER_REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../scripts/drill/run-case";
 import { CommandInterrupted } from "../../scripts/command/errors";
@@ -139,7 +139,7 @@ test("a redeploy case waits until a new worker runs and passes; a case that expe
       title: "a new version",
       group: "Operations",
       steps: [{ act: "redeploy", replaces: true }],
-      expect: EXPECT_HANDOVER,
+      expect: EXPECT_PLANNED_WORKER_HANDOVER,
     },
     scene,
   );

@@ -17,8 +17,8 @@ import { LAB_S3 } from "../../environments/lab-s3";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
-import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/existing-cluster";
-import { readLabAccess } from "../../scripts/systems/lab/credentials";
+import { PREEXISTING_CONSUL_KV_PATH, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/existing-cluster";
+import { readLabEndpointsAndCredentials } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
 import { findStep, FIRST_DEPLOY_FILES, readChecklist } from "../build/docs/support/checklist-page";
@@ -83,7 +83,7 @@ function initFlags(): string {
   };
   return [
     "--nodes server-1,server-2 --witness witness --ssh-user root --legacy trader@legacy --adopt-nomad",
-    `--host-keys ${Object.values(readLabAccess(environment).hostKeys).map(hostKeyFingerprint).join(",")}`,
+    `--host-keys ${Object.values(readLabEndpointsAndCredentials(environment).hostKeys).map(hostKeyFingerprint).join(",")}`,
     `--registry ${images.registry.host} --releases http://${lab.existing!.releases}`,
     ...Object.entries(settings).map(([path, value]) => `--set ${quoted(`${path}=${JSON.stringify(value)}`)}`),
   ].join(" ");
@@ -102,7 +102,7 @@ async function applyDoctorsFixes(suffix: string): Promise<number> {
     log(`${id}: ${fix}`);
     await shell(
       NODES.find((node) => id.startsWith(node)) ?? NODES[0],
-      `export CONSUL_HTTP_TOKEN=${readLabAccess(environment).consul.token}\n${script}`,
+      `export CONSUL_HTTP_TOKEN=${readLabEndpointsAndCredentials(environment).consul.token}\n${script}`,
     );
   }
   return failed.length;
@@ -112,13 +112,13 @@ async function applyDoctorsFixes(suffix: string): Promise<number> {
  * Reads the state that must not change: the processes of the operator's jobs, and Consul's processes, files and data.
  */
 async function readTheirs(): Promise<string[]> {
-  const token = `CONSUL_HTTP_TOKEN=${readLabAccess(environment).consul.token}`;
+  const token = `CONSUL_HTTP_TOKEN=${readLabEndpointsAndCredentials(environment).consul.token}`;
   const consul =
     "systemctl show --property MainPID consul; find /etc/consul.d /usr/bin/consul -type f -exec cksum {} + | sort";
   return Promise.all([
     shell("server-2", `pgrep -of ${quoted("^/bin/sh -c while .*/reports/log")}`),
     shell(CLIENT, "pgrep -fx '/bin/sleep infinity'"),
-    shell("witness", `${token} consul kv get ${EXISTING_CONSUL_KEY}`),
+    shell("witness", `${token} consul kv get ${PREEXISTING_CONSUL_KV_PATH}`),
     ...NODES.map((node) => shell(node, consul)),
   ]);
 }

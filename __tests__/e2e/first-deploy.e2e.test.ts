@@ -12,7 +12,7 @@ import { labWithoutTailnet as labInput } from "../../environments/lab";
 import { loadEnvironment } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { VaultClient } from "../../scripts/systems/vault";
-import { readLabAccess, type LabApiEndpoint } from "../../scripts/systems/lab/credentials";
+import { readLabEndpointsAndCredentials, type LabApiEndpoint } from "../../scripts/systems/lab/credentials";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { run } from "../../scripts/systems/run";
@@ -40,7 +40,7 @@ let sshAgent: ReturnType<typeof spawn> | undefined;
  * everything is pinned.
  */
 function operatorsEnvironment(): EnvironmentInput {
-  const { hostKeys, consul } = readLabAccess(environment);
+  const { hostKeys, consul } = readLabEndpointsAndCredentials(environment);
   const { lab: _machines, ...input } = labInput;
   return {
     ...input,
@@ -94,7 +94,7 @@ const EXPECTED: Readonly<Record<string, RegExp>> = {
 
 /** The credentials that README names, and no other. */
 function credentials(): Readonly<Record<string, string | undefined>> {
-  const { consul, vault } = readLabAccess(environment);
+  const { consul, vault } = readLabEndpointsAndCredentials(environment);
   const ca = join(checkout, "lab-ca.pem");
   writeFileSync(ca, consul.caPem);
   return {
@@ -113,7 +113,9 @@ function credentials(): Readonly<Record<string, string | undefined>> {
 
 /** Runs a command line on a terminal in the checkout, and answers every prompt with y. */
 async function typed(line: string): Promise<string> {
-  const token = line.endsWith("smoke") ? { API_TOKEN: await apiTokenOf(readLabAccess(environment).vault!) } : {};
+  const token = line.endsWith("smoke")
+    ? { API_TOKEN: await apiTokenOf(readLabEndpointsAndCredentials(environment).vault!) }
+    : {};
   const said: string[] = [];
   const expected = EXPECTED[line];
   await run("sh", ["-c", `(while echo y; do sleep 1; done) 2>/dev/null | script -qec '${line}' /dev/null`], {
@@ -146,7 +148,10 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
     await eventually(10, async () => {
       await run("ssh-add", ["-l"], { env: { SSH_AUTH_SOCK: agent }, accept: [1] });
     });
-    await run("ssh-add", ["-"], { env: { SSH_AUTH_SOCK: agent }, input: readLabAccess(environment).sshPrivateKey });
+    await run("ssh-add", ["-"], {
+      env: { SSH_AUTH_SOCK: agent },
+      input: readLabEndpointsAndCredentials(environment).sshPrivateKey,
+    });
     // Simulates images that an operator's own pipeline has pushed and pinned.
     const lockFile = join(checkout, "environments", "production.images.json");
     await new LabRegistry({ ...environment, images: { ...environment.images, lockFile } }, lab).distribute(

@@ -5,7 +5,7 @@
 import { Duration } from "../../contracts/units";
 import { runRecoveryMatrixCell, isUnalertedOutage } from "../../scripts/drill/recovery/cell";
 import { openRecoveryLab } from "../../scripts/drill/recovery/lab";
-import { listQuickModeMatrixCells } from "../../scripts/drill/recovery/matrix";
+import { listQuickRecoveryScenarios } from "../../scripts/drill/recovery/matrix";
 import { DockerClient } from "../../scripts/systems/docker";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./support/lab-fixture";
@@ -14,7 +14,7 @@ import { environment, eventually, gvfxLab, lab, labMissing } from "./support/lab
 const CELL_TAKES = Duration.minutes(13);
 /** Faults that once left something down permanently or for minutes. The others would take ten more minutes. */
 const NEEDED_A_HAND = ["vault", "engine", "power"];
-const cells = listQuickModeMatrixCells().filter(
+const cells = listQuickRecoveryScenarios().filter(
   ({ fault }) => process.env.GVFX_E2E === "all" || NEEDED_A_HAND.includes(fault.id),
 );
 const say = (line: string): void => void process.stderr.write(`  ${line}\n`);

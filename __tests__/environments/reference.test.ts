@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { buildEnvironmentFieldRows } from "../../scripts/build/docs/reference-environment";
 import {
   findFieldComments,
-  buildFieldNamesKey,
+  joinSortedFieldNames,
   readSchemaComments,
   type SchemaComments,
 } from "../../scripts/build/docs/schema-comments";
@@ -21,7 +21,7 @@ test("in the generated environment reference, every field has a description, and
 });
 
 test("the completeness check of the environment reference reports a schema field that has no doc comment", () => {
-  const planted = new Map([...comments, [buildFieldNamesKey(["port", "keep"]), { port: "Dashboard port." }]]);
+  const planted = new Map([...comments, [joinSortedFieldNames(["port", "keep"]), { port: "Dashboard port." }]]);
   expect(incomplete(planted)).toEqual(["metrics.keep"]);
 });
 

@@ -12,7 +12,7 @@ import { programText } from "../../constructs/jobs/program";
 import { NODE_KEEPALIVE_PRELOAD } from "../../constructs/jobs/tcp-settings";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { DEAD_NODE_LIMIT_MS } from "../../contracts/keepalive";
-import { WORK_FOLDER_VARIABLE } from "../../runtime/shared/work-report";
+import { WORK_REPORT_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import { environment } from "../jobs/support/example-environment";
 import { createWait } from "../support/wait";
 import { CAN_LINK_NODES, LinkedNodes, LOCAL, REMOTE, type Program } from "./support/linked-nodes";
@@ -64,7 +64,10 @@ function fetchWith(runtime: readonly string[], base: string, side = "nomad", byt
 }
 
 function listCallers(): Record<string, Caller> {
-  const preloaded = { BUN_OPTIONS: `--preload=${path("app-preload.mjs")}`, [WORK_FOLDER_VARIABLE]: path("work") };
+  const preloaded = {
+    BUN_OPTIONS: `--preload=${path("app-preload.mjs")}`,
+    [WORK_REPORT_DIR_ENV_VARIABLE]: path("work"),
+  };
   return {
     "gateway to replica": fetchWith(["bun"], GATEWAY),
     "gateway to legacy": fetchWith(["bun"], GATEWAY, "legacy"),

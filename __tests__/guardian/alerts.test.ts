@@ -1,10 +1,10 @@
 /** Alert formats and the delivery queue. The destination is a double. */
 import { createServer, type AddressInfo } from "node:net";
 import { Outbox } from "../../runtime/guardian/paging/outbox";
-import { resolveUrl, sendAlert, sendHeartbeat } from "../../runtime/shared/alert-destination";
+import { resolveLiteralOrSecretUrl, sendAlert, sendHeartbeat } from "../../runtime/shared/alert-destination";
 import {
   buildAlertRequests,
-  selectFormat,
+  selectAlertFormat,
   type Alert,
   type AlertSecrets,
   type DestinationSettings,
@@ -29,8 +29,8 @@ const URLS = {
 };
 
 function buildRequests(settings: DestinationSettings, secrets: AlertSecrets, alert: Alert) {
-  const url = resolveUrl(settings.destination, secrets);
-  return buildAlertRequests(selectFormat(settings, url), url, secrets, alert);
+  const url = resolveLiteralOrSecretUrl(settings.destination, secrets);
+  return buildAlertRequests(selectAlertFormat(settings, url), url, secrets, alert);
 }
 const buildAlertRequest = (...args: Parameters<typeof buildRequests>) => buildRequests(...args)[0];
 

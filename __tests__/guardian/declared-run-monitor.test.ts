@@ -1,5 +1,5 @@
 /** Alerts for declared jobs, with a double of Nomad. jobs/declared-runs.programs.test.ts uses the real one. */
-import { DeclaredRunMonitor } from "../../runtime/guardian/declared-run-monitor";
+import { AppBatchJobMonitor } from "../../runtime/guardian/declared-run-monitor";
 import { PageRecorder } from "./support/page-recorder";
 
 const JOB = "gvfx-job-a";
@@ -37,7 +37,7 @@ function createGuardian(paused = false, earlierRuns = {}) {
       readVariable: async () => ({ Items: { jobs: JSON.stringify(earlierRuns) } }),
     };
     now = (START + second) * 1_000;
-    const monitor = new DeclaredRunMonitor(
+    const monitor = new AppBatchJobMonitor(
       { [JOB]: { severity: "critical", paused } },
       nomadDouble as never,
       { now: () => now, log() {} },

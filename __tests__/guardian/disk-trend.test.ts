@@ -1,5 +1,5 @@
 /** Tests the disk forecast on simulated histories of a 100 GiB disk with a reserve of 6 GiB. */
-import { addDiskUsageToPeaks, assessDiskTrends, isFullSoon, type DiskTrend } from "../../runtime/shared/disk-trend";
+import { updatePeakDiskUsage, assessDiskTrends, isFullSoon, type DiskTrend } from "../../runtime/shared/disk-trend";
 import { DAY, GIB, simulateDisk, START } from "./support/disk-history";
 
 const limits = { node: "a", reserveBytes: 6 * GIB, minFreeBytes: 2 * GIB };
@@ -71,7 +71,7 @@ test.each([
 test("the disk usage history keeps ten daily peaks, and is not wiped by a clock that jumps forward and back", () => {
   const { peaks } = JSON.parse(simulateDisk("a", 40, growing));
   expect(peaks).toHaveLength(10);
-  expect(addDiskUsageToPeaks(addDiskUsageToPeaks(peaks, 1, START + 400 * DAY, DAY), 1, START + 40 * DAY, DAY)).toEqual(
+  expect(updatePeakDiskUsage(updatePeakDiskUsage(peaks, 1, START + 400 * DAY, DAY), 1, START + 40 * DAY, DAY)).toEqual(
     peaks.slice(1),
   );
 });

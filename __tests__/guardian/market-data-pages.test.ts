@@ -1,6 +1,6 @@
 /** The pages about market data. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
-import { reportMarketData } from "../../runtime/guardian/market-data-pages";
+import { updateMarketDataAlerts } from "../../runtime/guardian/market-data-pages";
 import type { PageStore } from "../../runtime/guardian/paging/store";
 import { recordPageLines } from "./support/page-recorder";
 
@@ -13,7 +13,7 @@ describe("market data", () => {
   let pages: PageStore;
   let alerts: string[];
   const see = (report: MarketDataReport | undefined, owner = "nomad") =>
-    reportMarketData(pages, { owner, report, now: 1 });
+    updateMarketDataAlerts(pages, { owner, report, now: 1 });
   beforeEach(() => void (pages = recordPageLines(() => 1, (alerts = []))));
 
   test("stored data that differs from the exchange's pages once, even across a worker restart, and only an unexpired comparison resolves it", () => {
@@ -57,7 +57,7 @@ test("a pair that the exchange has paused pages once, even across a worker resta
     stale: string[],
   ): void {
     for (const end = now + minutes * 60_000; now < end; now += 30_000) {
-      reportMarketData(pages, {
+      updateMarketDataAlerts(pages, {
         owner: "nomad",
         now,
         report: { startedAt, missing: [], isPaused: false, exchangeFaults },

@@ -9,20 +9,20 @@ import {
   type Rejection,
 } from "../../contracts/positions";
 import { ProcedureClaimTracker } from "../../runtime/guardian/claims";
-import type { PositionSettings } from "../../runtime/guardian/config";
+import type { PositionComparisonSettings } from "../../runtime/guardian/config";
 import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import { formatMetrics, type MetricsSnapshot } from "../../runtime/guardian/metrics";
 import { HealthObserver } from "../../runtime/guardian/observer";
 import { OutageMonitor } from "../../runtime/guardian/outages";
 import { PositionMonitor } from "../../runtime/guardian/position-monitor";
-import { RECONCILE_RUNBOOK, REJECTION_FIXES } from "../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK, EXCHANGE_REJECTION_FIX_HINTS } from "../../runtime/shared/position-comparison";
 import { ConsulKvDouble } from "../consul/support/kv-double";
 import { environment } from "../jobs/support/example-environment";
 import { double, KEYS, TOKENS, type Answer, type Double } from "./support/doubles";
 import { PageRecorder } from "./support/page-recorder";
 
 const NODES = ["server-1", "server-2"];
-const SETTINGS: PositionSettings = { job: "gvfx-api", exclude: [], dataMoveKey: KEYS.dataMove };
+const SETTINGS: PositionComparisonSettings = { job: "gvfx-api", exclude: [], dataMoveKey: KEYS.dataMove };
 const ROUND_MS = 30_000;
 
 let now: number;
@@ -60,7 +60,7 @@ const sent = () => alerts.filter(({ kind }) => kind === "positions").map((it) =>
 const openIds = () => recorder.listOpenIds();
 const countRequests = () => replicas.map(({ requests }) => requests.length);
 
-function startGuardian(settings: PositionSettings | null = SETTINGS): void {
+function startGuardian(settings: PositionComparisonSettings | null = SETTINGS): void {
   const outageConfig = outageSettings(environment);
   const endpoints = outageConfig.endpoints
     .filter(({ id }) => ["service:postgres", "frontend"].includes(id))
@@ -298,7 +298,7 @@ describe("a rejection by the exchange", () => {
       expect(sent()).toEqual([]);
       await runRounds(1);
       expect(alerts[0].summary).toContain("on server-1 and server-2");
-      expect(alerts[0].summary).toContain(`Fix: ${REJECTION_FIXES[name]}`);
+      expect(alerts[0].summary).toContain(`Fix: ${EXCHANGE_REJECTION_FIX_HINTS[name]}`);
       startGuardian();
       await runRounds(12);
       failures = onAllNodes({ error: "timeout" });

@@ -21,14 +21,14 @@ import { NOMAD_SNAPSHOT_MAX_AGE_MS, readNomadRevision } from "../../runtime/back
 import { FailedBackupRunRetrier } from "../../runtime/backup/outage-retry";
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
 import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
-import type { RunAllocation } from "../../runtime/guardian/failed-runs";
+import type { PeriodicJobAllocation } from "../../runtime/guardian/failed-runs";
 import { LedgerRetention } from "../../runtime/guardian/ledger-retention";
 import { NomadClient as RuntimeNomadClient } from "../../runtime/shared/nomad";
 import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
 import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
 import { createUnlistedAddressCheck } from "../../runtime/guardian/unlisted-address";
-import { EXIT_UNLISTED_ADDRESS } from "../../runtime/worker-lease/public-address";
+import { EXIT_IP_NOT_ALLOWLISTED } from "../../runtime/worker-lease/public-address";
 import { readStorageStatus } from "../../scripts/health/status/storage";
 import { NomadClient } from "../../scripts/systems/nomad/client";
 import { SECRETS, testSettings } from "../data/backup/support/bundled-program";
@@ -113,7 +113,9 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     // Until the client is ready, this evaluation places nothing, and a later one does.
     const { JobID } = await agent.call<{ JobID: string }>("GET", `evaluation/${EvalID}`);
     await waitFor("the run's end", async () =>
-      /complete|failed/.test((await agent.call<RunAllocation[]>("GET", `job/${JobID}/allocations`))[0].ClientStatus),
+      /complete|failed/.test(
+        (await agent.call<PeriodicJobAllocation[]>("GET", `job/${JobID}/allocations`))[0].ClientStatus,
+      ),
     );
     for (let n = 0; n < 2; n++, now += 60_000) {
       await variables.refresh();
@@ -220,7 +222,11 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
 
   test("a worker that exits because its public IP is not in egress.addresses pages once, and the page closes when the exit is old", async () => {
     const Tasks = [
-      { Name: "a", Driver: "raw_exec", Config: { command: "/bin/sh", args: ["-c", `exit ${EXIT_UNLISTED_ADDRESS}`] } },
+      {
+        Name: "a",
+        Driver: "raw_exec",
+        Config: { command: "/bin/sh", args: ["-c", `exit ${EXIT_IP_NOT_ALLOWLISTED}`] },
+      },
     ];
     await agent.call("POST", "jobs", { Job: { ID: JOBS.worker, TaskGroups: [{ Name: "a", Tasks }] } });
     await waitFor("the exit", async () => JSON.stringify(await nomad.allocations(JOBS.worker)).includes("Terminated"));

@@ -1,7 +1,7 @@
 /** Which changes of a trigger's verdict are recorded and alerted. The evaluator's collaborators are doubles. */
 import type { AutoRollback } from "../../runtime/guardian/auto-rollback";
 import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName } from "../../runtime/guardian/config";
-import type { SwitchTracker } from "../../runtime/guardian/switch-tracker";
+import type { CutoverSwitchTracker } from "../../runtime/guardian/switch-tracker";
 import { TriggerEvaluator } from "../../runtime/guardian/trigger-evaluator";
 import type { TriggerSample, TriggerVerdict } from "../../runtime/guardian/verdict";
 import { PageRecorder } from "./support/page-recorder";
@@ -40,7 +40,10 @@ function evaluate(verdicts: readonly TriggerVerdict[], situation: Situation = {}
     { mode: "act", triggers: byTrigger(RULE) } as GuardianConfig,
     { now: () => 0, log },
     samples,
-    { last: { owner: { value: owner }, traffic: { value: traffic } }, currentValues: () => ({}) } as SwitchTracker,
+    {
+      last: { owner: { value: owner }, traffic: { value: traffic } },
+      currentValues: () => ({}),
+    } as CutoverSwitchTracker,
     {
       isRollbackRequired: (_, given) => isRequired && given === samples[name],
       formatAdvice: () => "ADVICE",

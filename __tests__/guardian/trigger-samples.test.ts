@@ -1,7 +1,7 @@
 /** Which probes count against Nomad's services. The services, the switches and the claims are doubles. */
 import type { ProcedureClaimTracker } from "../../runtime/guardian/claims";
 import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type GuardianCredentials } from "../../runtime/guardian/config";
-import type { SwitchTracker } from "../../runtime/guardian/switch-tracker";
+import type { CutoverSwitchTracker } from "../../runtime/guardian/switch-tracker";
 import { TriggerSampleCollector } from "../../runtime/guardian/trigger-samples";
 import { double, type Double } from "./support/doubles";
 
@@ -24,7 +24,7 @@ async function createCollector(situation: Partial<typeof DEFAULTS>): Promise<Tri
     settings as GuardianConfig,
     { apiToken: "token" } as GuardianCredentials,
     { now: () => now, log: () => undefined },
-    { last: traffic ? { traffic: { value: traffic } } : undefined, isConsulReachable } as SwitchTracker,
+    { last: traffic ? { traffic: { value: traffic } } : undefined, isConsulReachable } as CutoverSwitchTracker,
     { isInDowntime: () => isInDowntime } as ProcedureClaimTracker,
   );
 }

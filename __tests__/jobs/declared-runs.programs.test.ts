@@ -12,8 +12,8 @@ import { renderJob } from "../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
-import { DeclaredRunMonitor } from "../../runtime/guardian/declared-run-monitor";
-import type { DeclaredRunAllocation } from "../../runtime/guardian/declared-runs";
+import { AppBatchJobMonitor } from "../../runtime/guardian/declared-run-monitor";
+import type { AppBatchJobAllocation } from "../../runtime/guardian/declared-runs";
 import { NomadClient } from "../../runtime/shared/nomad";
 import { postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
 import { HAS_BUN } from "../data/convex/support/double-process";
@@ -66,7 +66,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
     return {
       alerts,
       listStarts: () => (existsSync(file) ? readFileSync(file, "utf8").trim().split("\n") : []),
-      listAllocations: () => nomad.listPeriodicAllocations<DeclaredRunAllocation>([id]),
+      listAllocations: () => nomad.listPeriodicAllocations<AppBatchJobAllocation>([id]),
       force: () => agent.call("POST", `${path}/periodic/force`),
 
       /** Registers the job's real schedule and policies. `everySecond` shortens the wait for a scheduled run. */
@@ -104,7 +104,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
           log: (level: string, text: string) => void (level === "warning" && problems.push(text)),
         };
         const settings = { [id]: { severity: "critical", paused: false } } as const;
-        const monitor = new DeclaredRunMonitor(settings, nomad, runtime, recorder.restart(), recorder.memory);
+        const monitor = new AppBatchJobMonitor(settings, nomad, runtime, recorder.restart(), recorder.memory);
         await monitor.check();
         expect(problems).toEqual([]);
         return recorder.pages.list();

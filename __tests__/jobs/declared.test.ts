@@ -10,7 +10,7 @@ import { UNPINNED_IMAGES } from "../../contracts/images";
 import { listAppWriters, listJobRecords } from "../../contracts/services";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
-import { findLastEndedRuns, type RunAllocation } from "../../runtime/guardian/failed-runs";
+import { findLastFinishedPeriodicRuns, type PeriodicJobAllocation } from "../../runtime/guardian/failed-runs";
 import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { synthesize } from "../../synth";
 import { DECLARATIONS, evaluate } from "./support/guide-example";
@@ -98,7 +98,7 @@ test("a periodic job counts as failed after one task group fails, until a later 
     const allocations = runs.flatMap((groups, run) =>
       groups.map((ClientStatus) => ({ JobID: `a/${run}`, CreateIndex: run, ClientStatus })),
     );
-    return findLastEndedRuns(allocations as RunAllocation[], ["a"])[0].problem !== undefined;
+    return findLastFinishedPeriodicRuns(allocations as PeriodicJobAllocation[], ["a"])[0].problem !== undefined;
   };
   expect(hasFailed(["complete", "failed"], ["complete", "running"])).toBe(true);
   expect(hasFailed(["complete", "failed"], ["complete", "complete"])).toBe(false);

@@ -2,7 +2,7 @@
 import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hasCaughtUp } from "../../scripts/build/bench/lab-growth/catch-up";
+import { hasFinishedCandleBackfill } from "../../scripts/build/bench/lab-growth/catch-up";
 import { parseMemoryStat } from "../../scripts/build/bench/lab-growth/sampler";
 import { appendSample, readSamples, type GrowthSample } from "../../scripts/build/bench/lab-growth/samples";
 import { formatGrowth, summarizeGrowth } from "../../scripts/build/bench/lab-growth/summary";
@@ -88,5 +88,5 @@ test.each([
   [["failed 0", "succeeded 12"], false],
 ])("after the candle runs %j, the worker has caught up: %s", (runs, expected) => {
   const parsed = runs.map((run) => run.split(" ")).map(([status, rows]) => ({ status, new_count: Number(rows) }));
-  expect(hasCaughtUp(parsed)).toBe(expected);
+  expect(hasFinishedCandleBackfill(parsed)).toBe(expected);
 });

@@ -2,7 +2,7 @@
  * The manual's workaround for the unmodified app, from its text, on the real worker and API. The job's script runs in
  * their process, and the RL service is a double that always trades.
  */
-import { markIdleRuns, readTradingAgentRuns } from "../../runtime/guardian/agent-runs";
+import { markIdleTradingAgentRuns, readTradingAgentRuns } from "../../runtime/guardian/agent-runs";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { CALL_API, scriptAgentStart, storeModel } from "./support/agent-setup";
 import { readWorkaround } from "./support/fault-guide";
@@ -67,7 +67,7 @@ describeUnless(simulationMissing(), "the unmodified app's trading agent", () => 
     const settings = { BINGX_MARKET_DATA_PAIRS: TWO_PAIRS, ...environment.tuning.worker };
     const { scriptOutput } = await runAgent(CHEAP_PAIR, 2.5 * HOUR, settings, [{ at, everyMs: DAY, code }]);
     const read = async (path: string) => JSON.parse(scriptOutput[paths.indexOf(path)]);
-    expect(await markIdleRuns(read, await readTradingAgentRuns(read), at)).toMatchObject([
+    expect(await markIdleTradingAgentRuns(read, await readTradingAgentRuns(read), at)).toMatchObject([
       { status: "running", idleSince: new Date(START + 9 * MINUTE).toISOString() },
     ]);
   });

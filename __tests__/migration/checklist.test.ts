@@ -16,15 +16,18 @@ import {
   type MigrationProgress,
 } from "../../scripts/migration/checklist/progress";
 import { loadEnvironmentIfMigrating } from "../../scripts/migration/hooks";
-import type { Milestone } from "../../scripts/migration/checklist/steps";
+import type { MigrationMilestone } from "../../scripts/migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/support/checklist-page";
 import { colocated } from "../environments/support/colocated";
 import { withRealMachines } from "../environments/support/real-machines";
 
 const env = parseEnvironment("production", withRealMachines(colocated));
-const progress = (milestones: Milestone[], passed: string[] = []) => ({ milestones: new Set(milestones), passed });
+const progress = (milestones: MigrationMilestone[], passed: string[] = []) => ({
+  milestones: new Set(milestones),
+  passed,
+});
 const stepNumber = (text = "") => Number(/^Next: step (\d+) /m.exec(text)?.[1]);
-const BEFORE_CUTOVER: Milestone[] = ["deployed", "baseline", "moved", "kit"];
+const BEFORE_CUTOVER: MigrationMilestone[] = ["deployed", "baseline", "moved", "kit"];
 const LOCAL_CHECKS = ["alerts test", "data backfill --gold", "data backups --from s3"];
 
 test("docs/migrate.md has at most 900 words, and each step says what to expect, whether trading stops and how to undo it", () => {
@@ -35,7 +38,7 @@ test("docs/migrate.md has at most 900 words, and each step says what to expect, 
   for (const { text } of readChecklist()) expect(text).toMatch(/\*\*Expected:\*\* .*\*\*Trading\*\* .*\*\*Undo:\*\* /);
 });
 
-test.each<[Milestone[], string[], string]>([
+test.each<[MigrationMilestone[], string[], string]>([
   [[], [], "images build"],
   [["deployed"], [], "alerts test"],
   [["deployed"], ["alerts test"], "perf --side legacy --record"],
@@ -90,7 +93,7 @@ describe("after a command", () => {
     rmSync(folder, { recursive: true });
   });
 
-  const deployed = async () => ({ ...readLocalProgress(env), milestones: new Set<Milestone>(["deployed"]) });
+  const deployed = async () => ({ ...readLocalProgress(env), milestones: new Set<MigrationMilestone>(["deployed"]) });
   async function run(
     line: string,
     environment = env,

@@ -14,7 +14,7 @@ import { CUTOVER_CLAIM_ID } from "../../scripts/migration/cutover/half-done";
 import { replayLedger } from "../../scripts/migration/cutover/state";
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../scripts/migration/data-move/state";
-import { claimForDeploy, takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
+import { acquireDeployClaim, takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
 import * as ssh from "../../scripts/systems/ssh";
 import { parsed } from "../command/support/parsed";
 import { OperationsDouble, plan } from "../data/restore/support/operations-double";
@@ -47,7 +47,7 @@ jest.mock("../../scripts/systems/ssh", () => ({
 let current: ProcessDouble;
 const realSsh = jest.requireActual<typeof ssh>("../../scripts/systems/ssh");
 jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => current.claims.take(...args));
-jest.mocked(claimForDeploy).mockImplementation((_, stacks) => current.claims.takeForDeploy(stacks));
+jest.mocked(acquireDeployClaim).mockImplementation((_, stacks) => current.claims.takeForDeploy(stacks));
 jest.mocked(ssh.runScript).mockImplementation((...args) => current.wrap({ run: realSsh.runScript }).run(...args));
 const silent = (): void => undefined;
 

@@ -1,12 +1,12 @@
 /** Checks of the running images by a release and by `gvfx status`, with doubles of Nomad's jobs. */
 import { UNPINNED_IMAGES } from "../../contracts/images";
-import { fail, inconclusive, pass } from "../../scripts/command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../../scripts/command/outcome";
 import { assessRelease, findReleaseProblems, formatReleaseSection } from "../../scripts/health/status/release";
 import { waitUntilAllocationsRunImages, waitForSmokeChecks } from "../../scripts/release/checks";
 import { findRegressions, listBaselineFailures } from "../../scripts/release/market-data-checks";
 import {
   createReleaseHistoryStore,
-  parseTagCommit,
+  parseCommitFromImageSource,
   type ReleaseHistory,
 } from "../../scripts/systems/app/release-history";
 import type { AppJobImages } from "../../scripts/systems/nomad/app-images";
@@ -59,9 +59,13 @@ test.each([
   ["does not wait for a check that failed before", "fresh", ["fresh"], 0],
   ["never repeats the check that found two workers", "one-worker", [], 0],
 ])("the smoke test after a release %s", async (_, id, failing, waited) => {
-  await waitForSmokeChecks(async () => [{ id, title: id, outcome: now < 20_000 ? fail("", "") : pass("") }], failing, {
-    clock,
-  });
+  await waitForSmokeChecks(
+    async () => [{ id, title: id, outcome: now < 20_000 ? failedOutcome("", "") : passedOutcome("") }],
+    failing,
+    {
+      clock,
+    },
+  );
   expect(now).toBe(waited);
 });
 
@@ -74,8 +78,8 @@ test.each([
   [`${NEW}-dirty-20260101120000`, null],
   ["latest", null],
   [null, null],
-])("parseTagCommit reads the image source %s as the commit %s", (source, commit) =>
-  expect(parseTagCommit(source)).toBe(commit),
+])("reads the image source %s as the commit %s", (source, commit) =>
+  expect(parseCommitFromImageSource(source)).toBe(commit),
 );
 
 test("writing the release history is refused if another process has changed it since it was read", async () => {
@@ -152,7 +156,11 @@ test.each([
   "a smoke check with the verdict %s before a release and %s after it counts as %d regressions",
   (before, after, count) => {
     const checks = (verdict: typeof before) => [
-      { id: "one-worker", title: "", outcome: { fail, inconclusive }[verdict]("", "") },
+      {
+        id: "one-worker",
+        title: "",
+        outcome: { fail: failedOutcome, inconclusive: inconclusiveOutcome }[verdict]("", ""),
+      },
     ];
     expect(findRegressions(checks(after), listBaselineFailures(checks(before)))).toHaveLength(count);
   },

@@ -1,6 +1,6 @@
 /** The watch of the error rate, with doubles of the gateways and of the clock. */
 import { Duration } from "../../contracts/units";
-import { measureErrorRates, watchErrorRate, type WatchedGateway } from "../../scripts/release/error-rate";
+import { measureErrorRates, watchErrorRate, type GatewayErrorRateSource } from "../../scripts/release/error-rate";
 import { InconclusiveResultError } from "../../scripts/procedure/observe";
 
 let now: number;
@@ -13,7 +13,7 @@ function gateway({
   failures = (_: number): number => 0,
   down = (_: number): boolean => false,
   restartsAt = -1,
-} = {}): WatchedGateway {
+} = {}): GatewayErrorRateSource {
   // The counters hold failures from before the watch.
   let api = { attempts: 9_000, failures: 4_000 };
   let probes = 0;
@@ -31,7 +31,7 @@ function gateway({
   };
 }
 
-const watch = async (gateways: WatchedGateway[], before = {}, duration = Duration.minutes(2)) =>
+const watch = async (gateways: GatewayErrorRateSource[], before = {}, duration = Duration.minutes(2)) =>
   (await watchErrorRate({ gateways, duration, clock }, { maxErrorRate: 0.05, before }, () => undefined)).verdict;
 
 test("a release without failed requests passes the error rate check only after the full monitoring period", async () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { listBuildArguments, localImageName, runImageBuild } from "../../scripts/deploy/images/build";
 import { ReleaseImages } from "../../scripts/release/images";
-import { parseTagCommit, type AppImages } from "../../scripts/systems/app/release-history";
+import { parseCommitFromImageSource, type AppImages } from "../../scripts/systems/app/release-history";
 import { connect } from "../../scripts/systems/connect";
 import { DockerClient } from "../../scripts/systems/docker";
 import { problem } from "../command/support/problem";
@@ -70,7 +70,11 @@ describeWithEngine("the images of a release", ["registry:3"], () => {
     const commit = app.commit("Change the backend", { "backend/a": "" });
     const { built, images } = await build(first);
     expect([built, changed(images)]).toEqual([["backend"], ["backend"]]);
-    expect(Object.values(images).map(({ source }) => parseTagCommit(source))).toEqual([commit, commit, commit]);
+    expect(Object.values(images).map(({ source }) => parseCommitFromImageSource(source))).toEqual([
+      commit,
+      commit,
+      commit,
+    ]);
     expect(await build(first)).toEqual({ built: [], images });
   }, 120_000);
 

@@ -1,6 +1,6 @@
 /** How long a release waits for the new worker's comparison and polls, with doubles of its report and of the clock. */
 import type { ExchangeFault } from "../../runtime/shared/exchange-faults";
-import { fail, pass } from "../../scripts/command/outcome";
+import { failedOutcome, passedOutcome } from "../../scripts/command/outcome";
 import { listExchangeFaults, type MarketDataReportOrError } from "../../scripts/data/backfill/worker-report";
 import { markInconclusiveOnExchangeFault } from "../../scripts/health/acceptance/exchange-faults";
 import { waitForSmokeChecks } from "../../scripts/release/checks";
@@ -116,8 +116,8 @@ test.each<readonly [string, Scenario, readonly [number, string, readonly string[
         title: id,
         outcome:
           now / 1e3 < until
-            ? markInconclusiveOnExchangeFault(fail("", ""), listExchangeFaults(report(now / 1e3)), [PAIR])
-            : pass(""),
+            ? markInconclusiveOnExchangeFault(failedOutcome("", ""), listExchangeFaults(report(now / 1e3)), [PAIR])
+            : passedOutcome(""),
       })),
     ];
     const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };

@@ -2,9 +2,9 @@
 import { Command } from "commander";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { buildStatusCards } from "../../runtime/dashboard/state";
-import { markIdleRuns, type TradingAgentPause } from "../../runtime/guardian/agent-runs";
+import { markIdleTradingAgentRuns, type TradingAgentPause } from "../../runtime/guardian/agent-runs";
 import { findTradingAgentProblems, formatTradingAgentSection } from "../../scripts/health/status/trading";
-import { reportPausedRunsAfterProcedures, type TradingAgentStatus } from "../../scripts/trading/agent";
+import { addPausedTradingRunsReportHook, type TradingAgentStatus } from "../../scripts/trading/agent";
 import { environment } from "../jobs/support/example-environment";
 
 const RUN = { id: "r1", pair: "XAUTUSDT", mode: "paper", status: "running" };
@@ -40,7 +40,7 @@ test.each<[string, TradingAgentStatus, RegExp]>([
       .split(" ")
       .reduce((parent, name) => parent.command(name), program)
       .action(() => undefined);
-    reportPausedRunsAfterProcedures(program, () => environment, {
+    addPausedTradingRunsReportHook(program, () => environment, {
       read: async () => agent,
       write: (text) => void (output += text),
     });
@@ -101,7 +101,7 @@ test.each<[string, [action: string, run: string, hoursAgo: number][], number | u
   async (_, events, idleHours) => {
     const toIso = (hoursAgo: number): string => new Date(1e12 - hoursAgo * 3_600_000).toISOString();
     const data = events.map(([action, resource_id, hours]) => ({ action, resource_id, created_at: toIso(hours) }));
-    const runs = await markIdleRuns(async () => ({ data }), [RUN], 1e12);
+    const runs = await markIdleTradingAgentRuns(async () => ({ data }), [RUN], 1e12);
     expect(runs[0].idleSince).toBe(idleHours && toIso(idleHours));
     expect(formatTradingAgentSection({ runs }).join().includes("no decision")).toBe(idleHours !== undefined);
     expect(findTradingAgentProblems({ runs })).toEqual({ problems: [], unchecked: [] });

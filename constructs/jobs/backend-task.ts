@@ -4,7 +4,7 @@ import { secretFor, secretsFor, secretsOf } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../../environments/schema";
-import { MARKET_REPAIR_ENV_VARIABLE, WORK_FOLDER_VARIABLE } from "../../runtime/shared/work-report";
+import { MARKET_REPAIR_ENV_VARIABLE, WORK_REPORT_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import type { TaskSpec, TemplateSpec } from "../nomad/spec";
 import { COOKIES_PATH } from "./app-environment";
 import { programText } from "./program";
@@ -28,7 +28,7 @@ export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "s
     env: {
       ...task.env,
       BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`,
-      [WORK_FOLDER_VARIABLE]: WORK_FOLDER,
+      [WORK_REPORT_DIR_ENV_VARIABLE]: WORK_FOLDER,
       ...(marketDataCorrections === false && { [CORRECTIONS_VARIABLE]: "off" }),
       ...(marketDataRepair === false && { [MARKET_REPAIR_ENV_VARIABLE]: "off" }),
     },

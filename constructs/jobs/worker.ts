@@ -14,7 +14,7 @@ import { CHECK_INTERVAL, CHECK_TIMEOUT, HANGS_AFTER, PRIORITY, updatePolicy } fr
 import { variablesHash } from "./templates";
 import { LEASE_PORT, leasedCommand, leaseTemplates } from "./worker-lease";
 import { backendTask } from "./backend-task";
-import { WORKER_ENTRY_VARIABLE } from "../../runtime/shared/work-report";
+import { WORKER_ENTRY_POINT_ENV_VARIABLE } from "../../runtime/shared/work-report";
 
 const ENTRY_POINT = "src/jobs/worker.ts";
 /**
@@ -84,7 +84,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
           ...app,
           env: {
             ...app.env,
-            [WORKER_ENTRY_VARIABLE]: ENTRY_POINT,
+            [WORKER_ENTRY_POINT_ENV_VARIABLE]: ENTRY_POINT,
             [FLUSH_VARIABLE]: String(numericWorkerSetting(env, "BINGX_WS_FLUSH_INTERVAL_MS")),
           },
           templates: [...app.templates, ...leaseTemplates(env)],

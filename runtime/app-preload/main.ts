@@ -5,7 +5,12 @@
 import { resolve } from "node:path";
 import { isMainThread } from "node:worker_threads";
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
-import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type WorkReport } from "../shared/work-report";
+import {
+  WORK_REPORT_DIR_ENV_VARIABLE,
+  WORKER_ENTRY_POINT_ENV_VARIABLE,
+  writeProcessWorkReport,
+  type WorkReport,
+} from "../shared/work-report";
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
 import { readAppPositionsAndOrders } from "./app-books";
 import { wrapFetchWithCircuitBreaker } from "./app-requests";
@@ -21,9 +26,9 @@ declare const Bun: { main: string; serve: (options: { fetch?: RequestHandler }) 
 
 function install(folder: string): void {
   const isApi = Bun.main.endsWith("/src/api/server.ts");
-  const isWorker = Bun.main === resolve(process.env[WORKER_ENTRY_VARIABLE] ?? "");
+  const isWorker = Bun.main === resolve(process.env[WORKER_ENTRY_POINT_ENV_VARIABLE] ?? "");
   const record: WorkReport = { held: [], dropped: [], acquiring: [], problems: {} };
-  const save = (change: Partial<WorkReport>): void => writeWorkRecord(folder, Object.assign(record, change));
+  const save = (change: Partial<WorkReport>): void => writeProcessWorkReport(folder, Object.assign(record, change));
 
   const isCorrecting = process.env[CORRECTIONS_VARIABLE] !== "off";
   const send = new IngestLockTracker(isWorker, save).wrap(fetch);
@@ -54,6 +59,6 @@ function install(folder: string): void {
   }
 }
 
-const workFolder = process.env[WORK_FOLDER_VARIABLE];
+const workFolder = process.env[WORK_REPORT_DIR_ENV_VARIABLE];
 if (isMainThread && workFolder) install(workFolder);
 if (process.env.GVFX_JOB) blockWorkerEntryPoint();

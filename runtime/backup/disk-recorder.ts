@@ -5,7 +5,7 @@
 import { statfsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DISK_USAGE_VARIABLE, DISKS, type Disk, type DiskSpace } from "../../contracts/disk-usage";
-import { addDiskUsageToPeaks, HOUR_MS, parseDiskUsage } from "../shared/disk-trend";
+import { updatePeakDiskUsage, HOUR_MS, parseDiskUsage } from "../shared/disk-trend";
 import { tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
 import { NomadClient, type NomadConnection } from "../shared/nomad";
@@ -63,8 +63,8 @@ export class DiskUsageRecorder {
         const node = disks.nodes[disk];
         const earlier = parseDiskUsage(items[disk], node);
         const used = space.totalBytes - space.freeBytes;
-        const peaks = addDiskUsageToPeaks(earlier?.peaks ?? [], used, now, disks.cycleMs);
-        const hourlyPeaks = addDiskUsageToPeaks(earlier?.hourlyPeaks ?? [], used, now, HOUR_MS);
+        const peaks = updatePeakDiskUsage(earlier?.peaks ?? [], used, now, disks.cycleMs);
+        const hourlyPeaks = updatePeakDiskUsage(earlier?.hourlyPeaks ?? [], used, now, HOUR_MS);
         items[disk] = JSON.stringify({ node, measuredAt: new Date(now).toISOString(), ...space, peaks, hourlyPeaks });
         measured.push(disk);
       } catch (error) {

@@ -92,7 +92,7 @@ export async function readTradingAgentRuns(read: AppApiGetter): Promise<TradingA
 }
 
 /** Marks the running runs for which the app's audit log has no recent decision, start or resumption. */
-export async function markIdleRuns(
+export async function markIdleTradingAgentRuns(
   read: AppApiGetter,
   runs: TradingAgentRun[],
   now: number,

@@ -8,7 +8,7 @@ import { readTradingAgentRuns, type TradingAgentRun } from "./agent-runs";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { AppHealthMonitorSettings } from "./config";
 import { IngestLockReaper } from "./lock-reaper";
-import { reportMarketData } from "./market-data-pages";
+import { updateMarketDataAlerts } from "./market-data-pages";
 import type { HealthObserver } from "./observer";
 import { fingerprintFailureCause, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
@@ -70,7 +70,7 @@ export class AppHealthMonitor {
     if (this.observer.claims.isInDowntime()) return;
     const released = await this.reaper.check();
     const { marketData: report } = this.reaper;
-    reportMarketData(this.pages, { owner: this.observer.latest.owner, report, now: this.runtime.now() });
+    updateMarketDataAlerts(this.pages, { owner: this.observer.latest.owner, report, now: this.runtime.now() });
     this.reportProblems();
     if (released.length > 0) this.runtime.log("info", `released ${released.length} ingest locks of a dead holder`);
     const manual = released.find(({ trigger }) => trigger === "manual");

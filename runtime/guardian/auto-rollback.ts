@@ -6,7 +6,7 @@ import { describeError } from "../shared/errors";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { HealthObserver } from "./observer";
 import { checkEndpoint } from "./probes";
-import { isRollbackUnfinished, type SwitchState } from "./cutover-switches";
+import { isRollbackUnfinished, type CutoverSwitchKvState } from "./cutover-switches";
 import { evaluateTrigger, type TriggerSample, type RollbackTriggerRule } from "./verdict";
 import type { GuardianConfig } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
@@ -17,8 +17,8 @@ import type { PageStore } from "./paging/store";
 const RECONNECT_GRACE_MS = 30_000;
 
 export interface CutoverSwitchValues {
-  owner: SwitchState;
-  traffic: SwitchState;
+  owner: CutoverSwitchKvState;
+  traffic: CutoverSwitchKvState;
 }
 
 export class AutoRollback {

@@ -55,7 +55,7 @@ export interface GuardianConfig {
   outages: OutageDetectionSettings;
   appWork: AppHealthMonitorSettings;
   /** Settings for comparing the app's trading positions with the exchange's. Omitted if they are not compared. */
-  positions?: PositionSettings;
+  positions?: PositionComparisonSettings;
   backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
   storage: StorageMonitorSettings;
@@ -90,7 +90,7 @@ export interface AppHealthMonitorSettings extends LockReaperSettings {
   intervalMs: number;
 }
 
-export interface PositionSettings {
+export interface PositionComparisonSettings {
   /** ID of the API's Nomad job. */
   job: string;
   /** Symbols that the operator trades by hand. */

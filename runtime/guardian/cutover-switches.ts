@@ -18,7 +18,7 @@ export const GUARDIAN_ROLLBACK_KV_FLAGS = 0x47565242;
 const MAX_CAS_ATTEMPTS = 3;
 const TIMEOUT_MS = 5_000;
 
-export interface SwitchState {
+export interface CutoverSwitchKvState {
   value: string;
   index: number;
   flags: number;
@@ -50,7 +50,7 @@ export class CutoverSwitches {
    * Reads the worker owner and traffic switches from the Consul leader.
    * @throws If Consul does not return both values.
    */
-  async read(): Promise<{ owner: SwitchState; traffic: SwitchState }> {
+  async read(): Promise<{ owner: CutoverSwitchKvState; traffic: CutoverSwitchKvState }> {
     const [owner, traffic] = await Promise.all([this.readKey(this.keys.workerOwner), this.readKey(this.keys.traffic)]);
     return { owner, traffic };
   }
@@ -89,7 +89,7 @@ export class CutoverSwitches {
     return done ? "done" : "nothing to do";
   }
 
-  private async readKey(key: string): Promise<SwitchState> {
+  private async readKey(key: string): Promise<CutoverSwitchKvState> {
     const { status, text } = await this.request("GET", key, "consistent");
     if (status !== 200) throw new Error(`GET of ${key} answered ${status}`);
     const entry = tryParseJson<KvEntry[]>(text)?.[0];
@@ -102,7 +102,7 @@ export class CutoverSwitches {
   }
 
   /** Writes a key with check-and-set. Returns false if the key has changed since `seen` was read. */
-  private async checkAndSet(key: string, seen: SwitchState, to: string, flags: number): Promise<boolean> {
+  private async checkAndSet(key: string, seen: CutoverSwitchKvState, to: string, flags: number): Promise<boolean> {
     const { status, text } = await this.request("PUT", key, `cas=${seen.index}&flags=${flags}`, to);
     if (status !== 200) throw new Error(`PUT of ${key} answered ${status}`);
     return text.trim() === "true";
@@ -122,7 +122,7 @@ export class CutoverSwitches {
  * Returns whether a guardian's rollback stopped halfway: it set the worker's owner to `nobody`, but the traffic switch
  * still points to Nomad and has not been written since.
  */
-export function isRollbackUnfinished(owner: SwitchState, traffic: SwitchState): boolean {
+export function isRollbackUnfinished(owner: CutoverSwitchKvState, traffic: CutoverSwitchKvState): boolean {
   return (
     owner.value === "nobody" &&
     owner.flags === GUARDIAN_ROLLBACK_KV_FLAGS &&

@@ -3,7 +3,12 @@ import { REPORTED_RUNS_VARIABLE } from "../../contracts/declared-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { assessDeclaredRuns, type DeclaredRun, type DeclaredRunAllocation, formatRunFailure } from "./declared-runs";
+import {
+  assessAppBatchJobRuns,
+  type AppBatchJobRun,
+  type AppBatchJobAllocation,
+  formatRunFailure,
+} from "./declared-runs";
 import { fingerprintFailureCause, type Severity } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import type { PersistedMonitorState } from "./state";
@@ -15,7 +20,7 @@ export type DeclaredJobSettings = Readonly<Record<string, { readonly severity: S
 type SeenRuns = NonNullable<PersistedMonitorState["runs"]>;
 type Nomad = Pick<NomadClient, "listPeriodicAllocations" | "listBlockedRuns" | "stopRun" | "readVariable">;
 
-export class DeclaredRunMonitor {
+export class AppBatchJobMonitor {
   readonly check: () => Promise<void>;
 
   constructor(
@@ -35,9 +40,9 @@ export class DeclaredRunMonitor {
   private async checkRuns(): Promise<void> {
     const ids = Object.keys(this.jobs);
     const blocked = await this.nomad.listBlockedRuns(ids);
-    const allocations = await this.nomad.listPeriodicAllocations<DeclaredRunAllocation>(ids);
+    const allocations = await this.nomad.listPeriodicAllocations<AppBatchJobAllocation>(ids);
     const seen = this.memory.runs ?? (await this.readEarlierRuns());
-    const runs = ids.map((job) => assessDeclaredRuns(job, allocations, blocked, this.runtime.now()));
+    const runs = ids.map((job) => assessAppBatchJobRuns(job, allocations, blocked, this.runtime.now()));
     this.memory.runs = Object.fromEntries(ids.map((job, index) => [job, this.reportRuns(job, runs[index], seen[job])]));
     for (const { id } of runs.flat().filter(({ isOverdue }) => isOverdue)) await this.nomad.stopRun(id);
   }
@@ -49,7 +54,11 @@ export class DeclaredRunMonitor {
     return Object.fromEntries(jobs.map(([job, { handled, open }]) => [job, { handled, lastFailed: open?.lastRun }]));
   }
 
-  private reportRuns(job: string, runs: readonly DeclaredRun[], seen: SeenRuns[string] | undefined): SeenRuns[string] {
+  private reportRuns(
+    job: string,
+    runs: readonly AppBatchJobRun[],
+    seen: SeenRuns[string] | undefined,
+  ): SeenRuns[string] {
     const [id, facts, { severity, paused }] = [`failed-run:${job}`, { job }, this.jobs[job]];
     let lastFailed = seen?.lastFailed;
     for (const { launchedAt, hasSucceeded, failure } of runs) {

@@ -1,8 +1,8 @@
 /** Derives the run outcomes of the batch jobs in `app.jobs` from Nomad. Shared by the guardian and `gvfx status`. */
 import { findRunnerFailure, RUNNER_FAILURES } from "../../contracts/declared-runs";
 import type { BlockedEvaluation, TaskEventWithMessage } from "../shared/nomad-types";
-import { findCauseEvent } from "./allocations";
-import type { EndedRun, RunAllocation } from "./failed-runs";
+import { findTaskEndCauseEvent } from "./allocations";
+import type { FinishedPeriodicJobRun, PeriodicJobAllocation } from "./failed-runs";
 import { findOomKills } from "./oom-kills";
 
 /** Start timeout of a job run. Allows for an image pull, and for waiting until a deploy's canaries free memory. */
@@ -11,7 +11,7 @@ const START_TIMEOUT_MS = 600_000;
 const TEMPLATE_TIMEOUT_MS = 120_000;
 const MAX_DETAIL_LENGTH = 300;
 
-export interface DeclaredRunAllocation extends RunAllocation {
+export interface AppBatchJobAllocation extends PeriodicJobAllocation {
   DesiredStatus: string;
   DesiredDescription?: string;
   /** In nanoseconds since the epoch. */
@@ -26,7 +26,7 @@ interface Failure {
   readonly isDeliberate?: boolean;
 }
 
-export interface DeclaredRun {
+export interface AppBatchJobRun {
   readonly id: string;
   /** Launch time, in seconds since the epoch. */
   readonly launchedAt: number;
@@ -37,12 +37,12 @@ export interface DeclaredRun {
 }
 
 /** Returns a job's runs, oldest first. */
-export function assessDeclaredRuns(
+export function assessAppBatchJobRuns(
   job: string,
-  allocations: readonly DeclaredRunAllocation[],
+  allocations: readonly AppBatchJobAllocation[],
   blocked: readonly BlockedEvaluation[],
   now: number,
-): DeclaredRun[] {
+): AppBatchJobRun[] {
   const prefix = `${job}/periodic-`;
   const ids = new Set([...allocations, ...blocked].map(({ JobID }) => JobID).filter((id) => id.startsWith(prefix)));
   return [...ids].sort().map((id) => {
@@ -60,12 +60,12 @@ export function assessDeclaredRuns(
 }
 
 /** Returns the newest run that has succeeded or failed, if there is one. */
-export function findLastDeclaredRun(
+export function findLastFinishedBatchJobRun(
   job: string,
-  allocations: readonly DeclaredRunAllocation[],
+  allocations: readonly AppBatchJobAllocation[],
   now: number,
-): EndedRun[] {
-  const run = assessDeclaredRuns(job, allocations, [], now).findLast(
+): FinishedPeriodicJobRun[] {
+  const run = assessAppBatchJobRuns(job, allocations, [], now).findLast(
     (it) => it.hasSucceeded || (it.failure && !it.failure.isDeliberate),
   );
   const problem = run?.failure && formatRunFailure(job, run.failure);
@@ -76,21 +76,22 @@ export function formatRunFailure(job: string, { cause, node }: Failure): string 
   return `a run of ${job}${node ? ` on ${node}` : ""} ${cause}`;
 }
 
-const listEvents = ({ TaskStates }: RunAllocation): readonly TaskEventWithMessage[] => TaskStates?.run?.Events ?? [];
-const hasStarted = (allocation: RunAllocation): boolean =>
+const listEvents = ({ TaskStates }: PeriodicJobAllocation): readonly TaskEventWithMessage[] =>
+  TaskStates?.run?.Events ?? [];
+const hasStarted = (allocation: PeriodicJobAllocation): boolean =>
   listEvents(allocation).some(({ Type }) => Type === "Started");
 
-function findExitStatus(allocation: RunAllocation): number {
+function findExitStatus(allocation: PeriodicJobAllocation): number {
   return Number(listEvents(allocation).findLast(({ Type }) => Type === "Terminated")?.Details?.exit_code);
 }
 
 /** Returns the missing dependency, such as a secret, that blocked the task's Nomad templates at its last start. */
-function findMissingInput(allocation: RunAllocation): string | undefined {
+function findMissingInput(allocation: PeriodicJobAllocation): string | undefined {
   const last = listEvents(allocation).findLast(({ Type }) => /^(Template|Driver)/.test(Type));
   return /^Missing: (.*)/.exec(last?.DisplayMessage ?? "")?.[1];
 }
 
-function isLate(allocation: DeclaredRunAllocation, now: number): boolean {
+function isLate(allocation: AppBatchJobAllocation, now: number): boolean {
   const timeout = findMissingInput(allocation) ? TEMPLATE_TIMEOUT_MS : START_TIMEOUT_MS;
   const isWaiting = allocation.ClientStatus === "pending" && allocation.DesiredStatus === "run";
   return isWaiting && now - allocation.CreateTime / 1e6 > timeout;
@@ -100,8 +101,8 @@ function isLate(allocation: DeclaredRunAllocation, now: number): boolean {
  * Returns why a job run failed, if it did.
  * @param allocations the run's allocations, oldest first. Each later one replaces a lost one
  */
-function findFailure(allocations: readonly DeclaredRunAllocation[]): Failure | undefined {
-  const isLost = ({ ClientStatus, DesiredDescription = "" }: DeclaredRunAllocation): boolean =>
+function findFailure(allocations: readonly AppBatchJobAllocation[]): Failure | undefined {
+  const isLost = ({ ClientStatus, DesiredDescription = "" }: AppBatchJobAllocation): boolean =>
     ClientStatus === "lost" || DesiredDescription.includes("is lost");
   const interrupted = allocations.find((allocation) => isLost(allocation) && hasStarted(allocation));
   if (interrupted) return { cause: RUNNER_FAILURES.alreadyStarted.cause, node: interrupted.NodeName };
@@ -116,7 +117,7 @@ function findFailure(allocations: readonly DeclaredRunAllocation[]): Failure | u
   return { cause: failure?.cause ?? describeEnd(last), node: NodeName };
 }
 
-function describeEnd(allocation: DeclaredRunAllocation): string {
+function describeEnd(allocation: AppBatchJobAllocation): string {
   if (allocation.DesiredStatus !== "run")
     return `was interrupted, because Nomad stopped it (${allocation.DesiredDescription})`;
   const kill = findOomKills(allocation).at(-1);
@@ -124,7 +125,7 @@ function describeEnd(allocation: DeclaredRunAllocation): string {
   return `failed: ${describeLastEvent(allocation)}`;
 }
 
-function describeUnstarted(allocation: DeclaredRunAllocation): Failure {
+function describeUnstarted(allocation: AppBatchJobAllocation): Failure {
   const missing = findMissingInput(allocation);
   const reason = missing
     ? `a secret or key is missing or may not be read (${missing}); run gvfx secrets check`
@@ -132,8 +133,9 @@ function describeUnstarted(allocation: DeclaredRunAllocation): Failure {
   return { cause: `could not start: ${reason}`, node: allocation.NodeName };
 }
 
-function describeLastEvent({ TaskStates, DesiredDescription }: DeclaredRunAllocation): string {
-  const message = findCauseEvent(TaskStates?.run)?.DisplayMessage || DesiredDescription || "Nomad reports no reason";
+function describeLastEvent({ TaskStates, DesiredDescription }: AppBatchJobAllocation): string {
+  const message =
+    findTaskEndCauseEvent(TaskStates?.run)?.DisplayMessage || DesiredDescription || "Nomad reports no reason";
   return message.slice(0, MAX_DETAIL_LENGTH);
 }
 

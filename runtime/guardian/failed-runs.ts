@@ -2,19 +2,19 @@
  * Finds the failed runs of periodic jobs in Nomad's allocations, which show a failure even if the run could not report
  * it. Shared by the guardian and `gvfx status`.
  */
-import { findCauseEvent } from "./allocations";
+import { findTaskEndCauseEvent } from "./allocations";
 import type { TaskState } from "../shared/nomad-types";
 import { findOomKills, formatOomKill, type Allocation } from "./oom-kills";
 
 const MAX_CAUSE_LENGTH = 300;
 
-export interface RunAllocation extends Allocation {
+export interface PeriodicJobAllocation extends Allocation {
   ClientStatus: string;
   CreateIndex: number;
   TaskStates?: Record<string, TaskState> | null;
 }
 
-export interface EndedRun {
+export interface FinishedPeriodicJobRun {
   readonly job: string;
   /** The failed task and its cause, from Nomad's events. Absent if Nomad saw no failure. */
   readonly problem?: string;
@@ -25,7 +25,10 @@ export interface EndedRun {
 }
 
 /** Returns each periodic job's newest completed or failed run. Ignores runs on lost nodes, which alert separately. */
-export function findLastEndedRuns(allocations: readonly RunAllocation[], jobs: readonly string[]): EndedRun[] {
+export function findLastFinishedPeriodicRuns(
+  allocations: readonly PeriodicJobAllocation[],
+  jobs: readonly string[],
+): FinishedPeriodicJobRun[] {
   return jobs.flatMap((job) => {
     const own = allocations.filter(({ JobID }) => JobID.startsWith(`${job}/`));
     // A job run has failed if any of its task groups failed, and is complete only when all of them are.
@@ -39,7 +42,7 @@ export function findLastEndedRuns(allocations: readonly RunAllocation[], jobs: r
   });
 }
 
-function assessRun(job: string, allocation: RunAllocation): EndedRun {
+function assessRun(job: string, allocation: PeriodicJobAllocation): FinishedPeriodicJobRun {
   const tasks = allocation.TaskStates ?? {};
   const isReported = lastExitCode(tasks.report) === "0";
   // Nomad does not fail a sidecar that exits with an error while it is being stopped.
@@ -48,7 +51,7 @@ function assessRun(job: string, allocation: RunAllocation): EndedRun {
 
   const task = Object.keys(tasks).find((name) => tasks[name].Failed) ?? "report";
   const kill = findOomKills(allocation).findLast((one) => one.task === task && !one.restarted);
-  const event = findCauseEvent(tasks[task]);
+  const event = findTaskEndCauseEvent(tasks[task]);
   const cause = kill ? formatOomKill(kill) : `task ${task}: ${event?.DisplayMessage ?? "Nomad reports no reason"}`;
   return {
     job,

@@ -4,7 +4,7 @@
  */
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
-import { resolveUrl } from "../shared/alert-destination";
+import { resolveLiteralOrSecretUrl } from "../shared/alert-destination";
 import type { PageUpdate } from "../shared/alert-formats";
 import { describeError } from "../shared/errors";
 import { AutoRollback } from "./auto-rollback";
@@ -15,10 +15,10 @@ import { ProcedureClaimTracker } from "./claims";
 import type { GuardianConfig, GuardianCredentials } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { CutoverSwitches } from "./cutover-switches";
-import { DeclaredRunMonitor } from "./declared-run-monitor";
+import { AppBatchJobMonitor } from "./declared-run-monitor";
 import { DuplicateWorkerGuard } from "./duplicate-workers";
 import { HeartbeatSender } from "./heartbeat";
-import { JobRepairs } from "./job-repairs";
+import { NomadJobRemediator } from "./job-repairs";
 import { CutoverLedgerWriter } from "./ledger";
 import { LedgerRetention } from "./ledger-retention";
 import type { MetricsSnapshot } from "./metrics";
@@ -37,7 +37,7 @@ import { PeriodicRunMonitor } from "./run-monitor";
 import { createUnlistedAddressCheck } from "./unlisted-address";
 import { GuardianState } from "./state";
 import { StorageMonitor } from "./storage-monitor";
-import { SwitchTracker } from "./switch-tracker";
+import { CutoverSwitchTracker } from "./switch-tracker";
 import { HALT_CHECK_INTERVAL_MS, TradingHaltEnforcer } from "./trading-halt";
 import { TriggerEvaluator } from "./trigger-evaluator";
 import { TriggerSampleCollector } from "./trigger-samples";
@@ -51,7 +51,7 @@ const STATE_TIMEOUT_MS = 5_000;
 
 export class Guardian {
   private readonly samples: TriggerSampleCollector;
-  private readonly switches: SwitchTracker;
+  private readonly switches: CutoverSwitchTracker;
   private readonly ledger: CutoverLedgerWriter;
   private readonly outbox: Outbox;
   private readonly pages: PageStore;
@@ -70,12 +70,12 @@ export class Guardian {
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
   private readonly runs: PeriodicRunMonitor;
-  private readonly declaredRuns: DeclaredRunMonitor;
+  private readonly declaredRuns: AppBatchJobMonitor;
   private readonly checkAddresses: () => Promise<void>;
   private readonly ledgerRetention: LedgerRetention;
   private readonly rollback: AutoRollback;
   private readonly triggers: TriggerEvaluator;
-  private readonly jobRepairs: JobRepairs;
+  private readonly jobRepairs: NomadJobRemediator;
   readonly prometheusAlerts: PrometheusAlertMonitor;
   private timers: NodeJS.Timeout[] = [];
   private isStopped = false;
@@ -91,9 +91,9 @@ export class Guardian {
     private readonly runtime: ClockAndLogger,
   ) {
     // Throws if the alert destination is missing or invalid, which fails the guardian's deployment.
-    resolveUrl(settings.alerts.destination, access.alertSecrets);
+    resolveLiteralOrSecretUrl(settings.alerts.destination, access.alertSecrets);
     const switches = new CutoverSwitches(access.consul, settings.keys);
-    this.switches = new SwitchTracker(switches, runtime);
+    this.switches = new CutoverSwitchTracker(switches, runtime);
     this.ledger = new CutoverLedgerWriter(
       { folder: settings.ledger, namespace: settings.namespace, writer: access.writer },
       access.nomad,
@@ -136,13 +136,13 @@ export class Guardian {
     const findDowntimeEnd = (): number | undefined => this.claims.findDowntimeEnd();
     this.gaps = new MonitoringGapMonitor({ readNode, readStoredState, findDowntimeEnd }, runtime, pages);
     this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, pages);
-    this.declaredRuns = new DeclaredRunMonitor(settings.declaredJobs ?? {}, nomad, runtime, pages, memory);
+    this.declaredRuns = new AppBatchJobMonitor(settings.declaredJobs ?? {}, nomad, runtime, pages, memory);
     this.checkAddresses = createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, pages);
     this.ledgerRetention = new LedgerRetention(settings, nomad, runtime);
     const rollback = (this.rollback = new AutoRollback(observer, runtime, pages, this.ledger));
     const { byTrigger } = this.samples;
     this.triggers = new TriggerEvaluator(settings, runtime, byTrigger, this.switches, rollback, this.ledger, pages);
-    this.jobRepairs = new JobRepairs(settings, access.nomad, runtime, this.claims, pages);
+    this.jobRepairs = new NomadJobRemediator(settings, access.nomad, runtime, this.claims, pages);
     this.prometheusAlerts = new PrometheusAlertMonitor(settings.prometheusRules ?? {}, pages, now);
     this.startedAt = runtime.now();
     this.nextSummaryAt = runtime.now() + settings.summaryIntervalMs;

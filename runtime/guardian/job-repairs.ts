@@ -10,7 +10,7 @@ import { StuckAllocationReplacer } from "./stuck-allocations";
 import { SystemJobRescheduler } from "./system-jobs";
 import type { PageStore } from "./paging/store";
 
-export class JobRepairs {
+export class NomadJobRemediator {
   private readonly systemJobs: SystemJobRescheduler;
   private readonly givenUpJobs: FailedDeploymentReverter;
   private readonly stuckAllocations: StuckAllocationReplacer;

@@ -62,7 +62,7 @@ export function findMarketDataFaults(report: MarketDataReport, gvfx = "gvfx"): M
 }
 
 /** Updates the market data pages. @param report undefined while no worker reports, which leaves them unchanged */
-export function reportMarketData(
+export function updateMarketDataAlerts(
   pages: PageStore,
   { owner, report, now }: { owner: string | undefined; report: MarketDataReport | undefined; now: number },
 ): void {

@@ -16,7 +16,7 @@ import type { CutoverLedgerWriter } from "./ledger";
 import type { NodeBootInfo } from "./monitoring-gaps";
 import type { HealthCheckResults, HealthObserver } from "./observer";
 import { OUTAGE_PAGE, type AlertCondition, type AlertMessage, type PageRecord } from "./paging/conditions";
-import type { PlannedInhibitingState } from "./paging/inhibition";
+import type { AlertSuppressingPlannedState } from "./paging/inhibition";
 import type { PageStore } from "./paging/store";
 import type { PersistedMonitorState } from "./state";
 
@@ -169,12 +169,12 @@ export class OutageMonitor {
    * Returns the states that suppress alerts during the reboot of a node whose alert the operator has silenced. They
    * last NODE_RECOVERY_MS, or for the data node's whole downtime, because its jobs cannot move to the other node.
    */
-  private trackReboots(now: number): PlannedInhibitingState[] {
+  private trackReboots(now: number): AlertSuppressingPlannedState[] {
     const own = this.context.readNode();
     const down = this.findings.map(({ id }) => id).filter((id) => id.startsWith("node:"));
     for (const id of own.uptimeMs < NODE_RECOVERY_MS ? [...down, `node:${own.node}`] : down)
       this.reboots.set(id, { since: this.reboots.get(id)?.since ?? now, seenAt: now });
-    return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedInhibitingState[] => {
+    return [...this.reboots].flatMap(([id, { since, seenAt }]): AlertSuppressingPlannedState[] => {
       if (Math.abs(now - seenAt) > NODE_RECOVERY_MS) this.reboots.delete(id);
       if (!this.context.pages.hasSilence(`${OUTAGE_PAGE}:${id}`)) return [];
       if (id === `node:${this.context.findDataNode()}`) return ["silenced-data-node"];

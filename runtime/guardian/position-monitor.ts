@@ -4,7 +4,7 @@ import type { AllocationWithPorts } from "../shared/nomad-types";
 import { formatPositionSize, toExchangeSymbol, type PositionComparison } from "../shared/position-comparison";
 import { isRunningAllocation } from "./allocations";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { PositionSettings } from "./config";
+import type { PositionComparisonSettings } from "./config";
 import type { PositionMetrics } from "./metrics";
 import type { HealthObserver } from "./observer";
 import { joinWithLimit } from "./paging/conditions";
@@ -41,7 +41,7 @@ export class PositionMonitor {
 
   /** @param settings undefined if the environment does not compare positions */
   constructor(
-    private readonly settings: PositionSettings | undefined,
+    private readonly settings: PositionComparisonSettings | undefined,
     private readonly apiToken: string,
     private readonly observer: HealthObserver,
     private readonly runtime: ClockAndLogger,
@@ -101,14 +101,14 @@ export class PositionMonitor {
     return true;
   }
 
-  private async holdsTrades({ dataMoveKey }: PositionSettings): Promise<boolean> {
+  private async holdsTrades({ dataMoveKey }: PositionComparisonSettings): Promise<boolean> {
     const { observer } = this;
     if (dataMoveKey === undefined || observer.latest.traffic === "nomad") return true;
     return (await observer.readValue(dataMoveKey)) === "pass";
   }
 
   /** Returns the API's running allocations. While Nomad's servers are down, returns the last known list. */
-  private async listReplicas({ job }: PositionSettings): Promise<AllocationWithPorts[]> {
+  private async listReplicas({ job }: PositionComparisonSettings): Promise<AllocationWithPorts[]> {
     try {
       this.replicas = (await this.observer.nomad.listAllocationsWithPorts([job])).filter(isRunningAllocation);
     } catch (error) {
@@ -125,7 +125,7 @@ export class PositionMonitor {
     Object.assign(this.state, { hasKey: undefined, isLive: undefined, known: undefined });
   }
 
-  private record(comparison: PositionComparison, at: number, { exclude }: PositionSettings): void {
+  private record(comparison: PositionComparison, at: number, { exclude }: PositionComparisonSettings): void {
     const { state } = this;
     state.hasKey = true;
     state.isLive = comparison.isLive ?? state.isLive;

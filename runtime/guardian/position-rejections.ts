@@ -1,6 +1,6 @@
 /** Reports that the exchange rejects a replica's key, address or clock. It would reject an order for the same reason. */
 import type { Rejection } from "../../contracts/positions";
-import { REJECTION_FIXES } from "../shared/position-comparison";
+import { EXCHANGE_REJECTION_FIX_HINTS } from "../shared/position-comparison";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import type { ReplicaPositionsResult } from "./position-readings";
@@ -43,7 +43,7 @@ export class ExchangeRejectionMonitor {
         format: (open) => ({
           summary:
             `The exchange rejects the ${subject} on ${open.map(({ key }) => key).join(" and ")}, ` +
-            `so live orders ${isLive ? "fail" : "would fail"} there. Fix: ${REJECTION_FIXES[rejection]}`,
+            `so live orders ${isLive ? "fail" : "would fail"} there. Fix: ${EXCHANGE_REJECTION_FIX_HINTS[rejection]}`,
           facts: { condition: rejection },
         }),
         describeRecovery: (node) =>

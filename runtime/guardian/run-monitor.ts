@@ -1,6 +1,6 @@
 /** Reports a failed run of a periodic job, unless the run has reported the failure and its cause itself. */
 import type { ClockAndLogger } from "./clock-and-logger";
-import { type EndedRun, findLastEndedRuns, type RunAllocation } from "./failed-runs";
+import { type FinishedPeriodicJobRun, findLastFinishedPeriodicRuns, type PeriodicJobAllocation } from "./failed-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 import { fingerprintFailureCause, type Severity } from "./paging/conditions";
@@ -36,8 +36,8 @@ export class PeriodicRunMonitor {
    * Returns the runs that Nomad has not placed in time, which block all later runs. Skips the backup jobs, which have
    * their own monitors.
    */
-  private async findUnplaced(ids: readonly string[]): Promise<EndedRun[]> {
-    const unplaced: EndedRun[] = [];
+  private async findUnplaced(ids: readonly string[]): Promise<FinishedPeriodicJobRun[]> {
+    const unplaced: FinishedPeriodicJobRun[] = [];
     for (const job of ids.filter((id) => !id.startsWith("gvfx-backup"))) {
       const since = this.pendingSince.get(job) ?? this.checkedAt;
       const pending = await this.nomad.countPendingRuns(job).catch((error: unknown) => {
@@ -56,10 +56,13 @@ export class PeriodicRunMonitor {
 
   private async reportRuns(): Promise<void> {
     const ids = Object.keys(this.jobs);
-    const allocations = await this.nomad.listPeriodicAllocations<RunAllocation>(ids);
+    const allocations = await this.nomad.listPeriodicAllocations<PeriodicJobAllocation>(ids);
     const unplaced = await this.findUnplaced(ids);
     const placed = ids.filter((id) => !unplaced.some(({ job }) => job === id));
-    for (const { job, problem, isReported, hasOwnError } of [...unplaced, ...findLastEndedRuns(allocations, placed)]) {
+    for (const { job, problem, isReported, hasOwnError } of [
+      ...unplaced,
+      ...findLastFinishedPeriodicRuns(allocations, placed),
+    ]) {
       const id = `failed-run:${job}`;
       if (problem === undefined) this.pages.resolve(id, `Resolved: a run of ${job} has completed`);
       else if (!(isReported && hasOwnError))

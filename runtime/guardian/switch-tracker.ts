@@ -4,7 +4,7 @@ import type { ClockAndLogger } from "./clock-and-logger";
 import type { CutoverSwitches } from "./cutover-switches";
 import { describeError } from "../shared/errors";
 
-export class SwitchTracker {
+export class CutoverSwitchTracker {
   last: CutoverSwitchValues | undefined;
   /** Whether Consul responded in the current round of the main loop. */
   isConsulReachable = false;

@@ -6,7 +6,7 @@ import type { CutoverLedgerWriter } from "./ledger";
 import type { MetricsSnapshot } from "./metrics";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
-import type { SwitchTracker } from "./switch-tracker";
+import type { CutoverSwitchTracker } from "./switch-tracker";
 import {
   combineVerdicts,
   evaluateTrigger,
@@ -24,7 +24,7 @@ export class TriggerEvaluator {
     private readonly settings: GuardianConfig,
     private readonly runtime: ClockAndLogger,
     private readonly samples: Readonly<Record<RollbackTriggerName, readonly TriggerSample[]>>,
-    private readonly switches: SwitchTracker,
+    private readonly switches: CutoverSwitchTracker,
     private readonly rollback: AutoRollback,
     private readonly ledger: Pick<CutoverLedgerWriter, "append">,
     private readonly pages: PageStore,

@@ -3,7 +3,7 @@ import type { ProcedureClaimTracker } from "./claims";
 import type { GuardianConfig, GuardianCredentials, RollbackTriggerName } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { RollbackTriggerSampler } from "./sampler";
-import type { SwitchTracker } from "./switch-tracker";
+import type { CutoverSwitchTracker } from "./switch-tracker";
 import { samplesInWindow, type TriggerSample } from "./verdict";
 
 export class TriggerSampleCollector {
@@ -19,7 +19,7 @@ export class TriggerSampleCollector {
     private readonly settings: GuardianConfig,
     access: GuardianCredentials,
     private readonly runtime: ClockAndLogger,
-    private readonly switches: SwitchTracker,
+    private readonly switches: CutoverSwitchTracker,
     private readonly claims: ProcedureClaimTracker,
   ) {
     this.sources = new RollbackTriggerSampler(settings.sources, access, runtime.now);

@@ -2,7 +2,7 @@
  * Reports a node whose public address is not on the exchange's allowlist. The worker's lease program exits within a
  * second of finding that, before Prometheus scrapes it, so its exit code is the only evidence.
  */
-import { EXIT_UNLISTED_ADDRESS } from "../worker-lease/public-address";
+import { EXIT_IP_NOT_ALLOWLISTED } from "../worker-lease/public-address";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
@@ -28,7 +28,7 @@ export function createUnlistedAddressCheck(
         .flatMap(({ Events }) => Events ?? [])
         .some(
           ({ Time = 0, Details }) =>
-            Number(Details?.exit_code) === EXIT_UNLISTED_ADDRESS && now() - Time / 1e6 < MAX_EVENT_AGE_MS,
+            Number(Details?.exit_code) === EXIT_IP_NOT_ALLOWLISTED && now() - Time / 1e6 < MAX_EVENT_AGE_MS,
         ),
     );
     for (const page of pages.listIds("egress:"))

@@ -3,7 +3,7 @@ import {
   authorizationHeaders,
   buildAlertRequests,
   escapeAndTruncate,
-  selectFormat,
+  selectAlertFormat,
   type Alert,
   type AlertSecrets,
   type DestinationSettings,
@@ -48,14 +48,14 @@ export class AlertRejectedError extends Error {
 
 /** Returns whether alerts to this destination are authenticated only by ALERT_TOKEN. */
 export function needsAlertToken(settings: DestinationSettings): boolean {
-  return typeof settings.destination === "string" && selectFormat(settings, settings.destination) === "json";
+  return typeof settings.destination === "string" && selectAlertFormat(settings, settings.destination) === "json";
 }
 
 /**
  * Returns a URL that is given literally or stored in a secret.
  * @throws If the secret is unset or is not an acceptable URL. The error does not quote the secret.
  */
-export function resolveUrl(source: UrlOrSecretName, secrets: AlertSecrets): URL {
+export function resolveLiteralOrSecretUrl(source: UrlOrSecretName, secrets: AlertSecrets): URL {
   if (typeof source === "string") return new URL(source);
   const value = secrets[source.secret]?.trim() ?? "";
   const url = URL.canParse(value) ? new URL(value) : undefined;
@@ -79,8 +79,8 @@ export async function sendAlert(
   alert: Alert,
   send: typeof sendHttpRequest = sendHttpRequest,
 ): Promise<void> {
-  const destination = resolveUrl(settings.destination, secrets);
-  const format = selectFormat(settings, destination);
+  const destination = resolveLiteralOrSecretUrl(settings.destination, secrets);
+  const format = selectAlertFormat(settings, destination);
   for (const { url, body, headers } of buildAlertRequests(format, destination, secrets, alert)) {
     const post = (content: string) => send(url.href, { method: "POST", body: content, headers, timeoutMs: TIMEOUT_MS });
     let response = await post(body);
@@ -101,9 +101,10 @@ export async function sendHeartbeat(
   secrets: AlertSecrets,
 ): Promise<void> {
   if (!deadManUrl) return;
-  const url = resolveUrl(deadManUrl, secrets);
+  const url = resolveLiteralOrSecretUrl(deadManUrl, secrets);
   // Send ALERT_TOKEN only to the origin of the alert destination.
-  const headers = url.origin === resolveUrl(destination, secrets).origin ? authorizationHeaders(secrets) : {};
+  const headers =
+    url.origin === resolveLiteralOrSecretUrl(destination, secrets).origin ? authorizationHeaders(secrets) : {};
   throwIfRejected(await sendHttpRequest(url.href, { headers, timeoutMs: TIMEOUT_MS }), url, secrets);
 }
 

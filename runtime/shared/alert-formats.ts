@@ -51,7 +51,7 @@ const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning
 const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
 const DISCORD_FLAGS = { suppressEmbeds: 4, suppressNotifications: 4_096 };
 
-export function selectFormat({ format }: DestinationSettings, url: string | URL): AlertFormat {
+export function selectAlertFormat({ format }: DestinationSettings, url: string | URL): AlertFormat {
   return format ?? FORMAT_BY_HOST[new URL(url).hostname.replace(/^(canary|ptb)\.(?=discord)/, "")] ?? "json";
 }
 

@@ -59,7 +59,7 @@ export function parseDiskUsage(text: string | undefined, node: string): DiskUsag
 }
 
 /** Adds a measurement to the peak disk usage per backup cycle. Drops future-dated peaks, left by a clock change. */
-export function addDiskUsageToPeaks(
+export function updatePeakDiskUsage(
   peaks: DiskUsage["peaks"],
   usedBytes: number,
   now: number,

@@ -12,7 +12,7 @@ import {
 
 export const RECONCILE_RUNBOOK = "docs/runbooks/reconcile.md";
 
-export const REJECTION_FIXES: Readonly<Record<Rejection, string>> = {
+export const EXCHANGE_REJECTION_FIX_HINTS: Readonly<Record<Rejection, string>> = {
   key: "create a key that may read and trade futures, and run: gvfx secrets rotate BINGX_API_KEY BINGX_SECRET_KEY",
   address:
     "add the address to the key's allowlist at the exchange, or see docs/guides/network.md#egress-to-the-exchange",

@@ -8,9 +8,9 @@ import type { MarketDataReport } from "../../contracts/market-data-report";
 
 export const WORK_REPORT_PATH = "/.gvfx/work";
 /** Environment variable that names the folder of the records. */
-export const WORK_FOLDER_VARIABLE = "GVFX_WORK_FOLDER";
+export const WORK_REPORT_DIR_ENV_VARIABLE = "GVFX_WORK_FOLDER";
 /** Environment variable that names the worker's entry point. Only the worker's job may contain that path. */
-export const WORKER_ENTRY_VARIABLE = "GVFX_WORKER_ENTRY";
+export const WORKER_ENTRY_POINT_ENV_VARIABLE = "GVFX_WORKER_ENTRY";
 /** Environment variable that turns the repair of stored market data off when it is "off". */
 export const MARKET_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
 /** How long the file that lists a dead process's ingest locks is kept. By then, the app has expired those locks. */
@@ -45,7 +45,7 @@ function findRecordName(pid: number): string | undefined {
   }
 }
 
-export function writeWorkRecord(folder: string, record: WorkReport): void {
+export function writeProcessWorkReport(folder: string, record: WorkReport): void {
   const file = join(folder, findRecordName(process.pid)!);
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${file}.tmp`, JSON.stringify(record));

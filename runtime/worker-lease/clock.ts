@@ -36,7 +36,7 @@ const MIN_GAP_MS = 50;
  * of the wall clock. A suspend is such a jump. Setting the clock forward is one too, but only ends the lease early.
  * Setting the clock back has no effect.
  */
-export function estimatedBootClock({
+export function createEstimatedUptimeClock({
   monotonic = () => performance.now(),
   wall = () => Date.now(),
 }: { monotonic?: () => number; wall?: () => number } = {}): () => number {
@@ -59,7 +59,7 @@ export function estimatedBootClock({
  */
 export function suspendAwareClock({
   monotonic = () => performance.now(),
-  boot = process.platform === "linux" ? openBootClock() : estimatedBootClock(),
+  boot = process.platform === "linux" ? openBootClock() : createEstimatedUptimeClock(),
 }: { monotonic?: () => number; boot?: () => number | undefined } = {}): () => number {
   // Always read the boot clock first, so that a pause between the two readings does not count as a suspend.
   const bootStart = boot();

@@ -24,7 +24,7 @@ import { createJsonLog } from "./log";
 import { describeError } from "../shared/errors";
 import { EXIT_INTERNAL_ERROR, LeaseLoop } from "./loop";
 import { NonBlockingWriter } from "./non-blocking-writer";
-import { EXIT_UNLISTED_ADDRESS, PublicAddressMonitor, withPublicAddressCheck } from "./public-address";
+import { EXIT_IP_NOT_ALLOWLISTED, PublicAddressMonitor, withPublicAddressCheck } from "./public-address";
 import { buildWorkerEnvironment, readSettings, SettingsError, EXIT_USAGE } from "./settings";
 import { startStatusServer } from "./status-server";
 import { withDataStoreChecks } from "./data-stores";
@@ -78,7 +78,7 @@ async function main(program: string) {
   });
   const environment = buildWorkerEnvironment(process.env);
   const shutDown = (why: string) =>
-    loop.dispatch({ type: "stop", signal: "SIGTERM", code: EXIT_UNLISTED_ADDRESS, why });
+    loop.dispatch({ type: "stop", signal: "SIGTERM", code: EXIT_IP_NOT_ALLOWLISTED, why });
   const publicAddress = settings.egress && new PublicAddressMonitor(settings.egress, { now, log, shutDown });
   const lease = withPublicAddressCheck(
     withDataStoreChecks(consul, { owner: settings.owner, environment, log }),

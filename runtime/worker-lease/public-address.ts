@@ -24,7 +24,7 @@ const MISMATCH_GRACE_MS = 600;
 /** Longest time that an unknown address delays the worker's start. Trading must not depend on the lookup services. */
 const UNKNOWN_ADDRESS_WAIT_MS = 15_000;
 /** Exit code if the public address is not on the allowlist (EX_TEMPFAIL in sysexits.h). */
-export const EXIT_UNLISTED_ADDRESS = 75;
+export const EXIT_IP_NOT_ALLOWLISTED = 75;
 
 export class PublicAddressMonitor {
   private readonly addresses: string[];

@@ -6,7 +6,7 @@ import { collectMetrics, type MetricsSnapshot } from "./metrics";
 import type { LeaseSettings } from "./settings-types";
 import type { FailureLog } from "./failure-log";
 import { VERSION } from "../shared/version";
-import { readWorkReport, WORK_FOLDER_VARIABLE, WORK_REPORT_PATH } from "../shared/work-report";
+import { readWorkReport, WORK_REPORT_DIR_ENV_VARIABLE, WORK_REPORT_PATH } from "../shared/work-report";
 
 function buildStateResponse(
   { owner, node }: LeaseSettings,
@@ -52,7 +52,7 @@ function buildMetricsSnapshot(
 /** Starts the server. Resolves once it is listening, and rejects if it cannot listen. */
 export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, failureLog: FailureLog): Promise<Server> {
   const json = (value: unknown) => ({ type: "application/json", text: `${JSON.stringify(value)}\n` });
-  const workFolder = process.env[WORK_FOLDER_VARIABLE];
+  const workFolder = process.env[WORK_REPORT_DIR_ENV_VARIABLE];
   const pages: Map<string, () => Promise<{ status: number; type: string; text: string }>> = new Map(
     Object.entries({
       "/healthz": async () => {

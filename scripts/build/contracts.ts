@@ -10,8 +10,8 @@ import type { EnvEntry } from "../../contracts/env-entry";
 import { APP_SERVICE_JOB, type AppService } from "../../contracts/services";
 import { readText } from "../../contracts/text-file";
 import { SOURCE_ROOT } from "../../environments/source-root";
-import { createSwallowedFlagError } from "../command/mistyped";
-import { recoverSwallowedFlags } from "../command/npm-flags.mjs";
+import { createFlagConsumedByNpmError } from "../command/mistyped";
+import { recoverFlagsConsumedByNpm } from "../command/npm-flags.mjs";
 
 const CATALOG = "contracts/env-catalog.ts";
 
@@ -90,8 +90,8 @@ if (paths.length !== 1) {
   process.exit(2);
 }
 try {
-  const typed = recoverSwallowedFlags("contracts", args, ["--check"], process.env);
-  if (typed) throw createSwallowedFlagError("npm run contracts --", typed);
+  const typed = recoverFlagsConsumedByNpm("contracts", args, ["--check"], process.env);
+  if (typed) throw createFlagConsumedByNpmError("npm run contracts --", typed);
   importContract(paths[0], args.includes("--check"));
 } catch (error) {
   console.error(`contracts: ${(error as Error).message}`);

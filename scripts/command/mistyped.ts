@@ -4,7 +4,7 @@ import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { UserError } from "./errors";
 import { fullSubcommandName, gvfxInvocation, quoteIfNeeded } from "./invocation";
 import type { ProcessEnvVariables } from "./io";
-import { recoverSwallowedFlags } from "./npm-flags.mjs";
+import { recoverFlagsConsumedByNpm } from "./npm-flags.mjs";
 
 /** Groups of command names that operators confuse, written without hyphens. */
 const SYNONYMS: readonly (readonly string[])[] = [
@@ -28,11 +28,11 @@ export function refuseMistypedCommandLine(
       `"${`${fullSubcommandName(command)} ${word}`.trim()}" is not a command, so nothing was done.\n` +
         `Fix: ${meant.map((other) => `${gvfx} ${fullSubcommandName(other)}`).join("\n or: ")}`,
     );
-  const typed = recoverSwallowedFlags("gvfx", args, flags, variables);
-  if (typed) throw createSwallowedFlagError(gvfx, typed);
+  const typed = recoverFlagsConsumedByNpm("gvfx", args, flags, variables);
+  if (typed) throw createFlagConsumedByNpmError(gvfx, typed);
 }
 
-export function createSwallowedFlagError(invocation: string, typed: readonly string[]): UserError {
+export function createFlagConsumedByNpmError(invocation: string, typed: readonly string[]): UserError {
   return new UserError(
     'npm consumed a flag instead of passing it on, because no "--" preceded it.\n' +
       "The command would have run without that flag, so nothing was done.\n" +

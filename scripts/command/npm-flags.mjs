@@ -25,7 +25,7 @@ const NPM_FLAGS = / "--(?:loglevel|prefix)" "[^"]*"| "--(?:if-present|(?:no-)?(?
  * @param {Variables} variables
  * @returns {string[] | undefined}
  */
-export function recoverSwallowedFlags(program, args, flags, variables) {
+export function recoverFlagsConsumedByNpm(program, args, flags, variables) {
   // Match only an npm script that ends with the program's name and subcommands. Other scripts add their own arguments.
   const script = new RegExp(`(?:^|[ /"'])${program}(?:\\.\\w+)?["']?((?: [\\w-]+)*)$`).exec(
     variables.npm_lifecycle_script ?? "",

@@ -11,7 +11,11 @@ export type CheckOutcome =
       /** The command or action that fixes the problem. */ readonly fix: string;
     };
 
-export const pass = (detail: string): CheckOutcome => ({ verdict: "pass", detail });
-export const fail = (detail: string, fix: string): CheckOutcome => ({ verdict: "fail", detail, fix });
+export const passedOutcome = (detail: string): CheckOutcome => ({ verdict: "pass", detail });
+export const failedOutcome = (detail: string, fix: string): CheckOutcome => ({ verdict: "fail", detail, fix });
 /** Returns the outcome of a check that could not run or could not decide. It never counts as a pass. */
-export const inconclusive = (detail: string, fix: string): CheckOutcome => ({ verdict: "inconclusive", detail, fix });
+export const inconclusiveOutcome = (detail: string, fix: string): CheckOutcome => ({
+  verdict: "inconclusive",
+  detail,
+  fix,
+});

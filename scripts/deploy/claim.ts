@@ -1,5 +1,5 @@
 /** Holds a claim (the lock that excludes conflicting procedures) while Terraform applies a stack. */
-import { claimForDeploy, openStoredClaims, type ClaimingCommandContext } from "../procedure/open-claims";
+import { acquireDeployClaim, openConsulOnlyClaimClient, type ClaimingCommandContext } from "../procedure/open-claims";
 import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { restartCausesDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
@@ -17,7 +17,7 @@ export type LockedApplyRunner = (
 
 export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApplyRunner {
   return (stack, apply) =>
-    withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
+    withLocks({ claim: () => acquireDeployClaim(task, [stack]) }, ({ claim }) => {
       const fence = currentWriteGuard();
       // Stop Terraform only if the claim (lock) is revoked, not if renewal fails: this deploy may be repairing Consul.
       claim?.lost.addEventListener("abort", () => {
@@ -54,7 +54,7 @@ export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "e
  */
 export async function refuseDuringRestore(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {
-    const claims = openStoredClaims(connection);
+    const claims = openConsulOnlyClaimClient(connection);
     const restore = (await claims.all()).find((claim) => blocksDeploy(claim, stacks));
     return restore && claims.refusal(restore);
   };

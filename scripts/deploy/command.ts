@@ -23,7 +23,7 @@ import { approveNodeSshLogins } from "../systems/machines";
 import { openRegistry } from "../systems/registry-access";
 import { SshFailure } from "../systems/ssh";
 import { refuseVaultConflicts } from "../systems/vault-ownership";
-import { reviewAdoption } from "./adopt/review";
+import { describeClusterAdoptionOrThrow } from "./adopt/review";
 import {
   needsFirstDeploy,
   runFirstDeploy,
@@ -153,7 +153,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
 async function reviewFoundation(connection: Connection, signal: AbortSignal): Promise<string | undefined> {
   await refuseVaultConflicts(connection);
   await approveNodeSshLogins(connection.env, connection.variables, signal);
-  return reviewAdoption(connection, signal).catch((error: unknown) => {
+  return describeClusterAdoptionOrThrow(connection, signal).catch((error: unknown) => {
     // Tolerate an SSH failure once the foundation stack is fully deployed (only then does Nomad's CA file exist), so
     // that a CI pipeline without SSH access can deploy.
     if (error instanceof SshFailure && existsSync(connection.env.nomad.caFile))

@@ -64,7 +64,7 @@ export function findGaps(times: readonly TimeInterval[], window: TimeInterval): 
 }
 
 /** Clips the intervals to the window, and drops those outside it. */
-export function clipToWindow<T extends TimeInterval>(intervals: readonly T[], window: TimeInterval): T[] {
+export function clipIntervalsToWindow<T extends TimeInterval>(intervals: readonly T[], window: TimeInterval): T[] {
   return intervals
     .map((interval) => ({
       ...interval,

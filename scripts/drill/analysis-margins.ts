@@ -20,7 +20,7 @@ import {
  */
 export type TimingMarginId = TimingGuaranteeId | "dead-after" | "take-over" | "detection" | "detection-leader";
 
-export interface TimingMargin {
+export interface MeasuredTimeWithLimit {
   /** The longest measured time, in milliseconds. */
   readonly measuredMs: number;
   /** The limit that `measuredMs` must not exceed, in milliseconds. */
@@ -29,7 +29,7 @@ export interface TimingMargin {
 }
 
 /** Returns the worst measured value and the limit of each failover time. Times that no run measured are omitted. */
-export function computeTimingMargins(report: DrillReport): Partial<Record<TimingMarginId, TimingMargin>> {
+export function computeTimingMargins(report: DrillReport): Partial<Record<TimingMarginId, MeasuredTimeWithLimit>> {
   const runs = report.runs.filter(({ error }) => error === null);
   const value = (name: string): number => parseDurationMs(report.settings.values[name]);
   const expiryMs = SESSION_TTL_MULTIPLE * value("lease.ttl");
@@ -53,12 +53,12 @@ export function computeTimingMargins(report: DrillReport): Partial<Record<Timing
     [
       "detection",
       HEARTBEAT_TTL_SPREAD * value("nomad.minHeartbeatTtl") + value("nomad.heartbeatGrace"),
-      lost.filter((run) => !ofLeader(run)).flatMap(measureReplacementTimes),
+      lost.filter((run) => !ofLeader(run)).flatMap(measureFaultToStandbyTimes),
     ],
     [
       "detection-leader",
       NOMAD_ELECTION.milliseconds + value("nomad.failoverHeartbeatTtl"),
-      lost.filter(ofLeader).flatMap(measureReplacementTimes),
+      lost.filter(ofLeader).flatMap(measureFaultToStandbyTimes),
     ],
   ];
   return Object.fromEntries(
@@ -139,7 +139,7 @@ export function measureTakeoverTimes({ phases, stretches }: DrillCaseRun, expiry
  * Returns the milliseconds from the first fault until the replacement worker's allocation began to wait for the lease,
  * as a list of at most one sample.
  */
-export function measureReplacementTimes({ phases, events }: DrillCaseRun): number[] {
+export function measureFaultToStandbyTimes({ phases, events }: DrillCaseRun): number[] {
   const fault = Math.min(...events.filter(({ kind }) => kind === "fault").map(({ at }) => at));
   const first = phases.filter(({ at, reason }) => at > fault && reason === "starting").map(({ at }) => at);
   return first.length > 0 ? [Math.min(...first) - fault] : [];

@@ -8,7 +8,7 @@ import {
   intervalLength,
   findOverlaps,
   totalIntervalLength,
-  clipToWindow,
+  clipIntervalsToWindow,
   type WorkerInstanceInterval,
   type TimeInterval,
   type WorkerOverlap,
@@ -87,7 +87,7 @@ export function longestEventGapDuringFault(arrivals: readonly number[], events: 
   const inOrder = arrivals.toSorted((a, b) => a - b);
   return roundToTenth(
     longestLength(
-      clipToWindow(
+      clipIntervalsToWindow(
         inOrder.slice(1).map((to, before) => ({ from: inOrder[before], to })),
         { from: broken.at, to: healed.at },
       ),
@@ -96,7 +96,7 @@ export function longestEventGapDuringFault(arrivals: readonly number[], events: 
 }
 
 function runningIntervals(policy: WorkerJobPolicy, { stretches, ...window }: RunObservations): WorkerRunningInterval[] {
-  return clipToWindow(
+  return clipIntervalsToWindow(
     stretches.filter((stretch) => stretch.policy === policy),
     window,
   );
@@ -115,7 +115,7 @@ function upperBoundIntervals(
     const next = own.find((later) => later.instance === instance && later.from > to);
     return { instance, from, to: next && next.from - to < MIN_FREEZE_MS ? next.from : to + HEARTBEAT_TICK_MS };
   });
-  return clipToWindow(running, window);
+  return clipIntervalsToWindow(running, window);
 }
 
 /**
@@ -127,7 +127,7 @@ function activeConnectionIntervals(
   { connections, ...window }: RunObservations,
 ): WorkerInstanceInterval[] {
   const own = connections.filter((connection: ExchangeConnection) => connection.policy === policy);
-  return clipToWindow(
+  return clipIntervalsToWindow(
     own.map(({ instance, from, heardAt }) => ({ instance, from, to: heardAt })),
     window,
   );

@@ -13,7 +13,7 @@ const LASTING_FAULTS = [
   "crash-consul",
   "crash-nomad",
 ] as const;
-export type LastingFault = (typeof LASTING_FAULTS)[number];
+export type FaultRequiringRevert = (typeof LASTING_FAULTS)[number];
 
 /**
  * Where a fault is injected.
@@ -25,7 +25,7 @@ export type LastingFault = (typeof LASTING_FAULTS)[number];
 export type FaultTarget = "worker-node" | "leader" | "consul" | "workers";
 
 /** Faults that the drill need not revert, because the process that they stop is restarted by its supervisor. */
-export type MomentaryFault = "restart-consul-leader" | "kill-nomad-agent" | "kill-engine" | "kill-wrapper";
+export type SelfRecoveringFault = "restart-consul-leader" | "kill-nomad-agent" | "kill-engine" | "kill-wrapper";
 
 /** An operator action, which is applied to both the platform's worker job and the lease-less comparison job. */
 export type OperatorAction =
@@ -46,7 +46,7 @@ type FaultDuration = Duration | "until replaced";
 
 export type CaseStep =
   | {
-      readonly fault: LastingFault;
+      readonly fault: FaultRequiringRevert;
       readonly at: FaultTarget;
       readonly for: FaultDuration;
       /**
@@ -55,7 +55,7 @@ export type CaseStep =
        */
       readonly replaces?: true;
     }
-  | { readonly fault: MomentaryFault; readonly replaces?: true }
+  | { readonly fault: SelfRecoveringFault; readonly replaces?: true }
   | {
       readonly act: OperatorAction;
       readonly replaces?: true;

@@ -18,7 +18,10 @@ function guaranteedLimit(id: TimingGuaranteeId): Duration {
 }
 
 /** Expectation for a planned worker handover: the standby allocation already runs, and only needs the lease. */
-export const EXPECT_HANDOVER: CaseExpectations = { gap: guaranteedLimit("hand-over"), bound: "hand-over" };
+export const EXPECT_PLANNED_WORKER_HANDOVER: CaseExpectations = {
+  gap: guaranteedLimit("hand-over"),
+  bound: "hand-over",
+};
 /**
  * Expects the worker to keep running or be handed over while the Nomad leader's machine is paused. A handover can occur
  * because a Nomad client that connects to the paused server blocks in the TLS handshake, where Nomad sets no deadline
@@ -150,7 +153,7 @@ export const DRILL_CASES: readonly DrillCase[] = [
     group: "Network",
     given: { leader: "other" },
     steps: [{ fault: "cut-nomad", at: "worker-node", for: PAST_LEASE_EXPIRY, replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
 
   {
@@ -166,7 +169,7 @@ export const DRILL_CASES: readonly DrillCase[] = [
     group: "Processes",
     given: { leader: "other" },
     steps: [{ fault: "crash-nomad", at: "worker-node", for: PAST_LEASE_EXPIRY, replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
   {
     id: "consul-agent-dead",
@@ -205,14 +208,14 @@ export const DRILL_CASES: readonly DrillCase[] = [
     group: "Operations",
     given: { offDataNode: true },
     steps: [{ act: "drain", replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
   {
     id: "redeploy",
     title: "a new version",
     group: "Operations",
     steps: [{ act: "redeploy", replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
     smoke: true,
   },
   {
@@ -227,21 +230,21 @@ export const DRILL_CASES: readonly DrillCase[] = [
     title: "job restart",
     group: "Operations",
     steps: [{ act: "restart-job", replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
   {
     id: "alloc-stop",
     title: "alloc stop",
     group: "Operations",
     steps: [{ act: "stop-allocation", replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
   {
     id: "stop-then-run",
     title: "job stop, then job run at once",
     group: "Operations",
     steps: [{ act: "stop-then-run", replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
   {
     id: "scale-2",
@@ -262,14 +265,14 @@ export const DRILL_CASES: readonly DrillCase[] = [
     title: "Terraform resource tainted and replaced",
     group: "Operations",
     steps: [{ act: "replace", replaces: true }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
   {
     id: "two-deploys",
     title: "two deploys at once",
     group: "Operations",
     steps: [{ act: "deploy-twice", replaces: true }, { wait: Duration.seconds(10) }],
-    expect: EXPECT_HANDOVER,
+    expect: EXPECT_PLANNED_WORKER_HANDOVER,
   },
 
   {

@@ -7,7 +7,7 @@ import { withWorkerCount, withCrashingWorker, withForcedJobVersion } from "./job
 import type { RegisteredJob } from "../systems/nomad/operator";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
-import { WORKER_GROUP } from "./worker-jobs";
+import { WORKER_TASK_GROUP_NAME } from "./worker-jobs";
 import { UnexpectedResponse } from "../systems/http";
 
 /**
@@ -85,8 +85,8 @@ export class WorkerJobOperatorActions {
     const { operator } = this.at.jobs;
     return this.requestCountOfTwo(
       "job scale to 2",
-      (job) => operator.scale(job.ID, WORKER_GROUP, 2),
-      (job) => operator.scale(job.ID, WORKER_GROUP, 1),
+      (job) => operator.scale(job.ID, WORKER_TASK_GROUP_NAME, 2),
+      (job) => operator.scale(job.ID, WORKER_TASK_GROUP_NAME, 1),
       mark,
     );
   }

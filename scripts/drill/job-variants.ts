@@ -49,7 +49,7 @@ export function withoutDrillChanges(job: RegisteredJob): RegisteredJob {
 }
 
 /** Returns whether the job is stopped, or still has environment variables that a drill added. */
-export function isStoppedOrHasDrillEnv(job: RegisteredJob): boolean {
+export function isJobStoppedOrHasDrillEnvVars(job: RegisteredJob): boolean {
   return (
     job.Stop === true ||
     job.TaskGroups.some(({ Tasks }) =>
@@ -60,7 +60,7 @@ export function isStoppedOrHasDrillEnv(job: RegisteredJob): boolean {
 
 /** Returns whether a drill changed the job in any way, including only its version meta. */
 export function hasDrillChanges(job: RegisteredJob): boolean {
-  return job.Meta?.[VERSION_META] !== undefined || isStoppedOrHasDrillEnv(job);
+  return job.Meta?.[VERSION_META] !== undefined || isJobStoppedOrHasDrillEnvVars(job);
 }
 
 function withEnv(job: RegisteredJob, env: Readonly<Record<string, string>>): RegisteredJob {

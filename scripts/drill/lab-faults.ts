@@ -10,7 +10,7 @@ import type { FaultInjector } from "../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET } from "../lab/break/targets";
 import type { DockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/lab/machines";
-import type { LastingFault, MomentaryFault, FaultTarget } from "./case";
+import type { FaultRequiringRevert, SelfRecoveringFault, FaultTarget } from "./case";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
@@ -38,7 +38,11 @@ export class LabFaultInjector {
     private readonly at: FaultTargetLocator,
   ) {}
 
-  async injectLasting(fault: LastingFault, place: FaultTarget, mark: TimelineEventRecorder): Promise<ActiveFault> {
+  async injectLasting(
+    fault: FaultRequiringRevert,
+    place: FaultTarget,
+    mark: TimelineEventRecorder,
+  ): Promise<ActiveFault> {
     if (place === "workers") return this.pauseWorkers(mark);
     const name =
       place === "worker-node"
@@ -68,7 +72,7 @@ export class LabFaultInjector {
     mark("seen", `${leader} leads Nomad's servers`);
   }
 
-  async injectMomentary(fault: MomentaryFault, mark: TimelineEventRecorder): Promise<void> {
+  async injectMomentary(fault: SelfRecoveringFault, mark: TimelineEventRecorder): Promise<void> {
     const node = this.at.workerNode();
     switch (fault) {
       case "restart-consul-leader": {

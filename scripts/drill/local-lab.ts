@@ -7,7 +7,7 @@ import type { Environment, Lab } from "../../environments/schema";
 import { ConsulCluster } from "../systems/consul/cluster";
 import { request } from "../systems/http";
 import { connect } from "../systems/connect";
-import { readLabAccess } from "../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import { createLabFaultInjector } from "../lab/break/command";
 import type { FaultInjector } from "../lab/break/fault-injector";
 import { DockerClient } from "../systems/docker";
@@ -68,7 +68,7 @@ export async function openDrillLab(
   lab: Lab,
   { signal, say, engine = new DockerClient(), bare = false }: OpenDrillLabOptions,
 ): Promise<OpenedDrillLab> {
-  const access = readLabAccess(env);
+  const access = readLabEndpointsAndCredentials(env);
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
   const clients = createLabClients(env, lab, access);

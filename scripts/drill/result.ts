@@ -216,7 +216,7 @@ export type AbortedRun = Pick<DrillCaseRun, "caseId" | "title" | "repetition" | 
  * Results that a resumed drill kept although they were measured at another commit, or with different settings that do
  * not affect their cases.
  */
-export interface CarriedOverRuns {
+export interface RunsKeptOnResume {
   readonly commit: string;
   /**
    * The environment settings under which these runs were measured, by name. Lists only those that have since changed.
@@ -244,7 +244,7 @@ export interface DrillReport {
    * Identifies the `runs` that were made before the drill resumed with another commit or other settings.
    * @default none
    */
-  readonly earlier?: readonly CarriedOverRuns[];
+  readonly earlier?: readonly RunsKeptOnResume[];
 }
 
 /** Returns whether a run completed and met all its expectations. */

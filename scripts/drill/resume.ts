@@ -1,7 +1,7 @@
 /** Decides which runs of a drill are still valid when it resumes with changed environment settings. */
 import type { DrillCase } from "./case";
 import { DRILL_CASES } from "./cases";
-import type { DrillReport, CarriedOverRuns } from "./result";
+import type { DrillReport, RunsKeptOnResume } from "./result";
 
 /**
  * Settings that affect only some cases, each with a predicate that selects those cases. Any other setting affects all.
@@ -21,7 +21,7 @@ interface CurrentCommitAndSettings {
  * that they are repeated. The others stay, and the report records the settings under which they ran.
  * @throws Error when a changed setting affects every case, so that no run would remain
  */
-export function carryOverValidRuns(
+export function keepRunsValidAfterResume(
   report: DrillReport,
   now: CurrentCommitAndSettings,
   cases: readonly DrillCase[] = DRILL_CASES,
@@ -51,7 +51,7 @@ export function carryOverValidRuns(
       Object.entries({ ...differing, ...it.values }).filter(([name, value]) => value !== (now.values[name] ?? "unset")),
     ),
   }));
-  const earlier: CarriedOverRuns = {
+  const earlier: RunsKeptOnResume = {
     commit: report.commit,
     values: differing,
     runs: [...new Set(runs.map(({ caseId }) => caseId))].map((caseId) => ({
@@ -95,14 +95,14 @@ export function mayLoseNomadLeader({ given, steps }: DrillCase): boolean {
  * Removes the drill cases that will be repeated from each group of carried-over runs, and drops groups that become
  * empty.
  */
-function withoutRepeatedCases(earlier: readonly CarriedOverRuns[], again: ReadonlySet<string>): CarriedOverRuns[] {
+function withoutRepeatedCases(earlier: readonly RunsKeptOnResume[], again: ReadonlySet<string>): RunsKeptOnResume[] {
   return earlier
     .map((it) => ({ ...it, runs: it.runs.filter(({ caseId }) => !again.has(caseId)) }))
     .filter(({ runs }) => runs.length > 0);
 }
 
 /** Removes duplicates from the newest list of runs kept across a resume: the runs that an older list has too. */
-function withoutAlreadyListedRuns(newest: CarriedOverRuns, older: readonly CarriedOverRuns[]): CarriedOverRuns {
+function withoutAlreadyListedRuns(newest: RunsKeptOnResume, older: readonly RunsKeptOnResume[]): RunsKeptOnResume {
   const known = (caseId: string, repetition: number): boolean =>
     older.some(({ runs }) => runs.some((it) => it.caseId === caseId && it.repetitions.includes(repetition)));
   return {

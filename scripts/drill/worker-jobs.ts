@@ -4,11 +4,16 @@ import type { Environment } from "../../environments/schema";
 import type { DockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../systems/nomad/client";
-import { hasDrillChanges, isStoppedOrHasDrillEnv, withoutDrillChanges, buildLeaselessWorkerJob } from "./job-variants";
+import {
+  hasDrillChanges,
+  isJobStoppedOrHasDrillEnvVars,
+  withoutDrillChanges,
+  buildLeaselessWorkerJob,
+} from "./job-variants";
 import type { NomadOperatorClient, RegisteredJob } from "../systems/nomad/operator";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
 
-export const WORKER_GROUP = "worker";
+export const WORKER_TASK_GROUP_NAME = "worker";
 const WORKER_TASK = "worker";
 
 interface WorkerTask {
@@ -74,7 +79,7 @@ export class WorkerJobs {
    */
   async restoreLeased({ versions }: { readonly versions: boolean }): Promise<boolean> {
     const job = await this.leased();
-    if (!(versions ? hasDrillChanges(job) : isStoppedOrHasDrillEnv(job))) return false;
+    if (!(versions ? hasDrillChanges(job) : isJobStoppedOrHasDrillEnvVars(job))) return false;
     await this.operator.register(withoutDrillChanges(job));
     return true;
   }

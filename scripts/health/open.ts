@@ -3,7 +3,7 @@ import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import type { OpenCommandOptions } from "../systems/connection";
+import type { EndpointListingOptions } from "../systems/connection";
 import { formatEndpoints } from "../systems/connect";
 
 export function openCommand(environment: () => Environment, io: CommandIo = {}): Command {
@@ -17,6 +17,8 @@ export function openCommand(environment: () => Environment, io: CommandIo = {}):
       false,
     )
     .action(
-      run(({ env, variables, write }, options: OpenCommandOptions) => write(formatEndpoints(env, options, variables))),
+      run(({ env, variables, write }, options: EndpointListingOptions) =>
+        write(formatEndpoints(env, options, variables)),
+      ),
     );
 }

@@ -3,7 +3,7 @@ import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
 import { pollUntil } from "../command/poll";
 import { createCommandHints } from "../systems/connect";
-import type { CommandHints, Connection } from "../systems/connection";
+import type { SuggestedCommandLines, Connection } from "../systems/connection";
 import { observePlatform } from "./status/observation";
 import { assessJobs, findPlatformProblems, type ObservedPlatform, type StatusProblem } from "./status/report";
 import { createPlatformStatusClients } from "./status/sources";
@@ -16,7 +16,7 @@ const HEALTHY_TIMEOUT = Duration.minutes(3);
 const POLL_INTERVAL = Duration.seconds(3);
 
 /** Returns the platform's problems after a deploy. Anything that could not be checked counts as one. */
-export function findDeployProblems(seen: ObservedPlatform, hints: CommandHints): StatusProblem[] {
+export function findDeployProblems(seen: ObservedPlatform, hints: SuggestedCommandLines): StatusProblem[] {
   const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
     "error" in part && part.unchecked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
   );

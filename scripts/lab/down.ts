@@ -6,7 +6,7 @@ import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
 import { DockerClient } from "../systems/docker";
 import { SSH_FOLDER } from "../systems/lab/ssh-login";
-import { readLabAccess } from "../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
 import { NomadVariablesClient } from "../systems/nomad/variables";
 import { createListReporter } from "../procedure/list-reporter";
@@ -71,7 +71,7 @@ export async function tearDownLab(
  * manage those of the cutover's event log.
  */
 async function removeNomadVariables(env: Environment): Promise<string> {
-  if (!readLabAccess(env).nomad) return "nothing to check";
+  if (!readLabEndpointsAndCredentials(env).nomad) return "nothing to check";
   const variables = new NomadVariablesClient(connect(env).nomad("management"));
   const paths = await variables.list();
   for (const path of paths) await variables.remove(path);

@@ -1,7 +1,7 @@
 /** `gvfx lab exec`: runs a command on a machine, or in a job's container. */
 import type { Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
-import { readLabAccess } from "../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { DockerClient } from "../systems/docker";
@@ -95,7 +95,7 @@ export function registerExecCommand(lab: Command, environment: () => Environment
 }
 
 async function listLabAllocations(env: Environment, lab: Lab): Promise<readonly NomadAllocation[]> {
-  const { nomad } = createLabClients(env, lab, readLabAccess(env));
+  const { nomad } = createLabClients(env, lab, readLabEndpointsAndCredentials(env));
   if (!nomad) throw new Error("Nomad is not deployed, so no job runs; bring the lab up with: npm run lab");
   return nomad.allocations();
 }

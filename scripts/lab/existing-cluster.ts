@@ -9,7 +9,7 @@ import type { Environment } from "../../environments/schema";
 import { pollUntil } from "../command/poll";
 import { run } from "../systems/run";
 
-export const EXISTING_CONSUL_KEY = "theirs/greeting";
+export const PREEXISTING_CONSUL_KV_PATH = "theirs/greeting";
 /** Host path to which the pre-existing sample Nomad job "reports" appends a log line every second. */
 export const EXISTING_JOB_HOST_PATH = "/srv/reports";
 /** Time allowed for Consul and Nomad to elect leaders, which they do only after the tailnet has assigned addresses. */
@@ -26,7 +26,7 @@ export async function seedExistingCluster(env: Environment, consulToken: string,
     NOMAD_ADDR: `http://${env.nodes[1].tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`,
     SERVERS: env.consul.servers.join(" "),
     CONSUL_TOKEN: consulToken,
-    CONSUL_KEY: EXISTING_CONSUL_KEY,
+    CONSUL_KEY: PREEXISTING_CONSUL_KV_PATH,
     NODE: node,
     CLIENT,
     VOLUME: FOREIGN_VOLUME,

@@ -4,7 +4,7 @@ import type { Environment, Lab } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { requireLab } from "../systems/connect";
-import { readLabAccess } from "../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import { DockerClient } from "../systems/docker";
 import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machines";
 import { createLabClients } from "../systems/lab/clients";
@@ -85,7 +85,7 @@ async function writeMachineLogs(
 }
 
 function labNomadClient(env: Environment, lab: Lab): NomadClient | undefined {
-  return createLabClients(env, lab, readLabAccess(env)).nomad;
+  return createLabClients(env, lab, readLabEndpointsAndCredentials(env)).nomad;
 }
 
 interface LogsDependencies extends CommandIo {

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import type { OpenCommandOptions } from "../systems/connection";
+import type { EndpointListingOptions } from "../systems/connection";
 import { requireLab } from "../systems/connect";
 import { formatLabEndpoints, type LabEndpointDependencies } from "../systems/lab/endpoints";
 
@@ -24,7 +24,7 @@ export function registerOpenCommand(
     .option("--tokens", "show the tokens too", false)
     .option("--env", "print shell exports instead, tokens included, for nomad, consul, vault and bao", false)
     .action(
-      run(({ env, write }, options: OpenCommandOptions) =>
+      run(({ env, write }, options: EndpointListingOptions) =>
         write(formatLabEndpoints(env, requireLab(env), options, io.sources)),
       ),
     );

@@ -21,7 +21,7 @@ import { pushWithRetries } from "../deploy/images/push";
 import { DockerClient, DockerError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
 import { retry } from "../../runtime/shared/retry";
-import { APP_SOURCE_TAG } from "./app-source";
+import { CHECKOUT_BUILD_IMAGE_TAG } from "./app-source";
 
 /**
  * Number of polls while waiting for the registry or a node's Docker daemon: four minutes in total. The machines are
@@ -212,7 +212,7 @@ export class LabRegistry {
    * `gvfx release` read that commit from the image lock file.
    */
   private async readAppCommit(image: string): Promise<string[]> {
-    if (!image.endsWith(`:${APP_SOURCE_TAG}`)) return [];
+    if (!image.endsWith(`:${CHECKOUT_BUILD_IMAGE_TAG}`)) return [];
     const format = '{{index .Config.Labels "org.opencontainers.image.revision"}}';
     return this.engine.lines(["image", "inspect", "--format", format, image]);
   }

@@ -5,7 +5,7 @@
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { environmentSelector } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
-import { readLabAccess } from "../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import {
   selectLocalImagesToPush,
   buildAppImages,
@@ -29,7 +29,7 @@ import type { RunnableProcedureStep, StepContext, ProcedureStepSequence } from "
 import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
 import { Terraform, type PlatformOrLabStackId } from "../systems/terraform/terraform";
-import { handOverWorkerOnce } from "./worker-owner";
+import { handWorkerToNomadOnFirstLabUp } from "./worker-owner";
 import { createWorkerLeaseClients, leaseCommandHints } from "../worker/lease-access";
 import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
@@ -124,7 +124,7 @@ export async function deployLab(
     {
       title: "secrets in OpenBao",
       run: async () =>
-        `${await new LabSecrets(env, readLabAccess(env).vault, readLabAccess(env).consul).fill()} paths written`,
+        `${await new LabSecrets(env, readLabEndpointsAndCredentials(env).vault, readLabEndpointsAndCredentials(env).consul).fill()} paths written`,
     },
   ];
   const functions = (side: CutoverSide): readonly RunnableProcedureStep[] =>
@@ -144,7 +144,11 @@ export async function deployLab(
     {
       title: "the operator's own jobs",
       run: () =>
-        seedExistingCluster(env, readLabAccess(env).consul.token, `${env.images.haproxy}:${TESTED_TAGS.haproxy}`),
+        seedExistingCluster(
+          env,
+          readLabEndpointsAndCredentials(env).consul.token,
+          `${env.images.haproxy}:${TESTED_TAGS.haproxy}`,
+        ),
     },
   ];
   const dataPlane = [
@@ -177,7 +181,7 @@ export async function deployLab(
       run: ({ report }) => {
         const connection = connect(env, {});
         const { sources } = createWorkerLeaseClients(connection);
-        return handOverWorkerOnce(sources, {
+        return handWorkerToNomadOnFirstLabUp(sources, {
           choice: owner,
           commands: leaseCommandHints(env),
           claim: () => openProcedureClaims(connection, report).take("give-nomad"),

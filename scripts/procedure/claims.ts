@@ -8,7 +8,7 @@ import { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
 import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
 import { parseClaims, updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
-import { CLAIM_HEARTBEAT_TIMEOUT, holdClaim, type HeldClaim } from "./held-claim";
+import { CLAIM_HEARTBEAT_TIMEOUT, startClaimHeartbeat, type HeldClaim } from "./held-claim";
 
 export type { ProcedureClaim as Claim, ClaimKind, HeldClaim };
 
@@ -156,7 +156,13 @@ export class ProcedureClaimClient {
           return [...others.flatMap((claim) => (silent.has(claim.run) ? revoke(claim) : [claim])), { ...own, since }];
         });
         if (taken)
-          return holdClaim(this.options, this.clock, own.run, CLAIM_RULES[kind].resume !== undefined, previous);
+          return startClaimHeartbeat(
+            this.options,
+            this.clock,
+            own.run,
+            CLAIM_RULES[kind].resume !== undefined,
+            previous,
+          );
         continue;
       }
       if (!notified) say?.(`${formatClaim(undecided[0])} was found: checking whether it is still running`);

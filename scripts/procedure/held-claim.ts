@@ -42,7 +42,7 @@ export interface HeldClaim {
  * Starts the heartbeat of an acquired claim, and returns a handle for ending the claim.
  * @param resumable if true, no other client can take the claim, so it is not lost while Consul is unreachable
  */
-export function holdClaim(
+export function startClaimHeartbeat(
   store: ClaimStore,
   clock: { now(): Date },
   run: string,

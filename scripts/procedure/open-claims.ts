@@ -49,7 +49,7 @@ export function openProcedureClaims(connection: Connection, say?: (line: string)
  * Returns a client for only the claims (locks) stored in Consul. Unlike `openProcedureClaims`, it does not infer an
  * unfinished cutover's claim from the ledger, so it works without Nomad.
  */
-export function openStoredClaims(
+export function openConsulOnlyClaimClient(
   connection: Connection,
   say?: (line: string) => void,
   newToken?: ReplacementTokenSource,
@@ -100,12 +100,14 @@ export function takeClaimOrConfirmSkip(
 }
 
 /** Takes the Consul lock (claim) for deploying `stacks`. Otherwise like {@link takeClaimOrConfirmSkip}. */
-export function claimForDeploy(
+export function acquireDeployClaim(
   task: ClaimingCommandContext,
   stacks: readonly string[],
   newToken?: ReplacementTokenSource,
 ): Promise<HeldClaim | undefined> {
-  return takeOrConfirm(task, () => openStoredClaims(task.connection, task.logError, newToken).takeForDeploy(stacks));
+  return takeOrConfirm(task, () =>
+    openConsulOnlyClaimClient(task.connection, task.logError, newToken).takeForDeploy(stacks),
+  );
 }
 
 /** Runs `work` while holding a non-resumable Consul lock (claim). Losing the lock aborts `work`'s signal. */

@@ -9,11 +9,11 @@ import { dirname, join, resolve } from "node:path";
 import type { EnvDeclarations } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { pluralize } from "../command/format";
-import { abbreviateCommit, FUNCTIONS_SOURCE_DATA_MOVE } from "../systems/app/release-history";
+import { abbreviateCommit, CONVEX_FUNCTIONS_FROM_DATA_MOVE } from "../systems/app/release-history";
 import { extractConvexFunctions, type GitRunner } from "../systems/app/repository";
 import { readFunctionsFolderName } from "../systems/convex/cli";
 import { reviewCommit } from "./commit-review";
-import { findUndeclaredVariablesAndRoutes, REVIEWED_FOLDERS, type SourceFiles } from "./contract-review";
+import { findUndeclaredVariablesAndRoutes, CONTRACT_SCAN_SOURCE_FOLDERS, type SourceFiles } from "./contract-review";
 import { copyFunctionPackages } from "./function-packages";
 import type { AppCommit } from "./operations";
 
@@ -119,7 +119,7 @@ export class AppSource {
   /** Returns the folder from which a release's Convex functions are deployed. */
   functionsFolder(functions: string): string {
     const { store, dataMoveFolder } = this.options;
-    return (functions === FUNCTIONS_SOURCE_DATA_MOVE ? dataMoveFolder : undefined) ?? join(store, functions);
+    return (functions === CONVEX_FUNCTIONS_FROM_DATA_MOVE ? dataMoveFolder : undefined) ?? join(store, functions);
   }
 
   /** Copies a commit's Convex functions from the checkout, unless they are cached already. */
@@ -129,7 +129,7 @@ export class AppSource {
     if (existsSync(folder)) {
       // Platform version 1.0.0 cached node_modules as a symlink into the app's checkout, instead of a copy.
       const modules =
-        functions === FUNCTIONS_SOURCE_DATA_MOVE
+        functions === CONVEX_FUNCTIONS_FROM_DATA_MOVE
           ? undefined
           : await readlink(join(folder, "node_modules")).catch(() => undefined);
       return modules === undefined ? undefined : this.keepPackages(folder, dirname(modules), functions);
@@ -175,13 +175,15 @@ export class AppSource {
     copyFunctionPackages(folder, { checkout, commit, lock });
   }
 
-  /** Reads the text files in `REVIEWED_FOLDERS` at a commit, with a single `git grep`. */
+  /** Reads the text files in `CONTRACT_SCAN_SOURCE_FOLDERS` at a commit, with a single `git grep`. */
   private async readSource(commit: string): Promise<SourceFiles> {
     const files = new Map<string, string>();
     // git grep fails if nothing matches.
-    if ((await this.git("ls-tree", commit, "--", ...REVIEWED_FOLDERS)) === "") return files;
+    if ((await this.git("ls-tree", commit, "--", ...CONTRACT_SCAN_SOURCE_FOLDERS)) === "") return files;
     const format = ["-z", "-I", "--no-color", "--no-line-number", "--no-column", "--no-recurse-submodules"];
-    for (const line of (await this.git("grep", ...format, "-e", "", commit, "--", ...REVIEWED_FOLDERS)).split("\n")) {
+    for (const line of (
+      await this.git("grep", ...format, "-e", "", commit, "--", ...CONTRACT_SCAN_SOURCE_FOLDERS)
+    ).split("\n")) {
       const [path, text] = line.slice(commit.length + 1).split("\0");
       files.set(path, `${files.get(path) ?? ""}${text}\n`);
     }

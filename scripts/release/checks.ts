@@ -2,10 +2,10 @@
 import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { NO_RETRY_HEADER } from "../../contracts/http";
 import { Duration } from "../../contracts/units";
-import { pass } from "../command/outcome";
+import { passedOutcome } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import { resolveAppApiUrls, readApiToken } from "../data/backfill/backfill-access";
-import { readWorkerReport } from "../data/backfill/worker-report";
+import { readWorkerMarketDataReport } from "../data/backfill/worker-report";
 import { frontendAddresses, resolveSmokeOptions, rlServiceAddresses } from "../health/acceptance/options";
 import { runAcceptanceChecks, type AcceptanceCheck, type CheckResult } from "../health/acceptance/result";
 import { POLLED_FEED_WRITE_TIMEOUT, smokeChecks } from "../health/acceptance/smoke";
@@ -17,13 +17,13 @@ import { convexAddress } from "../systems/convex/access";
 import { createConvexQueryClient } from "../systems/convex/queries";
 import type { AppJobImages } from "../systems/nomad/app-images";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
-import type { WatchedGateway } from "./error-rate";
+import type { GatewayErrorRateSource } from "./error-rate";
 import {
   checkMarketDataReport,
   findRegressions,
-  isFirstComparisonPending,
+  isFirstExchangeComparisonPending,
   isBlockedByExchangeFault,
-  isInBaseline,
+  wasFailingBeforeRelease,
   isConfirmedMarketDataFailure,
 } from "./market-data-checks";
 import {
@@ -84,7 +84,7 @@ export async function waitUntilAllocationsRunImages(
   return `${jobs.flatMap(({ allocations }) => allocations).length} run the images`;
 }
 
-export async function createWatchedGateways(connection: Connection): Promise<WatchedGateway[]> {
+export async function createGatewayErrorRateSources(connection: Connection): Promise<GatewayErrorRateSource[]> {
   const token = await readApiToken(connection, "nomad");
   const [apis, frontends] = [resolveAppApiUrls(connection, "nomad"), frontendAddresses(connection, "nomad")];
   const read = (url: string, bearer?: string): Promise<unknown> =>
@@ -143,7 +143,7 @@ export async function runReleaseSmokeChecks(
       // Call the Convex function through which the app reads most tables, on a table with at most one row.
       run: async () => {
         await convex.query("data:query", { table: "agent_configurations", filters: [], limit: 1 });
-        return pass("ok");
+        return passedOutcome("ok");
       },
     },
   ];
@@ -157,7 +157,7 @@ export async function runMarketDataReportChecks(
   signal: AbortSignal,
 ): Promise<CheckResult[]> {
   const started = findWorkerStart(await readWorkers().catch(() => []));
-  return checkMarketDataReport(await readWorkerReport(connection, signal), started, Date.now());
+  return checkMarketDataReport(await readWorkerMarketDataReport(connection, signal), started, Date.now());
 }
 
 /**
@@ -177,8 +177,8 @@ export async function waitForSmokeChecks(
       regressions.some(isConfirmedMarketDataFailure) ||
       // Keep waiting for a check that an exchange fault blocks, because the exchange may recover in time.
       (regressions.length === 0 &&
-        !isFirstComparisonPending(checks) &&
-        !checks.some((check) => isBlockedByExchangeFault(check) && !isInBaseline(check, failing)))
+        !isFirstExchangeComparisonPending(checks) &&
+        !checks.some((check) => isBlockedByExchangeFault(check) && !wasFailingBeforeRelease(check, failing)))
     );
   };
   // Wait for the worker's first data comparison with the exchange: missing rows may be the exchange's fault.
@@ -186,7 +186,7 @@ export async function waitForSmokeChecks(
     isFinal(checks) ||
     findRegressions(checks, failing).some(
       ({ id }) =>
-        ![WORKER_WRITES_CHECK_ID, "fresh", ...(isFirstComparisonPending(checks) ? ["alive"] : [])].includes(id),
+        ![WORKER_WRITES_CHECK_ID, "fresh", ...(isFirstExchangeComparisonPending(checks) ? ["alive"] : [])].includes(id),
     );
   const poll = (isDone: typeof isFinal, ms: number): Promise<CheckResult[]> =>
     pollUntil(runOnce, isDone, { ...polling, ms, everyMs: POLL_INTERVAL.milliseconds });

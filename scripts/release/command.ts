@@ -6,7 +6,7 @@ import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { gvfxInvocation } from "../command/invocation";
 import type { CommandIo } from "../command/io";
 import { promptLine } from "../command/terminal";
-import { addBuildOptions, type BuildFlags } from "../deploy/images/build";
+import { addBuildOptions, type ImageBuildCliFlags } from "../deploy/images/build";
 import { createLogReporter } from "../procedure/reporter";
 import { createGitRunner } from "../systems/app/repository";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
@@ -24,7 +24,7 @@ export interface ReleaseCommandDependencies extends CommandIo {
   readonly createOperations?: (context: CommandContext, options: PlatformReleaseOptions) => ReleaseOperations;
 }
 
-interface Flags extends BuildFlags {
+interface Flags extends ImageBuildCliFlags {
   readonly source?: string;
   readonly imageTag?: string;
   readonly yes: boolean;

@@ -2,7 +2,7 @@
 import type { GatewayService } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { errorMessage } from "../command/format";
-import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { RequestCounts, RequestCountsByService } from "../systems/app/gateway";
 import type { ReportStepProgress } from "./operations";
@@ -26,7 +26,7 @@ const MAX_ROUND = Duration.seconds(30);
 /** Monitoring of the error rate gives up once no gateway has been readable for this long. */
 const MAX_OFFLINE = Duration.minutes(5);
 
-export interface WatchedGateway {
+export interface GatewayErrorRateSource {
   readonly name: string;
   /** Sends one GET request to each service, so that the gateway's counters have data even on an idle platform. */
   probe(): Promise<void>;
@@ -34,7 +34,7 @@ export interface WatchedGateway {
 }
 
 interface ErrorRateOptions extends Pick<PollOptions, "signal" | "clock"> {
-  readonly gateways: readonly WatchedGateway[];
+  readonly gateways: readonly GatewayErrorRateSource[];
   readonly duration: Duration;
 }
 
@@ -51,7 +51,7 @@ class RequestSampler {
   /** Total time for which at least one gateway was readable. Used instead of the wall clock to time samples. */
   private observedMs = 0;
   private offlineMs = 0;
-  private readonly latest = new Map<WatchedGateway, RequestCountsByService>();
+  private readonly latest = new Map<GatewayErrorRateSource, RequestCountsByService>();
   /** The error of each gateway's last failed read, by gateway name. */
   private readonly errors = new Map<string, string>();
 
@@ -101,7 +101,7 @@ class RequestSampler {
     return [...this.errors].map(([name, error]) => `the gateway on ${name} cannot be read (${error})`).join("; ");
   }
 
-  private async sample(gateway: WatchedGateway): Promise<void> {
+  private async sample(gateway: GatewayErrorRateSource): Promise<void> {
     try {
       await gateway.probe();
       const [before, counts] = [this.latest.get(gateway), await gateway.readCounts()];
@@ -188,7 +188,7 @@ export async function watchErrorRate(
     report(summarize());
     return findExcess(inheritedLimit) ?? findOtherFailure?.();
   });
-  if (regression) return fail(regression, logs);
+  if (regression) return failedOutcome(regression, logs);
   if (sampler.isOffline())
     throw new InconclusiveResultError(`the release's error rate could not be monitored: ${sampler.formatErrors()}`);
   const unobserved = SERVICES.filter(
@@ -196,10 +196,10 @@ export async function watchErrorRate(
   );
   const unreadable = sampler.formatErrors();
   if (unobserved.length > 0)
-    return fail(
+    return failedOutcome(
       `too few responses from ${unobserved.join(", ")} to measure an error rate: ${unreadable || summarize()}`,
       logs,
     );
   const doubt = findExcess(() => maxErrorRate) ?? unreadable;
-  return doubt ? inconclusive(doubt, logs) : pass(summarize());
+  return doubt ? inconclusiveOutcome(doubt, logs) : passedOutcome(summarize());
 }

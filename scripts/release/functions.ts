@@ -11,7 +11,7 @@ import type { ReleaseOperations } from "./operations";
 /** Table size from which Convex's own CLI prompts before it deletes an index. */
 const LARGE_TABLE_DOCUMENTS = 100_000;
 
-export function createFunctionOperations(
+export function createConvexFunctionOperations(
   convex: ConvexAdminAccess,
   source: AppSource,
   { variables, write, signal }: CommandContext,

@@ -4,7 +4,7 @@ import {
   findServingRelease,
   formatRelease,
   hasSameImages,
-  parseTagCommit,
+  parseCommitFromImageSource,
   type AppImages,
   type Release,
   type ReleaseHistory,
@@ -34,7 +34,7 @@ export function recordDeployedImages(
   const serving = findServingRelease(history);
   // Do not record the images of an unfinished release, which must not become a rollback target.
   if (serving && (history.pending || hasSameImages(serving.images, images))) return history;
-  const commit = parseTagCommit(images.backend.source);
+  const commit = parseCommitFromImageSource(images.backend.source);
   // `gvfx deploy` does not deploy Convex functions, so those of the last release still run.
   const functions = serving?.functions ?? commit ?? dataMoveFunctions;
   if (functions === undefined)

@@ -8,7 +8,7 @@ import {
   listBuildArguments,
   localImageName,
   runImageBuild,
-  type BuildFlags,
+  type ImageBuildCliFlags,
 } from "../deploy/images/build";
 import { openRegistryAsOperator } from "../deploy/images/command";
 import { requireImageForNodeArchitecture } from "../deploy/images/platform";
@@ -26,7 +26,7 @@ const REVISION_LABEL = "org.opencontainers.image.revision";
 
 type AppImage = AppImages[AppImageRole];
 
-interface ReleaseBuild extends BuildFlags {
+interface ReleaseBuild extends ImageBuildCliFlags {
   /** A clean checkout of the commit. */
   readonly folder: string;
   readonly report: ReportStepProgress;

@@ -3,11 +3,11 @@
  * stored rows equal the exchange's.
  */
 import { Duration } from "../../contracts/units";
-import { inconclusive } from "../command/outcome";
+import { inconclusiveOutcome } from "../command/outcome";
 import type { MarketDataReportOrError } from "../data/backfill/worker-report";
 import { EXCHANGE_OUTAGE_FIX } from "../health/acceptance/exchange-faults";
 import {
-  createMissingAppExportsFailure,
+  failCheckForMissingAppExports,
   checkMarketDataMatchesExchange,
   CANDLE_FEED_PAUSED_FIX,
 } from "../health/acceptance/market-data-report";
@@ -39,7 +39,7 @@ export function checkMarketDataReport(
   const report = reading instanceof Error ? undefined : reading;
   const isPredecessors = report !== undefined && report.startedAt < taskStarted - START_EVENT_DELAY.milliseconds;
   const outcome = isPredecessors
-    ? inconclusive("the new worker has not written a market data report yet", "gvfx lease status")
+    ? inconclusiveOutcome("the new worker has not written a market data report yet", "gvfx lease status")
     : checkMarketDataMatchesExchange(reading, now);
   const isAwaited =
     outcome.verdict === "inconclusive" &&
@@ -49,12 +49,12 @@ export function checkMarketDataReport(
     ...(isPredecessors ? [] : (report?.missing ?? [])).map((name) => ({
       id: MISSING_FUNCTION + name,
       title: "the app has the preload's functions",
-      outcome: createMissingAppExportsFailure([name]),
+      outcome: failCheckForMissingAppExports([name]),
     })),
     {
       id: EXCHANGE_COMPARISON_CHECK_ID,
       title: "stored market data equals the exchange's",
-      outcome: isAwaited ? inconclusive(outcome.detail, WAIT_HINT) : outcome,
+      outcome: isAwaited ? inconclusiveOutcome(outcome.detail, WAIT_HINT) : outcome,
     },
   ];
 }
@@ -65,7 +65,7 @@ const findComparisonHint = (checks: readonly CheckResult[]): string | undefined 
 };
 
 /** Returns whether a new worker has yet to finish its first comparison of stored market data with the exchange's. */
-export const isFirstComparisonPending = (checks: readonly CheckResult[]): boolean =>
+export const isFirstExchangeComparisonPending = (checks: readonly CheckResult[]): boolean =>
   findComparisonHint(checks) === WAIT_HINT;
 
 /** Returns whether a check is inconclusive because of a fault at the exchange. */
@@ -86,7 +86,7 @@ export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
 }
 
 /** Returns whether a check was at least as bad before the release. A failure is worse than an inconclusive result. */
-export const isInBaseline = ({ id, outcome }: CheckResult, failedBefore: readonly string[]): boolean =>
+export const wasFailingBeforeRelease = ({ id, outcome }: CheckResult, failedBefore: readonly string[]): boolean =>
   failedBefore.includes(id) || (outcome.verdict === "inconclusive" && failedBefore.includes(INCONCLUSIVE + id));
 
 /**
@@ -102,6 +102,7 @@ export function findRegressions(checks: readonly CheckResult[], failedBefore: re
     ...checks.filter(isBlockedByExchangeFault).map(({ id }) => id),
   ];
   return checks.filter(
-    (check) => check.outcome.verdict !== "pass" && !excused.includes(check.id) && !isInBaseline(check, failedBefore),
+    (check) =>
+      check.outcome.verdict !== "pass" && !excused.includes(check.id) && !wasFailingBeforeRelease(check, failedBefore),
   );
 }

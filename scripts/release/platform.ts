@@ -16,18 +16,18 @@ import { imageLock } from "../../environments/files";
 import { gvfxInvocation } from "../command/invocation";
 import { createLockedApplyRunner } from "../deploy/claim";
 import { checkStackDependencies } from "../deploy/dependencies";
-import type { BuildFlags } from "../deploy/images/build";
+import type { ImageBuildCliFlags } from "../deploy/images/build";
 import { describeMissingSecrets } from "../deploy/secrets";
 import { deployOneStack } from "../deploy/stacks";
-import { describeDueRenewal } from "../keys/rotation/certificates";
-import { openStoredClaims } from "../procedure/open-claims";
+import { formatCertificateRenewalWarning } from "../keys/rotation/certificates";
+import { openConsulOnlyClaimClient } from "../procedure/open-claims";
 import type { CheckResult } from "../health/acceptance/result";
-import { FUNCTIONS_SOURCE_DATA_MOVE, openReleaseHistory, type AppImages } from "../systems/app/release-history";
+import { CONVEX_FUNCTIONS_FROM_DATA_MOVE, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
 import type { NomadRole } from "../systems/connection";
 import { createConvexAccess } from "../systems/convex/access";
 import { ConvexInstance } from "../systems/convex/instance";
-import { formatUpdatedLock, imageLockPath, updateImageLock } from "../systems/image-lock";
+import { formatUpdatedImageLock, imageLockPath, updateImageLock } from "../systems/image-lock";
 import { NomadApi } from "../systems/nomad/api";
 import { readAppJobImages, type AppJobImages } from "../systems/nomad/app-images";
 import { readEarliestExpiry } from "../systems/nomad/certificates";
@@ -38,14 +38,14 @@ import { Terraform } from "../systems/terraform/terraform";
 import { isYes } from "../command/terminal";
 import type { AppSource } from "./app-source";
 import {
-  createWatchedGateways,
+  createGatewayErrorRateSources,
   runMarketDataReportChecks,
   runReleaseSmokeChecks,
   waitUntilAllocationsRunImages,
   waitForSmokeChecks,
 } from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
-import { createFunctionOperations } from "./functions";
+import { createConvexFunctionOperations } from "./functions";
 import { ReleaseImages } from "./images";
 import { listBaselineFailures } from "./market-data-checks";
 import { pullImages } from "./pull";
@@ -58,7 +58,7 @@ const BASELINE_DURATION = Duration.seconds(15);
 /** How long to wait for a Nomad leader. Covers an election, which must not fail a release. */
 const NOMAD_LEADER_TIMEOUT = Duration.seconds(30);
 
-export interface PlatformReleaseOptions extends BuildFlags {
+export interface PlatformReleaseOptions extends ImageBuildCliFlags {
   readonly source: AppSource;
   /** The tag of images that were built elsewhere. @default they are built here */
   readonly imageTag?: string;
@@ -104,7 +104,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
    * copied data.
    */
   const refuseUnfinishedDataWork = async (): Promise<void> => {
-    const claims = openStoredClaims(connection);
+    const claims = openConsulOnlyClaimClient(connection);
     const claim = (await claims.all()).find(({ kind }) => kind === "data-move" || kind === "restore");
     if (claim) throw claims.refusal(claim);
   };
@@ -121,7 +121,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       return result;
     },
     async checkPlatform() {
-      const renewal = describeDueRenewal(env, await readEarliestExpiry(connection), Date.now());
+      const renewal = formatCertificateRenewalWarning(env, await readEarliestExpiry(connection), Date.now());
       if (renewal) write(renewal);
       await refuseUnfinishedDataWork();
       await new ConvexInstance(convex).tables();
@@ -139,10 +139,10 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     findDataMoveFunctions() {
       const { app } = env.dataMove;
-      return app?.from === "folder" ? FUNCTIONS_SOURCE_DATA_MOVE : app?.revision;
+      return app?.from === "folder" ? CONVEX_FUNCTIONS_FROM_DATA_MOVE : app?.revision;
     },
     reviewCommit: (wanted, running) => source.review(wanted, running),
-    ...createFunctionOperations(convex, source, context),
+    ...createConvexFunctionOperations(convex, source, context),
     prepareImages(commit, serving, report) {
       const images = new ReleaseImages(connection, commit, serving);
       if (options.imageTag !== undefined) return images.findPrebuilt(options.imageTag);
@@ -162,7 +162,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     async deployApp(images, { confirm, warnings, beforeApply }) {
       // Plan with a copy of the lock file, so that the real one never names images that have not passed their checks.
       const lockFile = join(releasesFolder(env.name), "candidate.lock.json");
-      replaceFile(lockFile, formatUpdatedLock(imageLock(env), toLockEntries(images)));
+      replaceFile(lockFile, formatUpdatedImageLock(imageLock(env), toLockEntries(images)));
       let applied = false;
       const begin = (): Promise<void> => {
         [applied, deployBegan] = [true, Date.now()];
@@ -198,7 +198,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     waitForImages: (images) => waitUntilAllocationsRunImages(readJobs, images, { signal }),
     async measureBaseline() {
-      const gateways = await createWatchedGateways(connection);
+      const gateways = await createGatewayErrorRateSources(connection);
       const [errorRates, checks] = await Promise.all([
         measureErrorRates({ gateways, duration: BASELINE_DURATION, signal }),
         runAllChecks(),
@@ -207,7 +207,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     async watchErrorRate({ errorRates: before, failingChecks }, report) {
       const { watch: duration, maxErrorRate } = env.rollout;
-      const gateways = await runDetectingSleepOrDisconnect(() => createWatchedGateways(connection), 2);
+      const gateways = await runDetectingSleepOrDisconnect(() => createGatewayErrorRateSources(connection), 2);
       const findOtherFailure = async (): Promise<string | undefined> => {
         // Ignore a failed read, because the smoke checks later read the same task events.
         const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);

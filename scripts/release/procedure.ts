@@ -27,7 +27,7 @@ import {
   type ReleaseAuthorAndTime,
   type PendingRelease,
 } from "./history";
-import { findRegressions, isInBaseline } from "./market-data-checks";
+import { findRegressions, wasFailingBeforeRelease } from "./market-data-checks";
 import type { AppCommit, ReleaseOperations, ReportStepProgress } from "./operations";
 import { ProblemError } from "../../contracts/problem";
 import { currentWriteGuard } from "../command/write-guard";
@@ -200,7 +200,7 @@ export class ReleaseProcedure {
 
   private async verifySmoke(baseline: ReleaseBaseline): Promise<string[]> {
     const failing = await this.smoke(baseline, "release");
-    const failedBefore = (check: CheckResult): boolean => isInBaseline(check, baseline.failingChecks);
+    const failedBefore = (check: CheckResult): boolean => wasFailingBeforeRelease(check, baseline.failingChecks);
     const regressions = findRegressions(failing, baseline.failingChecks);
     if (regressions.length > 0) throw new Error(`smoke checks failed: ${regressions.map(formatCheck).join("; ")}`);
     return failing.map((check) => formatCheck(check) + (failedBefore(check) ? " (as before the release)" : ""));

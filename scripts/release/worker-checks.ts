@@ -2,10 +2,10 @@
 import { mayBeEmpty, type Feed } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { pluralize } from "../command/format";
-import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../command/outcome";
 import { markInconclusiveOnExchangeFault } from "../health/acceptance/exchange-faults";
 import { WORKER_LOG_HINT } from "../health/acceptance/market-data-report";
-import { LIVE_FEEDS, readNewestRowTimes, type SmokeOptions } from "../health/acceptance/smoke";
+import { CONTINUOUS_MARKET_DATA_FEEDS, readNewestRowTimes, type SmokeOptions } from "../health/acceptance/smoke";
 import { listJobFailures } from "../systems/nomad/failing-tasks";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 
@@ -36,14 +36,17 @@ export function checkWorkerStable(
   now: number,
   since?: number,
 ): CheckOutcome {
-  if (allocations.length === 0) return inconclusive("the worker has no allocation", "gvfx why gvfx-worker");
+  if (allocations.length === 0) return inconclusiveOutcome("the worker has no allocation", "gvfx why gvfx-worker");
   const version = Math.max(...allocations.map(({ JobVersion }) => JobVersion));
   const crashes = listJobFailures(allocations, now).filter(
     (crash) =>
       crash.kind === "crash" && crash.version === version && crash.at >= (since ?? now - BASELINE_WINDOW.milliseconds),
   );
-  if (crashes.length < (since === undefined ? 2 : 1)) return pass("no crash");
-  return fail(`the worker crashed ${pluralize(crashes.length, "time")} (${crashes.at(-1)!.cause})`, WORKER_LOG_HINT);
+  if (crashes.length < (since === undefined ? 2 : 1)) return passedOutcome("no crash");
+  return failedOutcome(
+    `the worker crashed ${pluralize(crashes.length, "time")} (${crashes.at(-1)!.cause})`,
+    WORKER_LOG_HINT,
+  );
 }
 
 /** Returns when the running worker's task last started, in epoch milliseconds; Infinity if none runs. */
@@ -64,17 +67,21 @@ export async function checkWorkerWrites(
   started: number,
   polls: boolean,
 ): Promise<CheckOutcome> {
-  const feeds = LIVE_FEEDS.filter((feed) => polls || !POLLED_FEEDS.includes(feed));
+  const feeds = CONTINUOUS_MARKET_DATA_FEEDS.filter((feed) => polls || !POLLED_FEEDS.includes(feed));
   let silent = feeds;
   const pairs = options.pairs.filter((one) => !mayBeEmpty(one));
   for (const pair of pairs) {
     const times = await readNewestRowTimes(options, pair, silent);
     silent = silent.filter((_, at) => (times[at] ?? 0) <= started);
-    if (silent.length === 0) return pass(`${feeds.length} feeds`);
+    if (silent.length === 0) return passedOutcome(`${feeds.length} feeds`);
   }
   const detail = `no row of ${silent.join(", ")} since it started`;
   const [lock] = silent.every((feed) => POLLED_FEEDS.includes(feed)) ? await options.data.lockRuns() : [];
   return lock && !lock.finished && (lock.startedAt < started || lock.trigger === "manual")
-    ? inconclusive(`${detail}: an earlier worker or a backfill holds the app's ingest lock`, LOCK_HINT)
-    : markInconclusiveOnExchangeFault(fail(detail, WORKER_LOG_HINT), (await options.exchangeFaults?.()) ?? [], pairs);
+    ? inconclusiveOutcome(`${detail}: an earlier worker or a backfill holds the app's ingest lock`, LOCK_HINT)
+    : markInconclusiveOnExchangeFault(
+        failedOutcome(detail, WORKER_LOG_HINT),
+        (await options.exchangeFaults?.()) ?? [],
+        pairs,
+      );
 }

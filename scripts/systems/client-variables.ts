@@ -14,7 +14,7 @@ type Product = "CONSUL" | "NOMAD" | "VAULT";
 /** TLS and basic auth settings of a client. Excludes the CA, which each product looks up differently. */
 export type ClientTlsAndAuthSettings = Pick<TransportOptions, "serverName" | "cert" | "key" | "skipVerify" | "auth">;
 
-export function readVariable(variables: ProcessEnvVariables, name: string): string | undefined {
+export function readTrimmedEnvVariable(variables: ProcessEnvVariables, name: string): string | undefined {
   return variables[name]?.trim() || undefined;
 }
 
@@ -28,7 +28,7 @@ export function throwInvalidVariableError(name: string, problem: string, fix: st
 
 /** Parses a boolean environment variable, accepting the spellings of Go's ParseBool. */
 export function readBooleanVariable(variables: ProcessEnvVariables, name: string): boolean | undefined {
-  const value = readVariable(variables, name);
+  const value = readTrimmedEnvVariable(variables, name);
   if (value === undefined) return undefined;
   if (/^(1|t|true|0|f|false)$/i.test(value)) return /^[1t]/i.test(value);
   return throwInvalidVariableError(
@@ -40,7 +40,7 @@ export function readBooleanVariable(variables: ProcessEnvVariables, name: string
 
 /** Reads the file that a variable names; undefined when it is not set. */
 export function readFileFromVariable(variables: ProcessEnvVariables, name: string, read: ReadFile): string | undefined {
-  const path = readVariable(variables, name);
+  const path = readTrimmedEnvVariable(variables, name);
   try {
     return path && read(path);
   } catch (error) {
@@ -63,7 +63,7 @@ export function readCaFromVariables(
 ): string | undefined {
   return (
     readFileFromVariable(variables, `${product}_CACERT`, readFile) ??
-    (product === "VAULT" ? readVariable(variables, "VAULT_CACERT_BYTES") : undefined) ??
+    (product === "VAULT" ? readTrimmedEnvVariable(variables, "VAULT_CACERT_BYTES") : undefined) ??
     readFileFromVariable(variables, `${product}_CAPATH`, (folder) => readCaFolder(folder, readFile))
   );
 }
@@ -107,12 +107,12 @@ export function readTlsAndAuthSettings(
     product === "CONSUL"
       ? readBooleanVariable(variables, "CONSUL_HTTP_SSL_VERIFY") === false
       : readBooleanVariable(variables, `${product}_SKIP_VERIFY`);
-  const login = product === "VAULT" ? undefined : readVariable(variables, `${product}_HTTP_AUTH`);
+  const login = product === "VAULT" ? undefined : readTrimmedEnvVariable(variables, `${product}_HTTP_AUTH`);
   const settings = Object.entries({
     cert,
     key,
     skipVerify,
-    serverName: readVariable(variables, `${product}_TLS_SERVER_NAME`),
+    serverName: readTrimmedEnvVariable(variables, `${product}_TLS_SERVER_NAME`),
     auth: login && (login.includes(":") ? login : `${login}:`),
   }).filter(([, value]) => value);
   return settings.length > 0 ? Object.fromEntries(settings) : undefined;
@@ -122,6 +122,6 @@ export function readTlsAndAuthSettings(
 export function readConsulToken(variables: ProcessEnvVariables, readFile: ReadFile): string | undefined {
   return (
     readFileFromVariable(variables, "CONSUL_HTTP_TOKEN_FILE", readFile)?.trim() ||
-    readVariable(variables, "CONSUL_HTTP_TOKEN")
+    readTrimmedEnvVariable(variables, "CONSUL_HTTP_TOKEN")
   );
 }

@@ -6,7 +6,7 @@ import type { Environment, Lab } from "../../environments/schema";
 import { readText } from "../../contracts/text-file";
 import type { ProcessEnvVariables } from "../command/io";
 import { DockerClient } from "./docker";
-import type { Connection, CommandHints, OpenCommandOptions } from "./connection";
+import type { Connection, SuggestedCommandLines, EndpointListingOptions } from "./connection";
 import { connectToLab } from "./lab/connection";
 import { formatLabEndpoints } from "./lab/endpoints";
 import { createLabCommandHints } from "./lab/hints";
@@ -32,7 +32,7 @@ export function connect(
     : connectAsOperator(env, variables, readFile);
 }
 
-export function createCommandHints(env: Environment): CommandHints {
+export function createCommandHints(env: Environment): SuggestedCommandLines {
   return env.lab ? createLabCommandHints(env.nomad.namespace) : createOperatorCommandHints(env);
 }
 
@@ -53,7 +53,11 @@ export function terraformCredentialVariables(env: Environment, stack: string): P
 }
 
 /** Lists the environment's UIs and APIs with their credentials. */
-export function formatEndpoints(env: Environment, options: OpenCommandOptions, variables: ProcessEnvVariables): string {
+export function formatEndpoints(
+  env: Environment,
+  options: EndpointListingOptions,
+  variables: ProcessEnvVariables,
+): string {
   if (env.lab) return formatLabEndpoints(env, env.lab, options);
   return options.env ? formatOperatorShellExports(env, variables) : formatOperatorEndpoints(env);
 }

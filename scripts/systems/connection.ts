@@ -117,7 +117,7 @@ export function openClientIfCredentialsSet<T>(open: () => T): T | undefined {
 }
 
 /** Command lines that error and status messages suggest to the operator of an environment. */
-export interface CommandHints {
+export interface SuggestedCommandLines {
   readonly deploy: string;
   readonly deployStack: (stack: string) => string;
   /** Returns the command line that shows what deploying a stack would change. */
@@ -149,7 +149,7 @@ export interface CommandHints {
 }
 
 /** Options of `gvfx open`. */
-export interface OpenCommandOptions {
+export interface EndpointListingOptions {
   readonly tokens: boolean;
   /** Whether to print shell exports instead of URLs. */
   readonly env: boolean;

@@ -6,7 +6,7 @@ import { ProblemError } from "../../contracts/problem";
 import { decoded } from "../../contracts/text-file";
 import { Duration } from "../../contracts/units";
 import type { ProcessEnvVariables } from "../command/io";
-import { DOCKER_HUB, IDENTITY_TOKEN_USER, canonicalRegistryName, type RegistryCredentials } from "./registry";
+import { DOCKER_HUB, OAUTH_REFRESH_TOKEN_USERNAME, canonicalRegistryName, type RegistryCredentials } from "./registry";
 import { run } from "./run";
 
 /** The key for Docker Hub's login, both in Docker's config file and in credential helpers. */
@@ -64,7 +64,7 @@ export async function readDockerLogin(
   const helper = entryIn(config.credHelpers) ?? config.credsStore;
   if (helper) return queryCredentialHelper(`docker-credential-${helper}`, registry, variables);
   const { auth, username, password, identitytoken } = entryIn(config.auths) ?? {};
-  if (identitytoken) return { username: IDENTITY_TOKEN_USER, password: identitytoken };
+  if (identitytoken) return { username: OAUTH_REFRESH_TOKEN_USERNAME, password: identitytoken };
   const [, user = username, secret = password] =
     /^([^:]*):(.*)$/s.exec(Buffer.from(auth ?? "", "base64").toString()) ?? [];
   return user && secret ? { username: user, password: secret } : undefined;

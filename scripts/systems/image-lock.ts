@@ -12,7 +12,7 @@ export function imageLockPath({ images }: Pick<Environment, "images">): string {
 }
 
 /** Returns the text of a lock file in which the given entries replace those of `lock`. */
-export function formatUpdatedLock(lock: ImageLock, entries: ReadonlyMap<ImageRole, LockedImage>): string {
+export function formatUpdatedImageLock(lock: ImageLock, entries: ReadonlyMap<ImageRole, LockedImage>): string {
   // The `runtime` image defaults to the backend image. Pin it first, so that a backend update does not change it.
   const runtime = entries.has("backend") ? selectRuntimeImage(lock) : lock.runtime;
   return `${JSON.stringify({ ...lock, runtime, ...Object.fromEntries(entries) }, null, 2)}\n`;
@@ -21,6 +21,6 @@ export function formatUpdatedLock(lock: ImageLock, entries: ReadonlyMap<ImageRol
 /** Replaces the given entries in the image lock file. @returns the images (by role) whose digest changed */
 export function updateImageLock(file: string, entries: ReadonlyMap<ImageRole, LockedImage>): ImageRole[] {
   const before = readImageLock(file);
-  replaceFile(file, formatUpdatedLock(before, entries));
+  replaceFile(file, formatUpdatedImageLock(before, entries));
   return [...entries].flatMap(([role, { digest }]) => (before[role].digest === digest ? [] : [role]));
 }

@@ -21,7 +21,7 @@ export interface RegistryCredentials {
 }
 
 /** The username with which Docker indicates that the stored password is an OAuth refresh token. */
-export const IDENTITY_TOKEN_USER = "<token>";
+export const OAUTH_REFRESH_TOKEN_USERNAME = "<token>";
 
 /** Looks up stored credentials. Called only when a registry requires them, because a credential helper may prompt. */
 type CredentialLookup = () => Promise<RegistryCredentials | undefined>;
@@ -289,7 +289,7 @@ export class RegistryClient {
     const scope = (url.host !== this.host && bearer.scope) || `repository:${repository}:pull`;
     const wanted = { ...(bearer.service ? { service: bearer.service } : {}), scope };
     let options: RequestOptions = { headers: basic ? { authorization: basic } : {} };
-    if (login?.username === IDENTITY_TOKEN_USER) {
+    if (login?.username === OAUTH_REFRESH_TOKEN_USERNAME) {
       const form = { ...wanted, grant_type: "refresh_token", refresh_token: login.password, client_id: "gvfx" };
       const headers = { "content-type": "application/x-www-form-urlencoded" };
       options = { method: "POST", headers, body: new URLSearchParams(form).toString() };

@@ -4,7 +4,7 @@
  */
 import { ZodError } from "zod";
 import { UnexpectedResponse, Unreachable } from "./http";
-import { fail, inconclusive, type CheckOutcome } from "../command/outcome";
+import { failedOutcome, inconclusiveOutcome, type CheckOutcome } from "../command/outcome";
 
 export interface ServiceCheckTarget {
   /** The service's name, for messages. */
@@ -33,7 +33,7 @@ export async function checkService(
     return await check();
   } catch (error) {
     if (after !== undefined && error instanceof Unreachable && error.reason !== "interrupted")
-      return inconclusive(`not checked: ${service.name} is not responding`, `Resolve ${after} first`);
+      return inconclusiveOutcome(`not checked: ${service.name} is not responding`, `Resolve ${after} first`);
     return explainError(service, error);
   }
 }
@@ -43,50 +43,53 @@ function explainError(service: ServiceCheckTarget, error: unknown): CheckOutcome
   const hostname = new URL(address).hostname;
   const correct = service.public ? "" : `Correct ${address} in the environment file, or `;
   if (error instanceof UnexpectedResponse)
-    return inconclusive(error.message, `Check it: ${checkCommand}; the server at ${address} may not be ${name}`);
+    return inconclusiveOutcome(error.message, `Check it: ${checkCommand}; the server at ${address} may not be ${name}`);
   if (error instanceof ZodError)
-    return inconclusive(
+    return inconclusiveOutcome(
       `${name} responded in an unrecognized format`,
       `Check it: ${checkCommand}; the server at ${address} may not be ${name}, or has a version that this command does not know`,
     );
   if (!(error instanceof Unreachable)) throw error;
   switch (error.reason) {
     case "interrupted":
-      return inconclusive("the service had not responded when gvfx doctor stopped waiting", "Run gvfx doctor again");
+      return inconclusiveOutcome(
+        "the service had not responded when gvfx doctor stopped waiting",
+        "Run gvfx doctor again",
+      );
     case "untrusted":
       return explainUntrusted(service, error);
     case "not-tls":
-      return fail(
+      return failedOutcome(
         `${error.message}: the server does not use TLS`,
         `Correct the scheme of ${address} in the environment file, or turn on TLS in ${name}`,
       );
     case "client-certificate":
-      return inconclusive(
+      return inconclusiveOutcome(
         `${name} requires client certificates`,
         `Configure ${name} to accept HTTP clients without a client certificate: Terraform and the cluster authenticate with tokens only`,
       );
     case "name":
       return service.public
         ? explainNoEgress(service, error)
-        : fail(error.message, `${correct}make this machine resolve the name: ping -c 1 ${hostname}`);
+        : failedOutcome(error.message, `${correct}make this machine resolve the name: ping -c 1 ${hostname}`);
     case "timeout":
     case "unrouted":
       return service.public
         ? explainNoEgress(service, error)
-        : fail(
+        : failedOutcome(
             error.message,
             `Join this machine to the tailnet (tailscale status), check that its policy lets you reach ${address}, then: ${checkCommand}`,
           );
     default:
       return service.public
         ? explainNoEgress(service, error)
-        : fail(error.message, `${correct}start ${name}; then: ${checkCommand}`);
+        : failedOutcome(error.message, `${correct}start ${name}; then: ${checkCommand}`);
   }
 }
 
 /** Returns an inconclusive result for a public service that this machine cannot check without internet access. */
 function explainNoEgress({ checkCommand }: ServiceCheckTarget, error: Unreachable): CheckOutcome {
-  return inconclusive(error.message, `Give this machine internet access, then: ${checkCommand}`);
+  return inconclusiveOutcome(error.message, `Give this machine internet access, then: ${checkCommand}`);
 }
 
 function explainUntrusted(
@@ -94,14 +97,14 @@ function explainUntrusted(
   error: Unreachable,
 ): CheckOutcome {
   if (caVariable && !caGiven)
-    return inconclusive(
+    return inconclusiveOutcome(
       `${error.message}: this machine does not trust the CA`,
       `export ${caVariable}=<PEM file of the CA that signed ${name}'s certificate>`,
     );
   const caFix = caVariable
     ? `the file in ${caVariable} must contain the CA that signed it`
     : "check that no proxy intercepts the connection";
-  return fail(
+  return failedOutcome(
     `${error.message}: Terraform and the nodes would refuse it too`,
     `Give ${name} a certificate that is valid for ${new URL(address).hostname}; ${caFix}`,
   );

@@ -12,7 +12,7 @@ import { createInterface } from "node:readline";
 import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
-import { runGuardedWrite, withClaimRevokedSignal } from "../command/write-guard";
+import { runGuardedWrite, abortAlsoOnClaimRevoked } from "../command/write-guard";
 
 /** SSH connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -136,7 +136,7 @@ export async function runScript(target: SshTarget, script: string, options: RunS
   try {
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
-    const signal = withClaimRevokedSignal(options.signal);
+    const signal = abortAlsoOnClaimRevoked(options.signal);
     return await runGuardedWrite(() => run(target, sshArguments(target, knownHosts), script, { ...options, signal }));
   } finally {
     await rm(folder, { recursive: true, force: true });

@@ -11,7 +11,7 @@ import {
   type StoredSecret,
   type SecretStoreSettings,
 } from "./secret-store";
-import { CHECK_AND_SET_FAILED, type VaultClient } from "./vault";
+import { CHECK_AND_SET_ERROR_TEXT, type VaultClient } from "./vault";
 import { findKvTypeConflict } from "./vault-ownership";
 
 export type VaultKvClient = Pick<VaultClient, "mountOf" | "listSecrets" | "readSecret" | "writeSecret">;
@@ -43,7 +43,7 @@ export class VaultSecretStore implements SecretStore {
     } catch (error) {
       if (statusOf(error) === 403) throw new SecretAccessDenied(this.settings, path, "write", reasonOf(error));
       // Check the message too: Vault also answers 400 for other reasons, such as a mount that is being upgraded.
-      if (statusOf(error) === 400 && errorMessage(error).includes(CHECK_AND_SET_FAILED))
+      if (statusOf(error) === 400 && errorMessage(error).includes(CHECK_AND_SET_ERROR_TEXT))
         throw new SecretWriteConflict(this.settings, path);
       if (statusOf(error) === 404)
         throw new Error(

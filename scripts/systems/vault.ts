@@ -95,7 +95,7 @@ const ISOLATION_REASONS: Readonly<Record<number, string>> = {
 };
 
 /** Vault's reason for refusing a write to a secret that has changed since it was read. */
-export const CHECK_AND_SET_FAILED = "check-and-set parameter did not match";
+export const CHECK_AND_SET_ERROR_TEXT = "check-and-set parameter did not match";
 
 export const vaultCurlHint = (address: string): string => `curl ${address}/v1/sys/health`;
 
@@ -220,7 +220,9 @@ export class VaultClient {
     const data = { ...before?.fields, ...before?.otherFields, ...fields };
     const response = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
     // Do not redact a check-and-set error: callers match its text, which redacting a short secret could alter.
-    const sent = response.text.includes(CHECK_AND_SET_FAILED) ? [] : Object.values({ ...before?.fields, ...fields });
+    const sent = response.text.includes(CHECK_AND_SET_ERROR_TEXT)
+      ? []
+      : Object.values({ ...before?.fields, ...fields });
     requireStatus200WithReason(response, `Writing Vault's secret ${path}`, sent);
   }
 

@@ -3,7 +3,7 @@
  * so a failure of one never blocks the other.
  */
 import { describeUnfinishedClaims } from "../procedure/claims";
-import { openStoredClaims } from "../procedure/open-claims";
+import { openConsulOnlyClaimClient } from "../procedure/open-claims";
 import { gvfxInvocation } from "../command/invocation";
 import { readGatewayTradingState, type GatewayTradingState } from "../systems/app/gateway";
 import {
@@ -84,7 +84,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
     readAgent: () => readTradingAgentStatus(connection),
     readPositions: () => readPositionsStatus(connection, "read-legacy"),
     async listBlockers() {
-      const claims = await openStoredClaims(connection).all();
+      const claims = await openConsulOnlyClaimClient(connection).all();
       const blocking = claims.filter(({ kind }) => kind === "data-move" || kind === "restore");
       return describeUnfinishedClaims(blocking, gvfxInvocation(env.name));
     },

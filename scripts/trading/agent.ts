@@ -6,7 +6,7 @@ import type { Environment } from "../../environments/schema";
 import {
   formatResumeInstructions,
   describeTradingAgentRun,
-  markIdleRuns,
+  markIdleTradingAgentRuns,
   readTradingAgentRuns,
   type TradingAgentRun,
 } from "../../runtime/guardian/agent-runs";
@@ -29,7 +29,7 @@ export async function readTradingAgentStatus(connection: Connection): Promise<Tr
   const owner = await readWorkerOwner(connection).catch(() => undefined);
   try {
     const read = createAppApiReader(connection, owner === "nomad" ? owner : undefined);
-    const runs = await markIdleRuns(read, await readTradingAgentRuns(read), Date.now());
+    const runs = await markIdleTradingAgentRuns(read, await readTradingAgentRuns(read), Date.now());
     const frontend = serviceUrl(env, "frontend");
     return { runs: runs.map((run) => (run.pause ? { ...run, resume: formatResumeInstructions(run, frontend) } : run)) };
   } catch (error) {
@@ -66,7 +66,7 @@ const REPORTING_COMMANDS = [
  * Makes each of REPORTING_COMMANDS end by listing the trading agent's paused runs on standard error. Exit codes do not
  * change.
  */
-export function reportPausedRunsAfterProcedures(
+export function addPausedTradingRunsReportHook(
   program: Command,
   environment: () => Environment,
   { read = readTradingAgentStatus, write = writeStderr } = {},

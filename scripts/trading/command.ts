@@ -15,7 +15,12 @@ import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from 
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./format-halt";
 import { formatTradingAgentStatus, type TradingAgentStatus } from "./agent";
-import { findPositionFaults, formatPositions, listPositionReadErrors, type PositionsStatus } from "./positions";
+import {
+  findPositionReconciliationProblems,
+  formatPositions,
+  listPositionReadErrors,
+  type PositionsStatus,
+} from "./positions";
 
 interface TradingDependencies extends CommandIo {
   /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
@@ -55,7 +60,8 @@ async function confirmPositions(
   { json, say, logError, now }: CommandContext,
   ask: TradingDependencies["ask"],
 ): Promise<void> {
-  const isConfirmed = findPositionFaults(positions).length + listPositionReadErrors(positions).length === 0;
+  const isConfirmed =
+    findPositionReconciliationProblems(positions).length + listPositionReadErrors(positions).length === 0;
   (isConfirmed ? say : logError)(formatPositions(positions, now()).join("\n"));
   if (isConfirmed) return;
   if (!ask || json) logError("Warning: trading resumes, although its positions are not confirmed by the exchange.");

@@ -6,7 +6,7 @@ import {
   describeUnsettledOrder,
   formatPositionSize,
   RECONCILE_RUNBOOK,
-  REJECTION_FIXES,
+  EXCHANGE_REJECTION_FIX_HINTS,
   type PositionComparison,
 } from "../../runtime/shared/position-comparison";
 import { formatDuration, formatTable } from "../command/format";
@@ -18,7 +18,7 @@ import { firstErrorLine } from "./first-error-line";
 /** The app's positions compared with the exchange's, or the reason why the comparison was skipped or failed. */
 export type PositionsStatus = PositionComparison | { readonly skipped: string } | { readonly error: string };
 
-export interface PositionFault {
+export interface PositionReconciliationProblem {
   /** ID of the alert that the watchdog job (the guardian) raises for this fault. */
   readonly page: string;
   readonly what: string;
@@ -59,7 +59,7 @@ async function holdsTrades(connection: Connection): Promise<boolean> {
 }
 
 /** Lists what the operator must fix: position mismatches, unsettled orders, and API access that the exchange denies. */
-export function findPositionFaults(status: PositionsStatus): PositionFault[] {
+export function findPositionReconciliationProblems(status: PositionsStatus): PositionReconciliationProblem[] {
   if (!("positions" in status)) return [];
   const { positions, unsettled, rejected, errors } = status;
   const more = unsettled.length - MAX_LISTED_ORDERS;
@@ -70,7 +70,7 @@ export function findPositionFaults(status: PositionsStatus): PositionFault[] {
   ].map((what) => ({ page: "positions:books", what, help: `follow ${RECONCILE_RUNBOOK}` }));
   if (!rejected) return differences;
   const what = `the exchange rejects the API's ${rejected} (${errors.exchange})`;
-  return [...differences, { page: `positions:${rejected}`, what, help: REJECTION_FIXES[rejected] }];
+  return [...differences, { page: `positions:${rejected}`, what, help: EXCHANGE_REJECTION_FIX_HINTS[rejected] }];
 }
 
 /** Returns a message for each failed read of the positions, except when the exchange denied the app's API access. */
@@ -114,7 +114,7 @@ function summarize({ positions, unsettled, errors }: PositionComparison): string
 
 /** Formats the table of positions, followed by any mismatches, read errors and their fixes. */
 export function formatPositions(status: PositionsStatus, now: Date): string[] {
-  const faults = findPositionFaults(status);
+  const faults = findPositionReconciliationProblems(status);
   const sentences = [...faults.map(({ what }) => what), ...listPositionReadErrors(status)];
   return [
     ...formatPositionTable(status, now),

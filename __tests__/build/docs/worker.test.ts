@@ -14,7 +14,7 @@ import {
   renderWorkerPageTables,
 } from "../../../scripts/build/docs/worker";
 import { environment } from "../../jobs/support/example-environment";
-import { carryOverDrillMeasurements } from "../../../scripts/build/docs/drill";
+import { copyPreviousDrillMeasurements } from "../../../scripts/build/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");
 
@@ -98,5 +98,5 @@ test("without a drill report, regenerating the worker page keeps its earlier mea
     Object.values(renderWorkerPageTables(...args)).join("\n");
   const previous = render([environment], margins);
   for (const text of [previous, previous.replaceAll("\n", "\r\n")])
-    expect(carryOverDrillMeasurements(render([slow], {}), text)).toBe(render([slow], margins));
+    expect(copyPreviousDrillMeasurements(render([slow], {}), text)).toBe(render([slow], margins));
 });

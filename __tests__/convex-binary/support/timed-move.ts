@@ -13,7 +13,7 @@ import type { DataMoveStepResults } from "../../../scripts/migration/data-move/f
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import type { DataMoveStepContext } from "../../../scripts/migration/data-move/step";
 import { createConvexAdminClient } from "../../../scripts/migration/data-move/adapters/convex-side";
-import { createCachingValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
+import { createCachingSnapshotValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
 import { createGitRunner, extractConvexFunctions } from "../../../scripts/systems/app/repository";
 import { formatBytes } from "../../../scripts/command/format";
 import { log } from "../../e2e/support/sequence";
@@ -75,7 +75,7 @@ export class TimedMove {
   createContext(): DataMoveStepContext {
     const { source, target, facts, seconds, archiveMarketData } = this;
     const io = { progress: silentProgress, say: log, signal: new AbortController().signal };
-    const validate = createCachingValidator(io);
+    const validate = createCachingSnapshotValidator(io);
     const { criticalTables } = environment.dataMove;
     const [legacy, nomad] = [source.access("legacy"), target.access("nomad")].map((access) =>
       createConvexAdminClient(createClients(access), {

@@ -8,7 +8,7 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { backfillMarketData } from "../../../scripts/data/backfill/backfill";
 import { openJournal } from "../../../scripts/data/backfill/journal";
 import type { IngestionRun } from "../../../scripts/data/backfill/market-data";
-import { shiftOpenTime } from "../../../scripts/data/backfill/series";
+import { shiftCandleOpenTime } from "../../../scripts/data/backfill/series";
 import type { IngestRequest } from "../../../scripts/systems/app/ingestion";
 import { environment } from "../../jobs/support/example-environment";
 
@@ -24,7 +24,7 @@ async function backfill(days: Readonly<Record<string, number>>, isEndExclusive: 
   const ingest = async ({ pair, intervals, maxBatches }: IngestRequest) => {
     for (const interval of intervals)
       for (let left = maxBatches * (isEndExclusive ? 501 : 500); left > 0; left--) {
-        const older = shiftOpenTime(interval, oldest.get(interval)!, -1);
+        const older = shiftCandleOpenTime(interval, oldest.get(interval)!, -1);
         if (older >= START - days[interval] * DAY_MS) oldest.set(interval, older);
       }
     // The worker streams a new candle during each call.

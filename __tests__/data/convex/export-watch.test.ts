@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
-import { ExportFailureDetector, runWatchedExport } from "../../../scripts/data/convex/export-watch";
+import { ExportFailureDetector, runExportWithFailureDetection } from "../../../scripts/data/convex/export-watch";
 import { type CliExportOptions, CliFailure } from "../../../scripts/systems/convex/cli";
 import { problem } from "../../command/support/problem";
 
@@ -60,7 +60,7 @@ function run(atPoll: (interrupt: () => void, cli: CliExportOptions) => object | 
       onPoll = () => atPoll(interrupt, options);
       options.onRequest!();
     });
-  return runWatchedExport(
+  return runExportWithFailureDetection(
     { side: "legacy", address, adminKey: async () => "key", instanceName: async () => "name" },
     { exportSnapshot },
     "unused.zip",
@@ -111,7 +111,7 @@ describe("after the CLI's status query has timed out", () => {
         "Function execution timed out",
       ]);
     };
-    await runWatchedExport(
+    await runExportWithFailureDetection(
       { side: "legacy", address, adminKey: async () => "key", instanceName: async () => "name" },
       { exportSnapshot },
       join(folder, file),

@@ -8,7 +8,7 @@ import { INPUTS_LABEL } from "../../../images/inputs.cjs";
 import { imagesCommand, type ImagesCommandDependencies } from "../../../scripts/deploy/images/command";
 import { parseImageLocation } from "../../../scripts/deploy/images/reference";
 import { deriveImageTagFromCommit } from "../../../scripts/deploy/images/revision";
-import { parseTagCommit } from "../../../scripts/systems/app/release-history";
+import { parseCommitFromImageSource } from "../../../scripts/systems/app/release-history";
 import { parsed } from "../../command/support/parsed";
 import { problem } from "../../command/support/problem";
 import { expectTranscript, type Said } from "../../command/support/transcript";
@@ -163,7 +163,10 @@ test.each([
       if (inputs) fixture.inputs.set(digestOf(n), inputs);
       await images(["push", "--source", "/app", "--only", "backend"], { tagOf: () => tag });
     }
-    expect([lock().backend.digest, parseTagCommit(lock().backend.source)]).toEqual([digestOf(pinned), next]);
+    expect([lock().backend.digest, parseCommitFromImageSource(lock().backend.source)]).toEqual([
+      digestOf(pinned),
+      next,
+    ]);
     // `release --image-tag` needs every image under the commit's tag.
     expect(fixture.remote.get(`${BACKEND}:${next}`)).toBe(digestOf(2));
   },

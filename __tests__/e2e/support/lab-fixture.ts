@@ -5,7 +5,7 @@ import { JOBS } from "../../../contracts/services";
 import type { IngestionRun } from "../../../lab/doubles/backend/ingestion-faults";
 import { loadEnvironment } from "../../../environments/load";
 import {
-  readLabAccess,
+  readLabEndpointsAndCredentials,
   type LabApiEndpoint,
   type LabEndpointsAndCredentials,
 } from "../../../scripts/systems/lab/credentials";
@@ -129,7 +129,7 @@ export async function gvfxLease<T>(...args: string[]): Promise<T & { readonly ex
 }
 
 export function access(): LabEndpointsAndCredentials & { readonly nomad: LabApiEndpoint } {
-  const all = readLabAccess(environment);
+  const all = readLabEndpointsAndCredentials(environment);
   if (!all.nomad) throw new Error("foundation is not deployed");
   return { ...all, nomad: all.nomad };
 }

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { containerName } from "../../../constructs/lab/names";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../../scripts/lab/app-source";
-import { readHeadscaleApiKey, readLabAccess } from "../../../scripts/systems/lab/credentials";
+import { readHeadscaleApiKey, readLabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
 import { run, type RunOptions, type RunResult } from "../../../scripts/systems/run";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { environment } from "./lab-fixture";
@@ -50,7 +50,7 @@ export async function prepareLaptop(): Promise<void> {
   await installDockerfileDoubles();
   await send("true", `cd ${CLONE}; ${COMMIT_ALL}`);
 
-  const { consul, sshPrivateKey } = readLabAccess(environment);
+  const { consul, sshPrivateKey } = readLabEndpointsAndCredentials(environment);
   const profile = `export HOME=/home/operator SSH_AUTH_SOCK=/run/agent.sock CHECKPOINT_DISABLE=1 NO_COLOR=1 npm_config_update_notifier=false
 export CONSUL_HTTP_TOKEN=${consul.token} TAILSCALE_API_KEY=${readHeadscaleApiKey()}
 # The control server's CA.

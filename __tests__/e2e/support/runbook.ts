@@ -14,7 +14,7 @@ import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../../scripts/build/runbooks/runbook";
 import { sshCommandForServer } from "../../../scripts/build/runbooks/shell";
-import { readLabAccess } from "../../../scripts/systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
 import { readStackOutputs } from "../../../scripts/systems/terraform/state-outputs";
 import { writeSshLoginFiles } from "../../../scripts/systems/lab/ssh-login";
 import { run } from "../../../scripts/systems/run";
@@ -143,7 +143,7 @@ export class Operator {
     // Stands in for the operator's SSH agent and known_hosts.
     const isUp = readStackOutputs(this.env, "lab") !== undefined;
     const login = isUp
-      ? writeSshLoginFiles(this.env, this.env.lab!, readLabAccess(this.env)).map(quoted).join(" ")
+      ? writeSshLoginFiles(this.env, this.env.lab!, readLabEndpointsAndCredentials(this.env)).map(quoted).join(" ")
       : "";
     const line = `ssh() { command ssh -o ConnectTimeout=10 ${login} "$@"; }; stty cols 200; ${command}`;
     const began = Date.now();

@@ -1,6 +1,6 @@
 /** Simulates the hourly measurements of a disk. */
 import type { DiskUsage } from "../../../contracts/disk-usage";
-import { addDiskUsageToPeaks } from "../../../runtime/shared/disk-trend";
+import { updatePeakDiskUsage } from "../../../runtime/shared/disk-trend";
 
 export const [GIB, HOUR, DAY] = [2 ** 30, 3_600_000, 86_400_000];
 export const START = Date.parse("2026-01-01T00:00:00Z");
@@ -10,8 +10,8 @@ export function simulateDisk(node: string, days: number, usedGib: (day: number) 
   let peaks: DiskUsage["peaks"] = [];
   let hourlyPeaks = peaks;
   for (let hour = 0; hour <= days * 24; hour += 1) {
-    peaks = addDiskUsageToPeaks(peaks, usedGib(hour / 24) * GIB, START + hour * HOUR, DAY);
-    hourlyPeaks = addDiskUsageToPeaks(hourlyPeaks, usedGib(hour / 24) * GIB, START + hour * HOUR, HOUR);
+    peaks = updatePeakDiskUsage(peaks, usedGib(hour / 24) * GIB, START + hour * HOUR, DAY);
+    hourlyPeaks = updatePeakDiskUsage(hourlyPeaks, usedGib(hour / 24) * GIB, START + hour * HOUR, HOUR);
   }
   const measuredAt = new Date(START + days * DAY).toISOString();
   return JSON.stringify({

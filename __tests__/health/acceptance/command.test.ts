@@ -9,7 +9,7 @@ import {
   writeAcceptanceReport,
 } from "../../../scripts/health/acceptance/report";
 import { overallVerdict, type AcceptanceResult, type CheckResult } from "../../../scripts/health/acceptance/result";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../scripts/command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../scripts/command/outcome";
 import { environment as env } from "../../jobs/support/example-environment";
 
 let parent: string;
@@ -44,18 +44,20 @@ async function smoke(outcomes: readonly CheckOutcome[], ...args: string[]) {
 }
 
 test("the smoke command exits with the status of its worst check verdict, and writes an HTML report and a JSON result", async () => {
-  expect(await smoke([pass("ok")])).toMatchObject({
+  expect(await smoke([passedOutcome("ok")])).toMatchObject({
     status: 0,
     sides: ["nomad"],
     out: expect.stringMatching(/check 0 +ok\n[^]*2026-01-01T12-00-00\/report\.html$/),
   });
-  expect(await smoke([pass("ok"), inconclusive("unseen", "look")])).toMatchObject({ status: 3 });
-  expect(await smoke([fail("bad", "fix it"), inconclusive("unseen", "look")], "--side", "legacy")).toMatchObject({
+  expect(await smoke([passedOutcome("ok"), inconclusiveOutcome("unseen", "look")])).toMatchObject({ status: 3 });
+  expect(
+    await smoke([failedOutcome("bad", "fix it"), inconclusiveOutcome("unseen", "look")], "--side", "legacy"),
+  ).toMatchObject({
     status: 1,
     sides: ["legacy"],
     out: expect.stringContaining("fix it"),
   });
-  expect(JSON.parse((await smoke([pass("ok")], "--json")).out)).toMatchObject({
+  expect(JSON.parse((await smoke([passedOutcome("ok")], "--json")).out)).toMatchObject({
     name: "smoke",
     environment: "production",
     verdict: "pass",
@@ -72,7 +74,7 @@ test("a run without checks does not pass", async () => {
 });
 
 test("the text result shows a measurement beside its limit, and the HTML report escapes text, draws timelines and has no external URL", () => {
-  const checks: CheckResult[] = [{ id: "a", title: "<b>checked</b>", outcome: fail("it & that", "mend") }];
+  const checks: CheckResult[] = [{ id: "a", title: "<b>checked</b>", outcome: failedOutcome("it & that", "mend") }];
   const result: AcceptanceResult = {
     version: 1,
     name: "drill failover",

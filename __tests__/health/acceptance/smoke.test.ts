@@ -11,13 +11,13 @@ import {
   type AcceptanceResult,
   type CheckResult,
 } from "../../../scripts/health/acceptance/result";
-import { smokeChecks, type SmokeOptions, LIVE_FEEDS } from "../../../scripts/health/acceptance/smoke";
+import { smokeChecks, type SmokeOptions, CONTINUOUS_MARKET_DATA_FEEDS } from "../../../scripts/health/acceptance/smoke";
 import { AppDouble, RowsDouble, TOKEN } from "./support/app-double";
 import { saidBy } from "./support/outcome-matchers";
 
 const signal = new AbortController().signal;
 const SILENCE = Duration.seconds(30);
-const LIVE = 2 * LIVE_FEEDS.length;
+const LIVE = 2 * CONTINUOUS_MARKET_DATA_FEEDS.length;
 
 let app: AppDouble;
 let rows: RowsDouble;

@@ -3,7 +3,10 @@
  * shell.
  */
 import { parseS3Repository } from "../../../contracts/s3-repository";
-import { checkBucket, createBackupBucketCheckOrSkip } from "../../../scripts/health/doctor/checks/backup-bucket";
+import {
+  checkOffSiteBackupBucket,
+  createBackupBucketCheckOrSkip,
+} from "../../../scripts/health/doctor/checks/backup-bucket";
 import type { S3AccessKey } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
 import type { Connection } from "../../../scripts/systems/connection";
 import { run } from "../../../scripts/systems/run";
@@ -19,7 +22,7 @@ const READER = { accessKeyId: MINIO_KEYS.BACKUP_STORE_KEY_ID, secretAccessKey: M
 const ROOT = { accessKeyId: MINIO_KEYS.MINIO_ROOT_USER, secretAccessKey: MINIO_KEYS.MINIO_ROOT_PASSWORD };
 
 const check = (repository: string, key: S3AccessKey) =>
-  checkBucket({ repository, region: "us-east-1" }, key, async (script) => {
+  checkOffSiteBackupBucket({ repository, region: "us-east-1" }, key, async (script) => {
     expect(script).not.toContain(key.secretAccessKey);
     return (await run("sh", ["-s"], { input: script, env: { no_proxy: "*" } })).output.split("\n");
   });

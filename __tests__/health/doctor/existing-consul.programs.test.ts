@@ -10,9 +10,9 @@ import { join } from "node:path";
 import { parseEnvironment } from "../../../environments/parse";
 import type { CheckOutcome } from "../../../scripts/command/outcome";
 import {
-  consulDnsOutcome,
-  consulSettingsOutcome,
-  consulTokensOutcome,
+  checkConsulAgentDns,
+  checkConsulAgentSettings,
+  checkConsulAgentTokens,
 } from "../../../scripts/health/doctor/checks/node-consul";
 import { readConsulAgent } from "../../../scripts/health/doctor/existing-consul/agent";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
@@ -78,9 +78,9 @@ describeUnless(missing, "an existing Consul server", () => {
     };
     const seen = await readConsulAgent(run, { node, domain: "consul", listeners, token });
     return {
-      settings: consulSettingsOutcome(env, node, seen),
-      tokens: consulTokensOutcome(node, seen),
-      dns: consulDnsOutcome(env, node, seen),
+      settings: checkConsulAgentSettings(env, node, seen),
+      tokens: checkConsulAgentTokens(node, seen),
+      dns: checkConsulAgentDns(env, node, seen),
     };
   }
 

@@ -3,7 +3,7 @@
  */
 import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
-import { consulSettingsOutcome, consulTokensOutcome } from "../../../scripts/health/doctor/checks/node-consul";
+import { checkConsulAgentSettings, checkConsulAgentTokens } from "../../../scripts/health/doctor/checks/node-consul";
 import type {
   ConsulAgentRuntimeConfig,
   ConsulAgentProcess,
@@ -123,10 +123,10 @@ test.each<[Partial<ConsulAgentRuntimeConfig>, RegExp]>([
   [{ Version: "1.16.6" }, /Upgrade/],
   [{ DevMode: true }, /without -dev/],
 ])("an agent with %j gets a specific fix, because added settings cannot correct it", (config, fix) => {
-  expect(consulSettingsOutcome(env, node, agent(config))).toMatchObject({ fix: expect.stringMatching(fix) });
+  expect(checkConsulAgentSettings(env, node, agent(config))).toMatchObject({ fix: expect.stringMatching(fix) });
 });
 
 test("if a Consul agent has its agent token but no DNS token, the fix sets only the DNS token", () => {
-  const outcome = consulTokensOutcome(node, { ...agent(), storedTokens: ["agent"] });
+  const outcome = checkConsulAgentTokens(node, { ...agent(), storedTokens: ["agent"] });
   expect(JSON.stringify(outcome).match(/set-agent-token \w+/g)).toEqual(["set-agent-token dns"]);
 });

@@ -5,7 +5,7 @@ import { checkNomadAdoptionPlan } from "../../../scripts/health/doctor/checks/ad
 import { checkNoUnmanagedNomadOrConsul } from "../../../scripts/health/doctor/checks/node-ownership";
 import { checkRequiredPortsFree } from "../../../scripts/health/doctor/checks/node-ports";
 import type { ListeningSocket } from "../../../scripts/health/doctor/probe/facts";
-import { needsConsulFiles, buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
+import { needsConsulGossipKeyAndCa, buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
 import { parseNomadSurveys } from "../../../scripts/deploy/adopt/plan";
 import { colocated } from "../../environments/support/colocated";
 import { dataNode, env as separate, facts, otherNode } from "./doubles/facts";
@@ -38,7 +38,7 @@ test("on existing machines, the node probe looks for no Vault, gossip key or Con
 
 test("when the witness node is created on Vultr, exactly one existing node must hold the Consul files (gossip key) for it", () => {
   const withNewWitness = { ...env, vultr: separate.vultr };
-  expect([dataNode, otherNode].map((node) => needsConsulFiles(withNewWitness, node))).toEqual([true, false]);
+  expect([dataNode, otherNode].map((node) => needsConsulGossipKeyAndCa(withNewWitness, node))).toEqual([true, false]);
 });
 
 test("a Nomad agent that the platform does not manage fails the check, and the fix suggests the nomad.adopt setting", () => {

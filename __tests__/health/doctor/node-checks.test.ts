@@ -6,23 +6,23 @@ import type { X509Certificate } from "node:crypto";
 /** Verdicts on a node's facts, on both sides of every threshold. */
 import {
   requiredFreeSpace,
-  diskSpaceOutcome,
+  checkNodeDiskSpace,
   checkDiskSyncWriteLatency,
   checkVolumesFolder,
 } from "../../../scripts/health/doctor/checks/node-disk";
 import {
   checkNomadAgentCertificate,
   checkCertificateExpiry,
-  gossipKeyOutcome,
+  checkGossipKeyFile,
 } from "../../../scripts/health/doctor/checks/node-files";
-import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
+import { checkNodeRegistryCredentials } from "../../../scripts/health/doctor/checks/node-registry";
 import {
-  nodeClockOutcome,
+  checkNodeClockSync,
   checkDockerDaemon,
   checkLoginHasRootAccess,
   checkNodePlatformAndTools,
   checkNomadAndConsulVersions,
-  hostKeyOutcome,
+  checkPinnedSshHostKey,
 } from "../../../scripts/health/doctor/checks/node-system";
 import type { CheckOutcome } from "../../../scripts/command/outcome";
 import { percentile } from "../../../scripts/command/collections";
@@ -42,16 +42,16 @@ describe("clock", () => {
     [510, 10, "inconclusive"],
     [511, 10, "fail"],
   ])("an offset of %d ms with an uncertainty of %d ms gives the verdict %s", (milliseconds, uncertainty, expected) => {
-    expect(verdict(nodeClockOutcome(dataNode, facts({ clock: { milliseconds, uncertainty } })))).toBe(expected);
+    expect(verdict(checkNodeClockSync(dataNode, facts({ clock: { milliseconds, uncertainty } })))).toBe(expected);
   });
 
   test("an unsynchronized clock fails, even if it is correct now", () => {
-    expect(verdict(nodeClockOutcome(dataNode, facts({ synchronized: false })))).toBe("fail");
-    expect(verdict(nodeClockOutcome(dataNode, facts({ synchronized: undefined })))).toBe("pass");
+    expect(verdict(checkNodeClockSync(dataNode, facts({ synchronized: false })))).toBe("fail");
+    expect(verdict(checkNodeClockSync(dataNode, facts({ synchronized: undefined })))).toBe("pass");
   });
 
   test("an unreadable clock is inconclusive", () => {
-    expect(verdict(nodeClockOutcome(dataNode, facts({ clock: undefined })))).toBe("inconclusive");
+    expect(verdict(checkNodeClockSync(dataNode, facts({ clock: undefined })))).toBe("inconclusive");
   });
 });
 
@@ -112,7 +112,7 @@ describe("disk space", () => {
     const docker = { state: "answers", version: "29.7.2", insecureRegistries: [], usesContainerdStore: true } as const;
     const withFree = (free: number) => {
       const disks = [...goodFacts.disks, disk("/var/lib/containerd", free)];
-      return verdict(diskSpaceOutcome(env, dataNode, facts({ docker, dockerRoot: "/var/lib/containerd", disks })));
+      return verdict(checkNodeDiskSpace(env, dataNode, facts({ docker, dockerRoot: "/var/lib/containerd", disks })));
     };
     expect([withFree(29), withFree(30)]).toEqual(["fail", "pass"]);
   });
@@ -128,9 +128,11 @@ describe("disk space", () => {
     "%s on a separate disk passes with exactly enough space, and fails with one byte less",
     (path) => {
       const rest = goodFacts.disks.filter((d) => d.path !== path);
-      expect(verdict(diskSpaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path))] })))).toBe("pass");
+      expect(verdict(checkNodeDiskSpace(env, dataNode, facts({ disks: [...rest, disk(path, gib(path))] })))).toBe(
+        "pass",
+      );
       expect(
-        verdict(diskSpaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path) - 2 ** -30)] }))),
+        verdict(checkNodeDiskSpace(env, dataNode, facts({ disks: [...rest, disk(path, gib(path) - 2 ** -30)] }))),
       ).toBe("fail");
     },
   );
@@ -138,8 +140,8 @@ describe("disk space", () => {
   test("paths that share a disk need the sum of their required space", () => {
     const shared = (free: number) =>
       facts({ disks: [...needed.keys()].map((path) => disk(path, free, "/dev/sda1 on /")) });
-    expect(verdict(diskSpaceOutcome(env, dataNode, shared(60)))).toBe("pass");
-    expect(diskSpaceOutcome(env, dataNode, shared(59.9))).toMatchObject({
+    expect(verdict(checkNodeDiskSpace(env, dataNode, shared(60)))).toBe("pass");
+    expect(checkNodeDiskSpace(env, dataNode, shared(59.9))).toMatchObject({
       verdict: "fail",
       detail:
         "59.9 GiB free for /var/lib/nomad, /var/lib/consul, /var/lib/docker, /srv/gvfx, which need 60.0 GiB (/dev/sda1 on /)",
@@ -155,7 +157,7 @@ describe("disk space", () => {
       const forecast = 36 + forecastDisk(5 * 2 ** 30, env.dataPlane.backup)[role].total / 2 ** 30;
       const outcome = (free: number, marked: boolean) => {
         const disks = [...needed.keys()].map((path) => ({ ...disk(path, free, "/"), usedBytes: 2 ** 30 }));
-        return diskSpaceOutcome(env, node, facts({ disks, marked }));
+        return checkNodeDiskSpace(env, node, facts({ disks, marked }));
       };
       const passed = { verdict: "pass", detail: expect.any(String) };
       expect([outcome(forecast + 0.1, false), outcome(forecast - 0.1, true)]).toEqual([passed, passed]);
@@ -170,12 +172,12 @@ describe("disk space", () => {
     [undefined, "pass"],
   ])("a free inode ratio of %p gives the verdict %s", (freeInodes, expected) => {
     expect(
-      verdict(diskSpaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.map((d) => ({ ...d, freeInodes })) }))),
+      verdict(checkNodeDiskSpace(env, dataNode, facts({ disks: goodFacts.disks.map((d) => ({ ...d, freeInodes })) }))),
     ).toBe(expected);
   });
 
   test("a disk that was not measured is inconclusive", () => {
-    expect(diskSpaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.slice(1) }))).toMatchObject({
+    expect(checkNodeDiskSpace(env, dataNode, facts({ disks: goodFacts.disks.slice(1) }))).toMatchObject({
       verdict: "inconclusive",
       detail: expect.stringContaining("/var/lib/nomad"),
     });
@@ -214,7 +216,7 @@ describe("the host key that Terraform compares", () => {
   ])(
     "pinning the SSH host key %s on a node that has the key types %p gives the verdict %s",
     (hostKey, types, expected) => {
-      const outcome = hostKeyOutcome(pinning(hostKey), has(...types));
+      const outcome = checkPinnedSshHostKey(pinning(hostKey), has(...types));
       expect(verdict(outcome)).toBe(expected);
       if (expected === "fail")
         expect(outcome).toMatchObject({
@@ -240,7 +242,7 @@ describe("files that the operator places", () => {
     ["no base64", {}, 0, "fail"],
     ["not readable", {}, undefined, "inconclusive"],
   ] as const)("checks the gossip key file: %s", (_what, file, gossipKeyBytes, expected) => {
-    expect(verdict(gossipKeyOutcome(env, withFile(gossip, file, { gossipKeyBytes })))).toBe(expected);
+    expect(verdict(checkGossipKeyFile(env, withFile(gossip, file, { gossipKeyBytes })))).toBe(expected);
   });
 
   test.each([
@@ -272,7 +274,7 @@ describe("files that the operator places", () => {
     ["not readable", {}, undefined, "inconclusive"],
   ] as const)("checks the registry credentials file: %s", (_what, file, listed, expected) => {
     const dockerConfig = listed === undefined ? undefined : listed ? goodFacts.dockerConfig : {};
-    expect(verdict(registryCredentialsOutcome(env, dataNode, withFile(registryFile, file, { dockerConfig })))).toBe(
+    expect(verdict(checkNodeRegistryCredentials(env, dataNode, withFile(registryFile, file, { dockerConfig })))).toBe(
       expected,
     );
   });
@@ -293,7 +295,7 @@ describe("files that the operator places", () => {
         },
       },
     };
-    expect(verdict(registryCredentialsOutcome(helped, dataNode, facts({ credentialHelpers })))).toBe(expected);
+    expect(verdict(checkNodeRegistryCredentials(helped, dataNode, facts({ credentialHelpers })))).toBe(expected);
   });
 
   const now = new Date("2026-01-01T00:00:00Z");

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { CheckOutcome } from "../../../scripts/command/outcome";
-import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
+import { checkNodeRegistryCredentials } from "../../../scripts/health/doctor/checks/node-registry";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
 import { buildProbeScript } from "../../../scripts/health/doctor/probe/script";
@@ -37,7 +37,7 @@ function check(host: string, content: string | Buffer): CheckOutcome {
     [PROBE_BEGIN_MARKER, ...output.split("\n"), PROBE_END_MARKER],
     undefined,
   );
-  return registryCredentialsOutcome(withRegistry, dataNode, facts({ dockerConfig, credentialHelpers }));
+  return checkNodeRegistryCredentials(withRegistry, dataNode, facts({ dockerConfig, credentialHelpers }));
 }
 
 const login = { auth: SECRET };

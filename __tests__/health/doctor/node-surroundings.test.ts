@@ -9,7 +9,7 @@ import {
 } from "../../../scripts/health/doctor/checks/node-network";
 import { checkNoUnmanagedNomadOrConsul } from "../../../scripts/health/doctor/checks/node-ownership";
 import {
-  legacyPortConflictOutcome,
+  checkLegacyPortConflicts,
   checkRequiredPortsFree,
   requiredPorts,
 } from "../../../scripts/health/doctor/checks/node-ports";
@@ -143,30 +143,30 @@ describe("the port conflict check for a legacy deployment that shares a node wit
   const moved = { frontend: 13000, api: 18787, rlService: 19101 } as unknown as typeof env.legacy.ports;
 
   test("fails while the legacy deployment uses the gateway's ports, and passes once it uses other ports", () => {
-    expect(legacyPortConflictOutcome(here(), dataNode)).toMatchObject({
+    expect(checkLegacyPortConflicts(here(), dataNode)).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3000 .*frontend.* 8787 /),
       fix: expect.stringContaining("legacy.ports"),
     });
-    expect(verdict(legacyPortConflictOutcome(here(moved), dataNode))).toBe("pass");
+    expect(verdict(checkLegacyPortConflicts(here(moved), dataNode))).toBe("pass");
   });
 
   test("fails if legacy's Convex uses the platform's Convex port on the data node", () => {
     expect(
-      legacyPortConflictOutcome(here(moved, { convexUrl: `http://${dataNode.address}:3210` }), dataNode),
+      checkLegacyPortConflicts(here(moved, { convexUrl: `http://${dataNode.address}:3210` }), dataNode),
     ).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3210 .*convex/),
     });
     expect(
-      verdict(legacyPortConflictOutcome(here(moved, { convexUrl: `http://${dataNode.address}:13210` }), dataNode)),
+      verdict(checkLegacyPortConflicts(here(moved, { convexUrl: `http://${dataNode.address}:13210` }), dataNode)),
     ).toBe("pass");
   });
 
   test("is omitted when the legacy deployment runs on another machine or is retired", () => {
-    expect(legacyPortConflictOutcome(env, dataNode)).toBeUndefined();
-    expect(legacyPortConflictOutcome(here(), otherNode)).toBeUndefined();
-    expect(legacyPortConflictOutcome(here({}, { retired: true }), dataNode)).toBeUndefined();
+    expect(checkLegacyPortConflicts(env, dataNode)).toBeUndefined();
+    expect(checkLegacyPortConflicts(here(), otherNode)).toBeUndefined();
+    expect(checkLegacyPortConflicts(here({}, { retired: true }), dataNode)).toBeUndefined();
     expect(
       nodeChecks(here())
         .map((check) => check.id)

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hostKeyFingerprint, runScript, sshArguments, SshFailure } from "../../../scripts/systems/ssh";
-import { fail } from "../../../scripts/command/outcome";
+import { failedOutcome } from "../../../scripts/command/outcome";
 import { checkNodeSshLogin } from "../../../scripts/health/doctor/checks/nodes";
 import { PROBE_SCRIPT_BODY } from "../../../scripts/health/doctor/probe/body";
 import type { NodeFacts } from "../../../scripts/health/doctor/probe/facts";
@@ -375,7 +375,7 @@ describe("ssh", () => {
       const facts = await probeNode(node, quiet, { variables });
       expect(facts).toMatchObject({ root: true, startupOutput: "noise" });
       expect(await checkNodeSshLogin(node, { facts: async () => facts })).toEqual(
-        fail(expect.stringContaining('prints "noise"'), expect.stringContaining("must print nothing")),
+        failedOutcome(expect.stringContaining('prints "noise"'), expect.stringContaining("must print nothing")),
       );
       expect((await probe()).startupOutput).toBeUndefined();
     });

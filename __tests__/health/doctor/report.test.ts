@@ -1,15 +1,21 @@
 /** Redaction of secrets in doctor's results. */
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../scripts/command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../scripts/command/outcome";
 import { passWithWarning, type DoctorCheck } from "../../../scripts/health/doctor/check";
 import { redactSecrets } from "../../../scripts/health/doctor/report";
 
-const check: DoctorCheck = { id: "login", target: "registry", title: "login", needs: [], run: async () => pass("") };
+const check: DoctorCheck = {
+  id: "login",
+  target: "registry",
+  title: "login",
+  needs: [],
+  run: async () => passedOutcome(""),
+};
 
 test.each<[string, (detail: string, fix: string) => CheckOutcome]>([
-  ["pass", pass],
+  ["pass", passedOutcome],
   ["warning", passWithWarning],
-  ["failure", fail],
-  ["inconclusive result", inconclusive],
+  ["failure", failedOutcome],
+  ["inconclusive result", inconclusiveOutcome],
 ])("secrets are redacted from every text of a %s", (_name, createOutcome) => {
   const { outcome } = redactSecrets({ check, outcome: createOutcome("got hunter2", "Revoke hunter2") }, ["hunter2"]);
   expect(outcome).toStrictEqual(createOutcome("got (secret)", "Revoke (secret)"));

@@ -2,7 +2,7 @@
 import { onTailnet } from "../../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
 import { parseEnvironment } from "../../../environments/parse";
-import { sshLockoutOutcome } from "../../../scripts/health/doctor/checks/tailnet-access";
+import { checkTailscaleSshLockout } from "../../../scripts/health/doctor/checks/tailnet-access";
 import { listDoctorChecks } from "../../../scripts/health/doctor/command";
 import { colocated } from "../../environments/support/colocated";
 import { runCheck } from "./doubles/run-check";
@@ -106,6 +106,6 @@ test.each([
 ])(
   "with Tailscale SSH enabled on the nodes %j and an SSH rule for %s, the check against locking the operator out has the verdict %s",
   (serving, dst, verdict) => {
-    expect(sshLockoutOutcome(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
+    expect(checkTailscaleSshLockout(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
   },
 );

@@ -1,6 +1,6 @@
 /** `gvfx rotate` over doubles of Terraform and Nomad. */
 import { FIRST_GENERATIONS } from "../../../contracts/rotation";
-import { describeDueRenewal } from "../../../scripts/keys/rotation/certificates";
+import { formatCertificateRenewalWarning } from "../../../scripts/keys/rotation/certificates";
 import { rotateCommand } from "../../../scripts/keys/rotation/command";
 import { parsed } from "../../command/support/parsed";
 import { expectTranscript, type Said } from "../../command/support/transcript";
@@ -233,8 +233,10 @@ describe("certificates and tokens", () => {
 
   test("a release warns about the certificates from the day on which their renewal is due", () => {
     const due = environment.nomad.certificateRenewal.milliseconds;
-    expect(describeDueRenewal(environment, new Date(due + 1), 0)).toBeUndefined();
-    expect(describeDueRenewal(environment, new Date(due), 0)).toContain("rotate certificates --confirm production");
+    expect(formatCertificateRenewalWarning(environment, new Date(due + 1), 0)).toBeUndefined();
+    expect(formatCertificateRenewalWarning(environment, new Date(due), 0)).toContain(
+      "rotate certificates --confirm production",
+    );
   });
 
   test.each([

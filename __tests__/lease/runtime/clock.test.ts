@@ -1,5 +1,5 @@
 import fs, { readFileSync } from "node:fs";
-import { suspendAwareClock, estimatedBootClock } from "../../../runtime/worker-lease/clock";
+import { suspendAwareClock, createEstimatedUptimeClock } from "../../../runtime/worker-lease/clock";
 import { replace } from "../../support/replace-export";
 
 /**
@@ -63,7 +63,7 @@ test("without /proc, a forward jump of the wall clock counts as a suspend, even 
   let [monotonic, wall] = [5_000, 1_700_000_000_000];
   const clock = suspendAwareClock({
     monotonic: () => monotonic,
-    boot: estimatedBootClock({ monotonic: () => monotonic, wall: () => wall }),
+    boot: createEstimatedUptimeClock({ monotonic: () => monotonic, wall: () => wall }),
   });
   const after = (awake: number, leap: number): number => {
     monotonic += awake;
@@ -102,7 +102,7 @@ test("the lease clock tolerates a missing uptime reading, and does not go back w
 
 test("a forward jump of the wall clock counts as a suspend only if it exceeds 50 ms", () => {
   let wall = 7_000;
-  const clock = estimatedBootClock({ monotonic: () => 100, wall: () => wall });
+  const clock = createEstimatedUptimeClock({ monotonic: () => 100, wall: () => wall });
   expect([50, 51].map((jump) => ((wall += jump), clock()))).toEqual([100, 151]);
 });
 

@@ -2,8 +2,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { WORKER_TRIGGERS } from "../../../runtime/shared/ingest-locks";
-import { readWorkReport, WORK_FOLDER_VARIABLE } from "../../../runtime/shared/work-report";
+import { WORKER_INGESTION_TRIGGERS } from "../../../runtime/shared/ingest-locks";
+import { readWorkReport, WORK_REPORT_DIR_ENV_VARIABLE } from "../../../runtime/shared/work-report";
 import { ConvexDouble } from "./convex-double";
 import { SimulatedNetwork } from "./network";
 import { PLAN_VARIABLE, type IngestionRunRow, type Outcome, type Plan } from "./plan";
@@ -19,7 +19,7 @@ const convex = new ConvexDouble(plan.convexFile);
 await convex.insert("ingestion_configs", plan.ingestionConfigs);
 // The lease program, which is not run here, releases the previous worker's locks in this way.
 for (const { fields } of convex.rows("ingestion_runs"))
-  if (fields.status === "running" && WORKER_TRIGGERS.includes(fields.trigger as string))
+  if (fields.status === "running" && WORKER_INGESTION_TRIGGERS.includes(fields.trigger as string))
     await convex.call("ingestion_runs:complete", { id: fields.id, status: "abandoned" });
 const earlierRuns = convex.rows("ingestion_runs").length;
 
@@ -53,7 +53,7 @@ for (const { at, everyMs, code } of plan.scripts) {
 }
 
 const reports: Outcome["reports"][number][] = [];
-const workFolder = process.env[WORK_FOLDER_VARIABLE];
+const workFolder = process.env[WORK_REPORT_DIR_ENV_VARIABLE];
 function recordReport(): void {
   if (workFolder) reports.push({ at: Date.now(), ...readWorkReport(workFolder) });
 }

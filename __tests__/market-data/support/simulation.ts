@@ -8,7 +8,7 @@ import { appEnvironment, serviceUrl } from "../../../constructs/jobs/app-environ
 import { programText } from "../../../constructs/jobs/program";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
-import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE } from "../../../runtime/shared/work-report";
+import { WORK_REPORT_DIR_ENV_VARIABLE, WORKER_ENTRY_POINT_ENV_VARIABLE } from "../../../runtime/shared/work-report";
 import { PostgresServer, postgresMissing } from "../../data/backup/support/postgres-server";
 import { APP_SOURCE, AppCopy, type Edit } from "./app-copy";
 import {
@@ -127,7 +127,10 @@ export class Simulation {
       stdio: ["ignore", log, log],
       env: {
         ...this.settings,
-        ...(preload && { [WORK_FOLDER_VARIABLE]: file("work"), [WORKER_ENTRY_VARIABLE]: ENTRY_POINT }),
+        ...(preload && {
+          [WORK_REPORT_DIR_ENV_VARIABLE]: file("work"),
+          [WORKER_ENTRY_POINT_ENV_VARIABLE]: ENTRY_POINT,
+        }),
         BUN_OPTIONS: preloads.map((path) => `--preload=${path}`).join(" "),
         [PLAN_VARIABLE]: file("plan.json"),
         PATH: process.env.PATH,

@@ -1,12 +1,12 @@
 /** The cutover's gates on data as legacy leaves it, with doubles of the store and of the cutover's other systems. */
 import type { CandleSpan } from "../../../contracts/market-data-report";
 import { Duration } from "../../../contracts/units";
-import { fail, pass } from "../../../scripts/command/outcome";
+import { failedOutcome, passedOutcome } from "../../../scripts/command/outcome";
 import type { MarketDataReader } from "../../../scripts/data/backfill/market-data";
 import { measureCoverage } from "../../../scripts/data/backfill/measure";
-import { waitForPolledFeeds } from "../../../scripts/migration/cutover/adapters/acceptance";
+import { retrySmokeChecksWhileFeedsStale } from "../../../scripts/migration/cutover/adapters/acceptance";
 import {
-  judgeFeedsBeforeHandover,
+  checkCoverageBeforeWorkerHandover,
   checkCandleAndFundingCoverage,
 } from "../../../scripts/migration/cutover/adapters/coverage";
 import { environment } from "../../jobs/support/example-environment";
@@ -40,7 +40,7 @@ async function judge(isAbsent: (feed: string, age: number) => boolean, holes?: r
     lockRuns: async () => [],
   };
   const report = await measureCoverage(data, { environment: "", side: "nomad", pairs: ["Gold-USDT"], settings, holes });
-  const before = await judgeFeedsBeforeHandover(report, data, settings, SETTINGS.commands);
+  const before = await checkCoverageBeforeWorkerHandover(report, data, settings, SETTINGS.commands);
   return { before, ...checkCandleAndFundingCoverage(report, SETTINGS.commands) };
 }
 
@@ -68,7 +68,7 @@ test.each<readonly [string, Parameters<typeof judge>[0], string, string, number]
 
 test("a missing candle passes the coverage check only if the exchange has a known gap for the same pair and interval, which is then reported", async () => {
   expect((await judge(oneCandle, [hole("XAUTUSDT", "1m")])).outcome).toEqual(
-    pass(expect.stringMatching(/Gold-USDT 1m: .* 1 candle between \S+T10:59/) as string),
+    passedOutcome(expect.stringMatching(/Gold-USDT 1m: .* 1 candle between \S+T10:59/) as string),
   );
   expect((await judge(oneCandle, [hole("XAUTUSDT", "5m"), hole("BTC-USDT", "1m")])).outcome).toMatchObject({
     verdict: "fail",
@@ -102,8 +102,9 @@ test.each([
   ["does not wait if anything else fails", ["fresh", "alive"], Infinity, 0, true],
 ])("when the smoke test finds stale feeds, the cutover's smoke step %s", async (_, ids, until, seconds, fails) => {
   let now = 0;
-  const checks = await waitForPolledFeeds(
-    async () => ids.map((id) => ({ id, title: id, outcome: now < until * 1e3 ? fail("", "") : pass("") })),
+  const checks = await retrySmokeChecksWhileFeedsStale(
+    async () =>
+      ids.map((id) => ({ id, title: id, outcome: now < until * 1e3 ? failedOutcome("", "") : passedOutcome("") })),
     () => undefined,
     { clock: { now: () => now, wait: async (ms) => void (now += ms) } },
   );

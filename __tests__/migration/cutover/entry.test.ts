@@ -1,6 +1,6 @@
 /** Tests the ledger's hash chain, which reveals removed, changed and inserted entries. */
 import fc from "../../support/properties";
-import { parseEntryChain, hashJson } from "../../../scripts/migration/cutover/ledger-entry";
+import { parseAndVerifyLedgerEntries, hashJson } from "../../../scripts/migration/cutover/ledger-entry";
 import { problem } from "../../command/support/problem";
 import { run, Clients } from "./support/small-cutover";
 import { MemoryLedger } from "./support/memory-ledger";
@@ -13,24 +13,27 @@ async function texts(): Promise<string[]> {
 
 test("a valid chain of ledger entries is parsed unchanged", async () => {
   const all = await texts();
-  expect(parseEntryChain(all)).toEqual(all.map((entry) => JSON.parse(entry) as unknown));
-  expect(parseEntryChain([])).toEqual([]);
+  expect(parseAndVerifyLedgerEntries(all)).toEqual(all.map((entry) => JSON.parse(entry) as unknown));
+  expect(parseAndVerifyLedgerEntries([])).toEqual([]);
 });
 
 test("parsing the ledger's hash chain fails with the entry's number when an entry was removed or changed", async () => {
   const all = await texts();
   for (let at = 0; at < all.length - 1; at++)
-    expect(() => parseEntryChain(all.toSpliced(at, 1))).toThrow(
+    expect(() => parseAndVerifyLedgerEntries(all.toSpliced(at, 1))).toThrow(
       problem("ledger-changed", { entry: at + 1, follows: false }),
     );
   const judged = all.findIndex((text) => text.includes('"verdict":"pass"'));
-  expect(() => parseEntryChain(all.with(judged, all[judged].replace('"pass"', '"fail"')))).toThrow(
+  expect(() => parseAndVerifyLedgerEntries(all.with(judged, all[judged].replace('"pass"', '"fail"')))).toThrow(
     problem("ledger-changed", { entry: judged + 1, follows: true }),
   );
   expect(() =>
-    parseEntryChain([...all.slice(0, 2), all[2].replace(/"parent":"[0-9a-f]+"/, `"parent":"${hashJson("x")}"`)]),
+    parseAndVerifyLedgerEntries([
+      ...all.slice(0, 2),
+      all[2].replace(/"parent":"[0-9a-f]+"/, `"parent":"${hashJson("x")}"`),
+    ]),
   ).toThrow(problem("ledger-changed", { entry: 3, follows: false }));
-  expect(() => parseEntryChain(["{}"])).toThrow(problem("unknown-entry", { entry: 1 }));
+  expect(() => parseAndVerifyLedgerEntries(["{}"])).toThrow(problem("unknown-entry", { entry: 1 }));
 });
 
 test("a hash depends on a value's content, not on its key order", () => {

@@ -8,7 +8,7 @@ import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
 import {
-  judgeFeedsBeforeHandover,
+  checkCoverageBeforeWorkerHandover,
   checkCandleAndFundingCoverage,
 } from "../../../scripts/migration/cutover/adapters/coverage";
 import { undoDataMove } from "../../../scripts/migration/cutover/adapters/data-move";
@@ -67,7 +67,7 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
   [
     "feeds",
     "pairs",
-    (w) => (w.feeds = () => judgeFeedsBeforeHandover(NO_CELLS, {} as never, {} as never, SETTINGS.commands)),
+    (w) => (w.feeds = () => checkCoverageBeforeWorkerHandover(NO_CELLS, {} as never, {} as never, SETTINGS.commands)),
     /0 of 0/,
   ],
   ["stop-legacy-worker", "the stop", (w) => (w.legacy.stop = doNothing), /is still running/],

@@ -5,7 +5,10 @@ import { LONGEST_GAP } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian-entry";
-import { WORKER_DOWNTIME_BUDGET, computeHealthWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
+import {
+  WORKER_DOWNTIME_BUDGET,
+  computePostCutoverHealthProgress,
+} from "../../../scripts/migration/cutover/watch-progress";
 import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/adapters/acceptance";
 import { reportAt } from "../../health/acceptance/support/worker-report";
 import { ClientsDouble } from "./support/clients-double";
@@ -145,7 +148,11 @@ test.each<readonly [string, Record<number, string>, number, number | undefined]>
       at: new Date(Number(second) * 1_000).toISOString(),
       ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
     }));
-    const { healthyMs, breach } = computeHealthWatchProgress(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
+    const { healthyMs, breach } = computePostCutoverHealthProgress(
+      entries.reverse(),
+      { from: 1_000_000, to: 9_000_000 },
+      [],
+    );
     expect([healthyMs / 1_000, breach && breach.at / 1_000]).toEqual([healthy, breachAt]);
   },
 );

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
 import { createTradingHaltAnnouncer } from "../../../scripts/migration/data-move/adapters/announce";
-import { createLegacyApiClient, TradingStoreUnavailable } from "../../../scripts/systems/app/trading";
+import { createLegacyApiClient, TradingDatabaseUnavailable } from "../../../scripts/systems/app/trading";
 import { createMoveConsulKeys } from "../../../scripts/migration/data-move/adapters/keys";
 import { problem } from "../../command/support/problem";
 
@@ -53,9 +53,9 @@ test("the kill switch is read from the app's stored configuration, and reading i
   const failing = await serve({
     "GET /agent/config": { id: "local-fallback", kill_switch: false, kill_switch_reason: null },
   });
-  await expect(api(failing.address).killSwitch()).rejects.toThrow(TradingStoreUnavailable);
+  await expect(api(failing.address).killSwitch()).rejects.toThrow(TradingDatabaseUnavailable);
   const broken = await serve({ "GET /agents": 500 });
-  await expect(api(broken.address).agents()).rejects.toThrow(TradingStoreUnavailable);
+  await expect(api(broken.address).agents()).rejects.toThrow(TradingDatabaseUnavailable);
 });
 
 test("a kill switch change that had no effect is an error, and so is an unexpected response", async () => {

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createCachingValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
+import { createCachingSnapshotValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
 import type { SnapshotProblem } from "../../../scripts/data/snapshot/types";
 
 test("snapshot validation is cached for a valid unchanged file, and repeated for a file that has changed or has problems", async () => {
@@ -9,7 +9,7 @@ test("snapshot validation is cached for a valid unchanged file, and repeated for
   try {
     const file = join(folder, "a.zip");
     let [polls, problems]: [number, SnapshotProblem[]] = [0, []];
-    const check = createCachingValidator({}, async (path) => ({
+    const check = createCachingSnapshotValidator({}, async (path) => ({
       path,
       bytes: ++polls,
       sha256: "",

@@ -1,6 +1,6 @@
 /** The estimate of the trading halt, against the halt of a move in memory whose operations take time. */
 import { Duration } from "../../../contracts/units";
-import { THROTTLE_BYTES_PER_SECOND } from "../../../scripts/data/convex/reference-figures";
+import { CONVEX_WRITE_LIMIT_BYTES_PER_SECOND } from "../../../scripts/data/convex/reference-figures";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import { estimateDataSize } from "../../../scripts/data/convex/size";
 import {
@@ -10,7 +10,7 @@ import {
   type MoveMeasurement,
 } from "../../../scripts/migration/data-move/estimate";
 import type { JournalEntry } from "../../../scripts/migration/data-move/journal";
-import { readMeasurements } from "../../../scripts/migration/data-move/measurements";
+import { readEarlierMoveMeasurements } from "../../../scripts/migration/data-move/measurements";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { MoveStatus } from "../../../scripts/migration/data-move/status";
 import type { ProcedureClaim } from "../../../scripts/procedure/claim-store";
@@ -81,7 +81,7 @@ test("the import estimate grows with documents and indexes, is lower for files, 
   expect(seconds({ documents: 9e6 })).toBeGreaterThan(seconds({}));
   const fewDocuments = { documents: 1_000, indexEntries: 2_000 };
   expect(seconds({ ...fewDocuments, fileBytes: GB })).toBeLessThan(seconds(fewDocuments));
-  expect(seconds(fewDocuments)).toBeGreaterThan(GB / THROTTLE_BYTES_PER_SECOND);
+  expect(seconds(fewDocuments)).toBeGreaterThan(GB / CONVEX_WRITE_LIMIT_BYTES_PER_SECOND);
 });
 
 test("running the two verification exports concurrently shortens the estimated trading halt by the duration of one export", () => {
@@ -147,7 +147,9 @@ test("step durations are read from an earlier release's journal that has no esti
     { at: at(910), event: "done", step: "import", facts: {} },
     { at: at(910), event: "begin", step: "validate" },
   ];
-  expect(readMeasurements([{ id: "m", journal: { entries: () => entries, append: () => undefined } }])).toEqual([
+  expect(
+    readEarlierMoveMeasurements([{ id: "m", journal: { entries: () => entries, append: () => undefined } }]),
+  ).toEqual([
     {
       move: "m",
       size: convex(0, { convexBytes: 1_000, fileBytes: 300, documents: 2, indexEntries: 6 }),

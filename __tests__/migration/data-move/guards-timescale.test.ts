@@ -1,5 +1,8 @@
 /** Tests the guards of a move that includes the database of TIMESCALE_URL, each with the defect that it must catch. */
-import { TRADING_STORE_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
+import {
+  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  POSTGRES_STORAGE_ENV_FLAGS,
+} from "../../../scripts/systems/legacy/variables";
 import { problems } from "./support/run-move";
 import { ClientsDouble, NEW_URL } from "./support/clients-double";
 import { moved, Operator, stops } from "./support/operator";
@@ -172,18 +175,22 @@ describe("the database of TIMESCALE_URL", () => {
     const missing = "pg_dump is not on the legacy host";
     const clients = timescaleClients();
     Object.assign(clients.timescale!, { check: async () => [missing] });
-    expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, clients)).toEqual([missing]);
+    expect(await problems(() => undefined, { switchesOn: [TRADING_IN_POSTGRES_ENV_VARIABLE] }, clients)).toEqual([
+      missing,
+    ]);
   });
 });
 
 test("the move is refused unless legacy and the platform have the same Timescale flags", async () => {
-  const messages = await problems(() => undefined, { switchesOn: TIMESCALE_STORE_FLAGS });
-  expect(messages.map((text) => TIMESCALE_STORE_FLAGS.filter((key) => text.includes(key)))).toEqual(
-    TIMESCALE_STORE_FLAGS.map((key) => [key]),
+  const messages = await problems(() => undefined, { switchesOn: POSTGRES_STORAGE_ENV_FLAGS });
+  expect(messages.map((text) => POSTGRES_STORAGE_ENV_FLAGS.filter((key) => text.includes(key)))).toEqual(
+    POSTGRES_STORAGE_ENV_FLAGS.map((key) => [key]),
   );
-  expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, timescaleClients())).toEqual([]);
+  expect(
+    await problems(() => undefined, { switchesOn: [TRADING_IN_POSTGRES_ENV_VARIABLE] }, timescaleClients()),
+  ).toEqual([]);
   expect(await problems(() => undefined, {}, timescaleClients())).toEqual([
-    expect.stringContaining(TRADING_STORE_VARIABLE),
+    expect.stringContaining(TRADING_IN_POSTGRES_ENV_VARIABLE),
   ]);
 });
 

@@ -21,10 +21,10 @@ import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import { validateImportedDataStep } from "../../../scripts/migration/data-move/steps/data";
 import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
-import type { DataMoveVerdictAndRecord, DataMoveClients } from "../../../scripts/migration/data-move/clients";
+import type { DataMoveVerdictAndReport, DataMoveClients } from "../../../scripts/migration/data-move/clients";
 import { createLegacyApiClient } from "../../../scripts/systems/app/trading";
 import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/adapters/app-source";
-import { createCachingValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
+import { createCachingSnapshotValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
 import { createConvexAdminClient } from "../../../scripts/migration/data-move/adapters/convex-side";
 import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/adapters/host-convex";
 import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
@@ -87,9 +87,9 @@ describeWithBun("a move between two doubles of Convex", () => {
   let exchange: Server;
   let clients: DataMoveClients;
   let settings: MoveSettings;
-  let evidence: DataMoveVerdictAndRecord = { verdict: undefined, record: undefined };
+  let evidence: DataMoveVerdictAndReport = { verdict: undefined, record: undefined };
   const stop = new AbortController();
-  const check = createCachingValidator({});
+  const check = createCachingSnapshotValidator({});
 
   const access = (side: "legacy" | "nomad", process: Process): ConvexAdminAccess => ({
     side,

@@ -1,6 +1,6 @@
 /** A double of everything that a release touches: Consul, Nomad, Convex, the registry and the lock file. */
 import { createHash } from "node:crypto";
-import { fail, inconclusive, pass } from "../../../scripts/command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../../../scripts/command/outcome";
 import type { MarketDataReportOrError } from "../../../scripts/data/backfill/worker-report";
 import type { CheckResult } from "../../../scripts/health/acceptance/result";
 import { checkMarketDataReport, listBaselineFailures } from "../../../scripts/release/market-data-checks";
@@ -111,8 +111,10 @@ export class PlatformDouble {
       watchErrorRate: async ({ errorRates }) =>
         this.at("watch", () => {
           if (this.defectOf(this.jobs) === "fails requests" && !errorRates.api)
-            return fail("30 of 60 requests to api failed", "");
-          return this.unreadableGateway ? inconclusive("a gateway cannot be read", "") : pass("none failed");
+            return failedOutcome("30 of 60 requests to api failed", "");
+          return this.unreadableGateway
+            ? inconclusiveOutcome("a gateway cannot be read", "")
+            : passedOutcome("none failed");
         }),
       runSmokeChecks: async (_, after) =>
         this.at("smoke", () => [
@@ -121,7 +123,8 @@ export class PlatformDouble {
             return {
               id,
               title: id,
-              outcome: defective || this.brokenChecks.includes(id) ? fail("it fails", "") : pass("ok"),
+              outcome:
+                defective || this.brokenChecks.includes(id) ? failedOutcome("it fails", "") : passedOutcome("ok"),
             };
           }),
           ...(after === "release" ? this.checkReport() : []),

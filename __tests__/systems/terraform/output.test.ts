@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { createLogReporter } from "../../../scripts/procedure/reporter";
-import { allocateLogFile, KEPT_LOG_FILES } from "../../../scripts/systems/terraform/log-files";
+import { allocateLogFile, MAX_LOG_FILES_PER_COMMAND } from "../../../scripts/systems/terraform/log-files";
 import { TerraformOutputSummarizer, PROGRESS_INTERVAL_MS } from "../../../scripts/systems/terraform/output-summary";
 
 let clock: Clock;
@@ -92,7 +92,7 @@ test("only the newest logs of each stack and command are kept", () => {
       return basename(file);
     };
     const apply = create("apply");
-    const plans = Array.from({ length: KEPT_LOG_FILES + 3 }, () => create("plan"));
+    const plans = Array.from({ length: MAX_LOG_FILES_PER_COMMAND + 3 }, () => create("plan"));
     expect(readdirSync(".gvfx/production/logs").sort()).toEqual([apply, ...plans.slice(3)]);
   } finally {
     process.chdir(home);

@@ -6,7 +6,10 @@ import { join } from "node:path";
 import { readText } from "../../../contracts/text-file";
 import { readCaFromVariables } from "../../../scripts/systems/client-variables";
 import { connect } from "../../../scripts/systems/connect";
-import { formatOperatorShellExports, unsetDefaultNomadToken } from "../../../scripts/systems/operator/shell-exports";
+import {
+  formatOperatorShellExports,
+  unsetExportedNomadReaderToken,
+} from "../../../scripts/systems/operator/shell-exports";
 import { withRealMachines } from "../../environments/support/real-machines";
 import { environment } from "../../jobs/support/example-environment";
 import { missingProgram } from "../../keys/secrets/support/dev-servers";
@@ -41,7 +44,7 @@ describeUnless(missingProgram("terraform"), "a shell set up with the exports of 
 
   test("lets gvfx choose each command's Nomad token, unless the operator exported NOMAD_TOKEN before or after the setup", () => {
     const shells = [prepare({}), prepare({ NOMAD_TOKEN: "before" }), { ...prepare({}), NOMAD_TOKEN: "afterwards" }];
-    shells.forEach(unsetDefaultNomadToken);
+    shells.forEach(unsetExportedNomadReaderToken);
     expect(shells.map((shell) => connect(env, shell).nomad("operator").token)).toEqual([
       "of-operator",
       "before",

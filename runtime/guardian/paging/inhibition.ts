@@ -2,7 +2,7 @@
 import { FEED_NAMES } from "../../../contracts/markets";
 
 /** Intentional states, such as planned downtime. They never page, but inhibit the conditions that they cause. */
-export type PlannedInhibitingState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
+export type AlertSuppressingPlannedState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
 
 export interface InhibitionRule {
   /**

@@ -11,7 +11,7 @@ import {
   type OpenPage,
   type PageOptions,
 } from "./conditions";
-import { Inhibitor, type PlannedInhibitingState } from "./inhibition";
+import { Inhibitor, type AlertSuppressingPlannedState } from "./inhibition";
 import { Page, type StoredPage, type TrackedCondition } from "./page";
 import { isSilenceActive, type Silence } from "./silences";
 
@@ -34,7 +34,7 @@ export interface MessageSink {
 export class PageStore {
   private readonly pages = new Map<string, Page>();
   private readonly inhibitor = new Inhibitor();
-  private planned: readonly PlannedInhibitingState[] = [];
+  private planned: readonly AlertSuppressingPlannedState[] = [];
   private readonly now: () => number;
   private readonly startedAt: number;
   silences: readonly Silence[] = [];
@@ -94,7 +94,7 @@ export class PageStore {
       this.send([page], "update", { kind: page.record.kind, ...message });
   }
 
-  setPlannedStates(states: readonly PlannedInhibitingState[]): void {
+  setPlannedStates(states: readonly AlertSuppressingPlannedState[]): void {
     this.planned = states;
     this.inhibit(this.now());
   }

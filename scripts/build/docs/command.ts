@@ -8,7 +8,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
-import { DRILL_PAGE_PATH, carryOverDrillMeasurements, readDrillRecord, renderDrillPage } from "./drill";
+import { DRILL_PAGE_PATH, copyPreviousDrillMeasurements, readDrillRecord, renderDrillPage } from "./drill";
 import { renderFoundationPage, type TerraformStackJson } from "./foundation";
 import { renderGuardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE_PATH, renderCommandsPage } from "./reference-commands";
@@ -53,7 +53,7 @@ export async function generateDocsPages(
       { file: README_PAGE_PATH, text: renderReadmePage() },
       {
         file: WORKER_PAGE_PATH,
-        text: record ? worker : carryOverDrillMeasurements(worker, readFileSync(WORKER_PAGE_PATH, "utf8")),
+        text: record ? worker : copyPreviousDrillMeasurements(worker, readFileSync(WORKER_PAGE_PATH, "utf8")),
       },
       { file: DRILL_PAGE_PATH, text: renderDrillPage(readFileSync(DRILL_PAGE_PATH, "utf8"), record) },
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },

@@ -34,7 +34,7 @@ export function renderDrillPage(page: string, record: SummarizedDrillReport | un
  * Copies the drill measurements from the previous docs/design/worker.md into the regenerated page, matching table rows
  * by id.
  */
-export function carryOverDrillMeasurements(page: string, previous: string): string {
+export function copyPreviousDrillMeasurements(page: string, previous: string): string {
   const rows = previous.matchAll(/^\| `([\w-]+)`.*\| ([^|]+ samples?\)) \|/gm);
   const measured = new Map([...rows].map(([, id, cell]) => [id, cell]));
   return page.replace(/^\| `([\w-]+)`.*/gm, (row, id: string) =>

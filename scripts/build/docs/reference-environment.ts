@@ -5,7 +5,7 @@ import { environmentSchema } from "../../../environments/schema";
 import { defaultsFor } from "../../../environments/schema/defaults";
 import { valueAtFieldPath } from "../../../environments/schema/paths";
 import { groupBy } from "../../command/collections";
-import { findFieldComments, buildFieldNamesKey, readSchemaComments, type SchemaComments } from "./schema-comments";
+import { findFieldComments, joinSortedFieldNames, readSchemaComments, type SchemaComments } from "./schema-comments";
 
 interface EnvironmentFieldRow {
   /** Dotted path of the field, such as "nomad.certificateRenewal", "nodes[].ssh.port" or "app.jobs.NAME.memory". */
@@ -87,7 +87,7 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
     // with its siblings by field names, because they can differ only in their defaults. Any other object is compared by
     // schema identity.
     const key = complete
-      ? `${parentPath(path)} ${buildFieldNamesKey(Object.keys(zodDefinition(schema).shape!))}`
+      ? `${parentPath(path)} ${joinSortedFieldNames(Object.keys(zodDefinition(schema).shape!))}`
       : schema;
     const first = listed.get(key);
     if (first !== undefined) return [{ ...row, notes: [`Same fields as \`${first}\`.`] }];

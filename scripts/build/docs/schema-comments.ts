@@ -13,7 +13,7 @@ import type { ObjectExpression, ObjectProperty } from "@babel/types";
  */
 export type SchemaComments = ReadonlyMap<string, Readonly<Record<string, string>>>;
 
-export function buildFieldNamesKey(names: readonly string[]): string {
+export function joinSortedFieldNames(names: readonly string[]): string {
   return [...names].sort().join(" ");
 }
 
@@ -32,7 +32,7 @@ export function findFieldComments(
     const members = key.split(" ");
     return members.includes(SPREAD) && members.every((one) => one === SPREAD || names.includes(one));
   });
-  return comments.get(buildFieldNamesKey(names)) ?? (open === undefined ? {} : comments.get(open)!);
+  return comments.get(joinSortedFieldNames(names)) ?? (open === undefined ? {} : comments.get(open)!);
 }
 
 /**
@@ -57,7 +57,7 @@ export function readSchemaComments(root: string): SchemaComments {
           comment: extractDocComment(member),
         }));
       const spread = properties.some(({ type }) => type === "SpreadElement") ? [SPREAD] : [];
-      const key = buildFieldNamesKey([...members.map(({ name }) => name), ...spread]);
+      const key = joinSortedFieldNames([...members.map(({ name }) => name), ...spread]);
       const commented = members.flatMap(({ name, comment }) =>
         comment === undefined ? [] : [[name, comment] as const],
       );

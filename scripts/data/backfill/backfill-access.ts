@@ -16,7 +16,7 @@ import { createConvexQueryClient } from "../../systems/convex/queries";
 import { createConvexMarketDataReader } from "./convex-market-data";
 import { withPairAliasesResolved, type MarketDataReader } from "./market-data";
 import { createPostgresMarketDataReader } from "./postgres-market-data";
-import { readWorkerReport, type MarketDataReportOrError } from "./worker-report";
+import { readWorkerMarketDataReport, type MarketDataReportOrError } from "./worker-report";
 
 const API_TOKEN_VARIABLE = "API_TOKEN";
 /** Timeout for the API's health check. It is short, because the app serves /health from memory. */
@@ -56,7 +56,7 @@ export function createBackfillConnections(
     : inConvex;
   return {
     data: withPairAliasesResolved(stored, pairs),
-    ...(side === "nomad" && { readWorkerReport: () => readWorkerReport(connection, signal) }),
+    ...(side === "nomad" && { readWorkerReport: () => readWorkerMarketDataReport(connection, signal) }),
     api: async () => {
       const token = await readApiToken(connection, side);
       return createIngestionClient(

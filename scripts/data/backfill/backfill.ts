@@ -11,7 +11,7 @@ import { waitForIngestOutcome, type IngestionRunPollingOptions } from "./run-pol
 import { intervalMs } from "../../../contracts/candle-interval";
 import type { PairBackfillOutcome, PairBackfillResult } from "./journal";
 import type { CandleTimeRange, MarketDataReader } from "./market-data";
-import { coversWindowStart, shiftOpenTime } from "./series";
+import { candlesCoverWindowStart, shiftCandleOpenTime } from "./series";
 
 /** Number of candles that the app fetches from the exchange per request. */
 const CANDLES_PER_BATCH = 500;
@@ -174,8 +174,9 @@ async function findUncoveredIntervals(
   for (const [interval, { oldest, newest }] of edges) {
     const { from } = computeCoverageWindow("candles", settings, now, interval);
     const isFresh =
-      newest !== undefined && now - shiftOpenTime(interval, newest, 1) <= settings.maxSilence.candles.milliseconds;
-    if (isFresh && coversWindowStart(interval, oldest, from)) continue;
+      newest !== undefined &&
+      now - shiftCandleOpenTime(interval, newest, 1) <= settings.maxSilence.candles.milliseconds;
+    if (isFresh && candlesCoverWindowStart(interval, oldest, from)) continue;
     const candles = ((oldest ?? now) - from) / intervalMs(interval);
     needed.set(interval, { batches: Math.max(1, Math.ceil(candles / CANDLES_PER_BATCH)), isFresh });
   }

@@ -43,7 +43,7 @@ type IngestOutcome =
   | { readonly outcome: "never-began" };
 
 /** State recorded just before an ingest call, used to identify the run that the call starts. */
-export interface StateBeforeIngestCall {
+export interface IngestionRunsBeforeCall {
   /** Time just before the ingest call, in epoch milliseconds by Convex's clock. */
   readonly at: number;
   /** Ids of the ingestion runs that existed before the call. */
@@ -56,7 +56,7 @@ export interface StateBeforeIngestCall {
  */
 export function findRunStartedByIngestCall(
   runs: readonly IngestionRun[],
-  { at, known }: StateBeforeIngestCall,
+  { at, known }: IngestionRunsBeforeCall,
 ): IngestionRun | undefined {
   return runs
     .filter(
@@ -68,7 +68,7 @@ export function findRunStartedByIngestCall(
 /** Waits until the ingestion run that a call started has ended, and returns its outcome. */
 export async function waitForIngestOutcome(
   data: MarketDataReader,
-  call: StateBeforeIngestCall,
+  call: IngestionRunsBeforeCall,
   { runTimeout, wait, clock, say }: IngestionRunPollingOptions,
 ): Promise<IngestOutcome> {
   const began = clock();

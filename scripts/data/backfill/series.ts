@@ -17,7 +17,7 @@ const toIsoTime = (ms: number): string => new Date(ms).toISOString();
 const sortUnique = (times: readonly number[]): number[] => [...new Set(times)].sort((a, b) => a - b);
 
 /** Returns the open time of the candle `count` candles after the one that opens at `open`. */
-export function shiftOpenTime(interval: string, open: number, count: number): number {
+export function shiftCandleOpenTime(interval: string, open: number, count: number): number {
   if (!interval.endsWith("M")) return open + count * intervalMs(interval);
   // A monthly candle may open at midnight in another time zone, so preserve its offset from the start of the UTC month.
   const month = new Date(open + 2 * DAY_MS);
@@ -28,8 +28,8 @@ export function shiftOpenTime(interval: string, open: number, count: number): nu
 /**
  * Returns whether a series whose oldest candle opens at `oldest` has no candles missing between `from` and that one.
  */
-export const coversWindowStart = (interval: string, oldest: number | undefined, from: number): boolean =>
-  oldest !== undefined && shiftOpenTime(interval, oldest, -1) < from;
+export const candlesCoverWindowStart = (interval: string, oldest: number | undefined, from: number): boolean =>
+  oldest !== undefined && shiftCandleOpenTime(interval, oldest, -1) < from;
 
 /**
  * Finds the candles that are missing from the window, given their open times. The newest closed candle may be up to
@@ -61,10 +61,10 @@ export function analyzeCandleSeries(
   /** Lists the open times of later (direction 1) or earlier (direction -1) candles, while `isExpected` holds. */
   const listOpens = (open: number, direction: 1 | -1, isExpected: (open: number) => boolean): number[] => {
     const found: number[] = [];
-    for (let at = open; isExpected((at = shiftOpenTime(interval, at, direction)));) found.push(at);
+    for (let at = open; isExpected((at = shiftCandleOpenTime(interval, at, direction)));) found.push(at);
     return found;
   };
-  const isClosed = (open: number): boolean => shiftOpenTime(interval, open, 1) <= now;
+  const isClosed = (open: number): boolean => shiftCandleOpenTime(interval, open, 1) <= now;
   for (const [index, open] of times.entries()) {
     // The candle that was open at the window's start began before the window, so it is not expected.
     const absent =
@@ -85,7 +85,7 @@ export function analyzeCandleSeries(
     recordGap(
       last,
       Math.max(now, last),
-      now - shiftOpenTime(interval, last, 1) > lateMs ? listOpens(last, 1, isClosed) : [],
+      now - shiftCandleOpenTime(interval, last, 1) > lateMs ? listOpens(last, 1, isClosed) : [],
     );
   return {
     interval,

@@ -9,7 +9,10 @@ import { readMarketDataReport } from "../../systems/guardian";
 /** The worker's market data report, the error that prevented reading it, or undefined if no worker runs on Nomad. */
 export type MarketDataReportOrError = MarketDataReport | Error | undefined;
 
-export function readWorkerReport(connection: Connection, signal?: AbortSignal): Promise<MarketDataReportOrError> {
+export function readWorkerMarketDataReport(
+  connection: Connection,
+  signal?: AbortSignal,
+): Promise<MarketDataReportOrError> {
   return readMarketDataReport(connection, signal).catch((cause: unknown) => new Error(errorMessage(cause), { cause }));
 }
 

@@ -24,7 +24,7 @@ import { connectToPlatformStorage, type PlatformStorage } from "./platform-stora
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
 import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
 import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
-import { acceptLowMemoryOption, requireSafeSqliteTableScan } from "./sqlite-export";
+import { createAcceptLowMemoryOption, requireSafeSqliteTableScan } from "./sqlite-export";
 import {
   formatComparison,
   formatImportTargetContents,
@@ -84,7 +84,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       "output file; must not exist (default: .gvfx/<environment>/data/snapshots/<side>-<time>.zip)",
     )
     .option("--without-files", "omit stored files; the snapshot is then incomplete", false)
-    .addOption(acceptLowMemoryOption())
+    .addOption(createAcceptLowMemoryOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",

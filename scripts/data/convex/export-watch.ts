@@ -83,7 +83,7 @@ interface WatchedExportOptions {
  * block every later export.
  * @throws ProblemError "export-failing", or CliFailure
  */
-export async function runWatchedExport(
+export async function runExportWithFailureDetection(
   access: ConvexAdminAccess,
   cli: Pick<ConvexCli, "exportSnapshot">,
   path: string,

@@ -7,7 +7,7 @@ import { Duration } from "../../../contracts/units";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
 import { cancelExportUrlPath, type ConvexInstance } from "../../systems/convex/instance";
-import { runWatchedExport } from "./export-watch";
+import { runExportWithFailureDetection } from "./export-watch";
 
 /** Maximum wait for another export. Convex runs one at a time, and an export continues after its client is killed. */
 const OTHER_EXPORT_TIMEOUT = Duration.minutes(30);
@@ -45,7 +45,7 @@ export async function exportSnapshot(
     const step = progress.step(`export from ${instance.access.side} (${instance.access.address})`);
     const watch = watchFileSize(partial, (bytes) => step.advance(bytes));
     try {
-      await runWatchedExport(instance.access, cli, partial, { includeFiles, progress, signal });
+      await runExportWithFailureDetection(instance.access, cli, partial, { includeFiles, progress, signal });
       await watch.end();
       const { size } = await stat(partial);
       await flushToDisk(partial);

@@ -7,10 +7,10 @@ import { errorMessage } from "../../command/format";
  * How long the backup lag alert stays suppressed after each renewal. It lets the backup stream catch up after the load,
  * and expires if the operator's machine dies.
  */
-export const BACKUP_LAG_ALERT_SUPPRESSION = Duration.minutes(10);
+export const BACKUP_LAG_ALERT_MUTE_DURATION = Duration.minutes(10);
 const RENEWAL_INTERVAL = Duration.minutes(1);
 
-export interface ImportModeSwitch {
+export interface PostgresImportModeControl {
   /** Raises or resets `max_wal_size`. Switching on also suppresses the backup lag alert. Idempotent. */
   setImportMode(on: boolean): Promise<void>;
 }
@@ -28,7 +28,7 @@ export function buildImportModeSql(on: boolean): string {
  * Runs a bulk load in import mode. Failing to enter or leave that mode only warns, so as not to prolong a trading halt.
  */
 export async function withImportMode<T>(
-  storage: ImportModeSwitch,
+  storage: PostgresImportModeControl,
   say: (line: string) => void,
   load: () => Promise<T>,
 ): Promise<T> {
@@ -52,7 +52,7 @@ export async function withImportMode<T>(
   }
 }
 
-export function leaveImportMode(storage: ImportModeSwitch, say: (line: string) => void): Promise<void> {
+export function leaveImportMode(storage: PostgresImportModeControl, say: (line: string) => void): Promise<void> {
   return storage
     .setImportMode(false)
     .catch((error: unknown) =>

@@ -18,7 +18,7 @@ import { buildPostgresContainerLookupScript, connectToPlatformDatabase } from ".
 import { runScript } from "../../systems/ssh";
 import { uploadFile, type LocalFileWithChecksum } from "../../systems/upload";
 import { wrapRemoteShellScript } from "../restore/node/shell";
-import { buildImportModeSql, BACKUP_LAG_ALERT_SUPPRESSION, type ImportModeSwitch } from "./import-mode";
+import { buildImportModeSql, BACKUP_LAG_ALERT_MUTE_DURATION, type PostgresImportModeControl } from "./import-mode";
 
 export interface FolderFreeSpace {
   readonly node: string;
@@ -51,7 +51,7 @@ export interface BackupState {
   readonly newestBase?: string;
 }
 
-export interface PlatformStorage extends ImportModeSwitch {
+export interface PlatformStorage extends PostgresImportModeControl {
   /** Stores a verified copy of a file on each app node. @returns their locations */
   keepArchive(upload: LocalFileWithChecksum, name: string): Promise<string[]>;
   /** Returns the free disk space and the size of the stored data. @throws Error if any value cannot be read */
@@ -115,7 +115,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     async setImportMode(on) {
       // Omit the abort signal when leaving import mode, so that `max_wal_size` is reset even after an interrupt.
       await connectToPlatformDatabase(connection, on ? signal : undefined).query(buildImportModeSql(on));
-      const until = `$(($(date +%s) + ${BACKUP_LAG_ALERT_SUPPRESSION.seconds}))`;
+      const until = `$(($(date +%s) + ${BACKUP_LAG_ALERT_MUTE_DURATION.seconds}))`;
       if (on)
         await run(backupNode, `umask 022; echo ${until} >${importUntil}.new; mv ${importUntil}.new ${importUntil}`);
     },

@@ -53,9 +53,11 @@ export const POSTGRES_SECONDS_PER_BYTE = { copy: 120 / GB, compare: 45 / GB } as
 export const TRADING_HALT_OVERHEAD_SECONDS = 30;
 
 /** Bytes that Convex counts against its write throttle: each document and index entry, with its ids and timestamp. */
-export const THROTTLED_BYTES_COEFFICIENTS: Cost = { perDocumentByte: 1, perDocument: 40, perIndexEntry: 110 };
+export const CONVEX_WRITE_BYTES_COEFFICIENTS: Cost = { perDocumentByte: 1, perDocument: 40, perIndexEntry: 110 };
 /** Write rate limit of the platform's Convex. Its Nomad job sets the same value for every memory limit. */
-export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
+export const CONVEX_WRITE_LIMIT_BYTES_PER_SECOND = Number(
+  convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND,
+);
 
 /**
  * Bytes that an import writes to disk with `max_wal_size` raised. `database` and `wal` are fitted to the same

@@ -8,7 +8,7 @@ import { isTooLargeToQuery } from "./query-limit";
 /** Documents sampled per table: one page, which is cheap for a backend on Postgres. */
 const SAMPLE_SIZE = 100;
 /** Size of one of the app's candle documents. Used to convert between a document count and a size in bytes. */
-export const TYPICAL_DOCUMENT = { bytes: 330, indexEntries: 3 } as const;
+export const TYPICAL_CANDLE_DOCUMENT_SIZE = { bytes: 330, indexEntries: 3 } as const;
 /** Convex indexes every table by id and by creation time. */
 const BUILT_IN_INDEXES = 2;
 
@@ -66,7 +66,7 @@ export async function estimateDataSize(
   const tables: Omit<SnapshotTableSummary, "digest">[] = [];
   for (const [name, documents] of counts) {
     if (await isTooLargeToQuery(instance, documents, "estimate")) {
-      tables.push({ name, documents, bytes: TYPICAL_DOCUMENT.bytes * documents });
+      tables.push({ name, documents, bytes: TYPICAL_CANDLE_DOCUMENT_SIZE.bytes * documents });
       continue;
     }
     let [sampled, bytes] = [0, 0];

@@ -131,7 +131,7 @@ export async function requireSafeSqliteTableScan(
   if (problems.length > 0) throw new UserError(problems.join("\n"), { problems, unchanged: true });
 }
 
-export const acceptLowMemoryOption = (): Option =>
+export const createAcceptLowMemoryOption = (): Option =>
   new Option(
     "--accept-low-memory",
     "export a legacy Convex on SQLite although its host seems to lack the memory",

@@ -1,7 +1,7 @@
 /** Generated market data in the app's own tables, so that an import builds the indexes of the app's schema. */
 import { serializeFields, type DatasetValue } from "./notation";
 import type { SeededRandom } from "./random";
-import { PAIRS, addSystemFields, type DatasetTable } from "./tables";
+import { DATASET_TRADING_PAIRS, addSystemFields, type DatasetTable } from "./tables";
 
 const FIRST_TIME_MS = Date.parse("2020-01-01T00:00:00Z");
 const MINUTE_MS = 60_000;
@@ -18,11 +18,16 @@ function defineTable(name: string, number: number, share: number, stepMs: number
     name,
     number,
     share,
-    minDocuments: PAIRS.length,
+    minDocuments: DATASET_TRADING_PAIRS.length,
     document(random, index, { id, creationTime }) {
-      const start = FIRST_TIME_MS + Math.floor(index / PAIRS.length) * stepMs;
+      const start = FIRST_TIME_MS + Math.floor(index / DATASET_TRADING_PAIRS.length) * stepMs;
       const time = (offsetMs = 0): string => new Date(start + offsetMs).toISOString();
-      const common = { pair: PAIRS[index % PAIRS.length], source: "bingx", created_at: time(), updated_at: time() };
+      const common = {
+        pair: DATASET_TRADING_PAIRS[index % DATASET_TRADING_PAIRS.length],
+        source: "bingx",
+        created_at: time(),
+        updated_at: time(),
+      };
       return addSystemFields(serializeFields({ ...common, ...row(random, index, time) }), id, creationTime);
     },
   };

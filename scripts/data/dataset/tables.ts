@@ -61,7 +61,7 @@ const SAMPLE_INTEGERS = [
   -9223372036854775808n,
   1234567890123456789n,
 ];
-export const PAIRS = ["BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "ALGO-USDT", "XAUTUSDT"];
+export const DATASET_TRADING_PAIRS = ["BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "ALGO-USDT", "XAUTUSDT"];
 
 function generateBytes(random: SeededRandom, length: number): Uint8Array {
   return Uint8Array.from({ length }, () => random.next() & 255);
@@ -164,7 +164,7 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
       return (
         `{"_creationTime":${creationTime},"_id":"${id}","ask":${serializeFloat(price + 0.5)},` +
         `"bid":${serializeFloat(price)},"count":${index},"interval":"1m",` +
-        `"open_time":${serializeFloat(1_767_225_600_000 + index * 60_000)},"pair":"${PAIRS[index % PAIRS.length]}",` +
+        `"open_time":${serializeFloat(1_767_225_600_000 + index * 60_000)},"pair":"${DATASET_TRADING_PAIRS[index % DATASET_TRADING_PAIRS.length]}",` +
         `"source":"bingx","volume":${serializeFloat(random.next() / 1_000)}}`
       );
     },

@@ -13,7 +13,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
 import { DAMAGE_KINDS } from "./verify/damage";
 import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./actions/follow-up-actions";
-import { printLiveFingerprint } from "./actions/fingerprint-action";
+import { printLiveDatabaseFingerprint } from "./actions/fingerprint-action";
 import { printBackupList } from "./actions/list-action";
 import { parseTargetNodeAndTime } from "./actions/time-options";
 import { createRestoreClients, type RestoreClients } from "./restore-access";
@@ -158,7 +158,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .option("--node <node>", "the node that runs Postgres (default: the data node)")
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", "\nStop the writers for an exact comparison.\nExit status: 0 done, 2 error.")
-      .action(act(printLiveFingerprint)),
+      .action(act(printLiveDatabaseFingerprint)),
   ];
 }
 

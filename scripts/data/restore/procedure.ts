@@ -28,7 +28,7 @@ export const RESTORE_CLAIM_ID = "restore";
  * End state of an unfinished restore that left no volume partly swapped. It permits a deploy of the data plane, but not
  * of the app, because that would start the worker.
  */
-export const END_STATE_WITH_CONSISTENT_VOLUMES: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
+export const HALF_DONE_DATA_PLANE_DEPLOYABLE: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
 
 export interface StepRecord {
   readonly step: string;
@@ -107,7 +107,7 @@ export async function runRestore(
     // Even a successful in-place restore ends in the state "half-done", because the app's jobs are still stopped.
     endState(failed) {
       if (!isHalfDone()) return { state: "unchanged" };
-      return !failed || reached("start-jobs") ? END_STATE_WITH_CONSISTENT_VOLUMES : { state: "half-done" };
+      return !failed || reached("start-jobs") ? HALF_DONE_DATA_PLANE_DEPLOYABLE : { state: "half-done" };
     },
   };
   const reporter = createProgressBarReporter(progress, (error) =>

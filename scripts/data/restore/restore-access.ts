@@ -13,7 +13,7 @@ import { readImageLock } from "../../../environments/files";
 import { imageLockPath } from "../../systems/image-lock";
 import { gvfxInvocation } from "../../command/invocation";
 import type { TradingHaltState } from "../../trading/state";
-import { haltRestoredApp, recordRestoreHalt } from "./swap/halt";
+import { haltTradingAfterRestore, storeTradingHaltInConsul } from "./swap/halt";
 import { NomadDataJobControl, type DataJobControl } from "./swap/jobs";
 import type { ResticRepository } from "./node/repository";
 import type { BackupRepositoryLocation } from "./types";
@@ -81,8 +81,8 @@ export function createRestoreClients(connection: Connection): RestoreClients {
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
     jobs: () => new NomadDataJobControl(connection.nomad("operator"), gvfxInvocation(env.name), listAppWriters(env)),
-    recordHalt: (now) => recordRestoreHalt(connection, now),
-    haltTrading: (now) => haltRestoredApp(connection, now),
+    recordHalt: (now) => storeTradingHaltInConsul(connection, now),
+    haltTrading: (now) => haltTradingAfterRestore(connection, now),
     sshVariables: Object.fromEntries(
       Object.entries(omitCredentialVariables(connection.variables)).filter(
         ([name]) => !secretsOf(env).some(({ field }) => field === name),

@@ -54,9 +54,9 @@ export class MainThreadChecker implements LineBlockChecker {
 }
 
 /** A worker thread's response: a block's result, or the accumulated totals if the request was null. */
-export type ThreadResponse =
+export type ValidationThreadResponse =
   { readonly result: LineBlockResult; readonly buffer: ArrayBuffer } | { readonly totals: LineCheckerTotals };
-export type ThreadRequest = { readonly buffer: ArrayBuffer; readonly length: number } | null;
+export type ValidationThreadRequest = { readonly buffer: ArrayBuffer; readonly length: number } | null;
 
 export class ThreadPoolChecker implements LineBlockChecker {
   readonly maxPendingBlocks: number;
@@ -73,7 +73,7 @@ export class ThreadPoolChecker implements LineBlockChecker {
     const thread = this.threads[this.next++ % this.threads.length];
     const memory = buffer.buffer as ArrayBuffer;
     const answer = (await thread.request({ buffer: memory, length }, [memory])) as Extract<
-      ThreadResponse,
+      ValidationThreadResponse,
       { result: unknown }
     >;
     return { result: answer.result, buffer: Buffer.from(answer.buffer) };
@@ -81,7 +81,8 @@ export class ThreadPoolChecker implements LineBlockChecker {
   totals(): Promise<LineCheckerTotals[]> {
     return Promise.all(
       this.threads.map(
-        async (thread) => ((await thread.request(null, [])) as Extract<ThreadResponse, { totals: unknown }>).totals,
+        async (thread) =>
+          ((await thread.request(null, [])) as Extract<ValidationThreadResponse, { totals: unknown }>).totals,
       ),
     );
   }
@@ -93,7 +94,8 @@ export class ThreadPoolChecker implements LineBlockChecker {
 /** A worker thread that validates blocks, and responds to requests in order. */
 class CheckerThread {
   private readonly worker: Worker;
-  private readonly waiting: { resolve: (answer: ThreadResponse) => void; reject: (error: Error) => void }[] = [];
+  private readonly waiting: { resolve: (answer: ValidationThreadResponse) => void; reject: (error: Error) => void }[] =
+    [];
   private dead: Error | undefined;
 
   constructor(code: string) {
@@ -102,7 +104,7 @@ class CheckerThread {
       eval: true,
       resourceLimits: { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 128 },
     });
-    this.worker.on("message", (answer: ThreadResponse) => this.waiting.shift()?.resolve(answer));
+    this.worker.on("message", (answer: ValidationThreadResponse) => this.waiting.shift()?.resolve(answer));
     const fail = (error: Error): void => {
       this.dead = error;
       for (const { reject } of this.waiting.splice(0)) reject(error);
@@ -111,7 +113,7 @@ class CheckerThread {
     this.worker.on("exit", () => fail(new ProblemError("thread-ended", {}, "a validation thread exited early")));
   }
 
-  request(question: ThreadRequest, transfer: ArrayBuffer[]): Promise<ThreadResponse> {
+  request(question: ValidationThreadRequest, transfer: ArrayBuffer[]): Promise<ValidationThreadResponse> {
     if (this.dead) return Promise.reject(this.dead);
     return new Promise((resolve, reject) => {
       this.waiting.push({ resolve, reject });

@@ -5,7 +5,7 @@
 import { MultisetDigest } from "./digest";
 import { IdFingerprint } from "./id-table";
 import { forEachLineInBlock, type LineBlock } from "./lines";
-import type { FieldNumberCounts } from "./number-kinds";
+import type { FieldIntAndFloatCounts } from "./number-kinds";
 import { MAX_LISTED_PROBLEMS_PER_KIND } from "./problems";
 import { DocumentScanner } from "./scanner";
 
@@ -28,7 +28,7 @@ export interface LineBlockResult {
 
 export interface LineCheckerTotals {
   readonly sum: Float64Array;
-  readonly numbers: readonly FieldNumberCounts[];
+  readonly numbers: readonly FieldIntAndFloatCounts[];
 }
 
 /** Matches a Convex id: base 32 of a table number (1 to 5 bytes), 16 id bytes and a 2-byte checksum. */

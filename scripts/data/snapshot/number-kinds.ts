@@ -12,7 +12,7 @@ import { groupBy } from "../../command/collections";
 const MAX_TRACKED_FIELDS = 3_000;
 const HASH_TABLE_SLOTS = 8_192;
 
-export interface FieldNumberCounts {
+export interface FieldIntAndFloatCounts {
   /** Path of the field, such as "price" or "levels[].size". */
   readonly field: string;
   readonly int64: number;
@@ -25,19 +25,19 @@ export interface FieldNumberCounts {
  * Returns whether a field has int64s and fractional floats but no integral float, which indicates a rewrite by a JSON
  * tool.
  */
-export const isRewrittenByJsonTool = ({ int64, wholeFloats, brokenFloats }: FieldNumberCounts): boolean =>
+export const isRewrittenByJsonTool = ({ int64, wholeFloats, brokenFloats }: FieldIntAndFloatCounts): boolean =>
   int64 > 0 && brokenFloats > 0 && wholeFloats === 0;
 
 /** Merges the per-field counts of several checkers. */
-export function mergeFieldCounts(counts: readonly (readonly FieldNumberCounts[])[]): FieldNumberCounts[] {
+export function mergeFieldCounts(counts: readonly (readonly FieldIntAndFloatCounts[])[]): FieldIntAndFloatCounts[] {
   return [...groupBy(counts.flat(), ({ field }) => field)].map(([field, parts]) => {
-    const sum = (kind: Exclude<keyof FieldNumberCounts, "field">): number =>
+    const sum = (kind: Exclude<keyof FieldIntAndFloatCounts, "field">): number =>
       parts.reduce((n, part) => n + part[kind], 0);
     return { field, int64: sum("int64"), wholeFloats: sum("wholeFloats"), brokenFloats: sum("brokenFloats") };
   });
 }
 
-export class NumberKindCounter {
+export class IntAndFloatCounter {
   private readonly hashes = new Int32Array(HASH_TABLE_SLOTS);
   private readonly used = new Uint8Array(HASH_TABLE_SLOTS);
   private readonly counts = [
@@ -62,7 +62,7 @@ export class NumberKindCounter {
     if (slot !== -1) this.counts[whole ? 1 : 2][slot]++;
   }
 
-  all(): FieldNumberCounts[] {
+  all(): FieldIntAndFloatCounts[] {
     return [...this.names].map(([slot, field]) => ({
       field,
       int64: this.counts[0][slot],

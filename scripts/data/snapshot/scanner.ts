@@ -4,7 +4,7 @@
  * int64) from 1.0 (a float), and is too slow for gigabytes.
  */
 import { isUtf8 } from "node:buffer";
-import { NumberKindCounter } from "./number-kinds";
+import { IntAndFloatCounter } from "./number-kinds";
 import { validateConvexEncodedValue } from "./special-values";
 
 const QUOTE = 0x22;
@@ -53,7 +53,7 @@ export class DocumentScanner {
   problem = "";
   /** Column of the error, starting at 1. */
   column = 0;
-  readonly numbers = new NumberKindCounter();
+  readonly numbers = new IntAndFloatCounter();
 
   private readonly kinds = new Uint8Array(MAX_NESTING_DEPTH + 2);
   private readonly paths = new Int32Array(MAX_NESTING_DEPTH + 2);

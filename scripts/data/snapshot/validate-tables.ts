@@ -71,7 +71,7 @@ function parseTableListRow(text: string): { name: string; id: number } | string 
 }
 
 /** Checks only the size and CRC-32 of a zip member whose content an import ignores. */
-export async function checkMemberIntegrity(reading: ValidationContext, member: ArchiveMember): Promise<void> {
+export async function checkZipMemberIntegrity(reading: ValidationContext, member: ArchiveMember): Promise<void> {
   await readMemberOrReportCorruption(reading, member, async () => {
     for await (const chunk of readZipMemberContents(reading.archive, member, reading.signal))
       reading.advance(chunk.length);

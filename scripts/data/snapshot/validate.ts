@@ -12,7 +12,7 @@ import { DuplicateIdDetector } from "./unique-ids";
 import { validateStoredFiles } from "./validate-files";
 import { validateDocuments } from "./validate-documents";
 import type { ValidationContext } from "./validation-context";
-import { checkMemberIntegrity, checkSchema, checkTableList } from "./validate-tables";
+import { checkZipMemberIntegrity, checkSchema, checkTableList } from "./validate-tables";
 
 export interface ValidateOptions extends SnapshotProgressOptions {
   /**
@@ -61,7 +61,7 @@ async function validateArchive(
   const checkers = createLineBlockChecker([...members.tables.values()].reduce((sum, { bytes }) => sum + bytes, 0));
   try {
     const ids = new DuplicateIdDetector();
-    for (const note of members.notes) await checkMemberIntegrity(reading, note);
+    for (const note of members.notes) await checkZipMemberIntegrity(reading, note);
     await checkTableList(reading, members);
     const tables = [];
     for (const [name, member] of [...members.tables].sort(([a], [b]) => (a < b ? -1 : 1))) {

@@ -9,7 +9,10 @@ import { formatAdoptionPlan, planAdoption } from "./plan";
  * Returns the adoption plan as text, or undefined if there is nothing to adopt.
  * @throws UserError if the cluster cannot be adopted
  */
-export async function reviewAdoption(connection: Connection, signal?: AbortSignal): Promise<string | undefined> {
+export async function describeClusterAdoptionOrThrow(
+  connection: Connection,
+  signal?: AbortSignal,
+): Promise<string | undefined> {
   const { env } = connection;
   if (!env.nomad.adopt) return undefined;
   const nodes = clusterNodes(env);

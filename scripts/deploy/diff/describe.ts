@@ -8,7 +8,7 @@ import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contra
 import { isRecord, parseJson } from "../../command/json";
 import { joinWithAnd } from "../preview/descriptions";
 import { z } from "zod";
-import { describeRolloutEffect, describeJobChanges, describeListChange, type JsonObject } from "./job-changes";
+import { describeRolloutEffect, describeJobChanges, describeCommaListChange, type JsonObject } from "./job-changes";
 import { describePostgresIncompatibility, type ImageSourceByDigest } from "./image-changes";
 import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
@@ -253,7 +253,7 @@ function describeVariableChanges({ before, after }: PlannedChange): string[] {
     if (was[key] === undefined) return [`${key} is new: ${formatRedactedValue(is[key])}`];
     if (is[key] === undefined) return [`${key} is removed (was ${formatRedactedValue(was[key])})`];
     const list = [was[key], is[key]].some((value) => String(value).includes(","))
-      ? describeListChange(String(was[key]), String(is[key]))
+      ? describeCommaListChange(String(was[key]), String(is[key]))
       : undefined;
     return [list === undefined ? `${key} ${formatValueChange(was[key], is[key])}` : `${key} ${list}`];
   });

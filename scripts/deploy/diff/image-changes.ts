@@ -1,7 +1,7 @@
 /** Describes a changed image, with the version or commit behind each digest. */
 import { TESTED_TAGS } from "../../../contracts/images";
 import { UPGRADE_GUIDE } from "../../../contracts/postgres";
-import { abbreviateCommit, parseTagCommit } from "../../systems/app/release-history";
+import { abbreviateCommit, parseCommitFromImageSource } from "../../systems/app/release-history";
 import { formatRedactedValue } from "./value-changes";
 
 /**
@@ -43,7 +43,7 @@ const formatImage = (image: Image | undefined): string =>
 function formatImageVersion({ version, source }: Image): string {
   if (UNPINNED_DIGEST.test(version)) return "no digest (not pinned)";
   if (!version.startsWith("sha256:")) return version || "no tag";
-  const commit = parseTagCommit(source ?? null);
+  const commit = parseCommitFromImageSource(source ?? null);
   const name = commit ? `commit ${abbreviateCommit(commit)}` : formatRedactedValue(source ?? "version not recorded");
   return `sha256:${version.slice(7, 7 + SHORT_DIGEST_LENGTH)}… (${name})`;
 }

@@ -4,7 +4,7 @@
  */
 import { SECRET_KEYS, SECRET_PATTERNS } from "../../../constructs/guardrails/secrets";
 
-export const REDACTED = "(secret)";
+export const REDACTED_SECRET_PLACEHOLDER = "(secret)";
 /**
  * Pattern for field names that indicate a secret in any program, such as PGPASSWORD, VaultTokenMetadata or a registry's
  * "password".
@@ -35,8 +35,11 @@ export function isSecretName(name: string): boolean {
 /** Replaces each recognized secret in the text with "(secret)". */
 export function redactRecognizedSecrets(text: string): string {
   const named = text
-    .replace(PRIVATE_KEY, REDACTED)
-    .replace(URL_CREDENTIALS, `$1${REDACTED}@`)
-    .replace(SECRET_ASSIGNMENT, `$1${REDACTED}`);
-  return SECRET_PATTERNS.reduce((rest, [, pattern]) => rest.replace(new RegExp(pattern, "g"), REDACTED), named);
+    .replace(PRIVATE_KEY, REDACTED_SECRET_PLACEHOLDER)
+    .replace(URL_CREDENTIALS, `$1${REDACTED_SECRET_PLACEHOLDER}@`)
+    .replace(SECRET_ASSIGNMENT, `$1${REDACTED_SECRET_PLACEHOLDER}`);
+  return SECRET_PATTERNS.reduce(
+    (rest, [, pattern]) => rest.replace(new RegExp(pattern, "g"), REDACTED_SECRET_PLACEHOLDER),
+    named,
+  );
 }

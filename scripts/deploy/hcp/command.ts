@@ -11,7 +11,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { pluralize } from "../../command/format";
 import { HcpClient } from "../../systems/hcp";
 import { findUnmigratedLocalStates, findLeftoverStateFiles } from "../../../constructs/state/former-states";
-import { initializeHcp } from "./init";
+import { reconcileHcpWorkspaces } from "./init";
 import { migrateStatesToHcp } from "./move";
 import { formatRemainingSteps } from "./remaining-steps";
 import { hcpTokenVariableName } from "../../systems/terraform/token";
@@ -67,7 +67,7 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
       run(async (task, { agentPool, plan }: { readonly agentPool: string; readonly plan: boolean }) => {
         const { env, variables, write } = task;
         const { backend, token } = login(task, "may manage workspaces");
-        const { changes, missing } = await initializeHcp({
+        const { changes, missing } = await reconcileHcpWorkspaces({
           client: client(backend, token),
           project: backend.project,
           agentPool,

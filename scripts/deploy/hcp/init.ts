@@ -30,7 +30,7 @@ interface HcpInitResult {
  * @throws Error if the agent pool does not exist, or HCP Terraform rejects a request. Completed changes are kept, and a
  * rerun resumes.
  */
-export async function initializeHcp({
+export async function reconcileHcpWorkspaces({
   client,
   project,
   agentPool,

@@ -14,12 +14,12 @@ const APP_IMAGE_NAMES: Readonly<Record<AppImageRole, string>> = {
   rlService: "rl-service",
 };
 
-export interface BuildFlags {
+export interface ImageBuildCliFlags {
   readonly caFile?: string;
   readonly buildArg?: readonly string[];
 }
 
-interface ImageBuild extends BuildFlags {
+interface ImageBuild extends ImageBuildCliFlags {
   /** Path of the app's Git checkout, from which the images are built. */
   readonly folder: string;
   readonly tag: string;

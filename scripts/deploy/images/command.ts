@@ -24,12 +24,12 @@ import type { Connection } from "../../systems/connection";
 import type { RegistryClient } from "../../systems/registry";
 import { openRegistry } from "../../systems/registry-access";
 import { imageLockPath, updateImageLock } from "../../systems/image-lock";
-import { addBuildOptions, listBuildArguments, localImageName, runImageBuild, type BuildFlags } from "./build";
+import { addBuildOptions, listBuildArguments, localImageName, runImageBuild, type ImageBuildCliFlags } from "./build";
 import { requireImageForNodeArchitecture } from "./platform";
 import { pushBuiltImages, pushImage, type PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
 import { deriveImageTagFromCommit, findBuiltImage } from "./revision";
-import { keepUnchangedImages } from "./unchanged";
+import { keepDigestsOfUnchangedImages } from "./unchanged";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 export interface ImagesCommandDependencies extends CommandIo {
@@ -101,7 +101,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
   addBuildOptions(addSourceOptions(command.command("build")))
     .description("build the app's images from a checkout, tagged by its commit")
     .action(
-      run(async ({ env, write, logError, now }, given: SourceFlags & BuildFlags) => {
+      run(async ({ env, write, logError, now }, given: SourceFlags & ImageBuildCliFlags) => {
         const { source, only = APP_IMAGE_ROLES, allowDirty } = given;
         const folder = absolute(source!);
         const tag = tagOf(folder, { allowDirty, now: now() });
@@ -135,7 +135,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
         for (const role of only) built.set(role, await findBuiltImage(engine, task.env.images[role], tag));
         const isPinned = (digest: unknown): boolean => only.some((role) => imageLock(task.env)[role].digest === digest);
         const pushed = await pushBuiltImages(built, isPinned, options);
-        pin(task, await keepUnchangedImages(task.env, pushed, options));
+        pin(task, await keepDigestsOfUnchangedImages(task.env, pushed, options));
       }),
     );
 

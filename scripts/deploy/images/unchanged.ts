@@ -14,7 +14,7 @@ import { parseImageLocation } from "./reference";
  * Returns the lock entries for pushed images. An image's digest changes with every commit, because a label names the
  * commit. If the currently pinned image has the same build inputs, its digest is kept, as `gvfx release` does.
  */
-export async function keepUnchangedImages(
+export async function keepDigestsOfUnchangedImages(
   env: Environment,
   pushed: ReadonlyMap<ImageRole, LockedImage>,
   { registry, platform, say }: PushOptions,

@@ -107,7 +107,7 @@ export function filterNomadNodes(nodes: readonly DiscoveredNode[]): NomadNode[] 
 }
 
 /** Returns the CPU, memory and disk that the node's Nomad client reserves, where above the defaults; else undefined. */
-export function findReservationsAboveDefaults({
+export function findNomadReservationsAboveDefaults({
   nomad,
 }: DiscoveredNode): { cpuMhz?: number; memory?: string; disk?: string } | undefined {
   const { CPU = 0, MemoryMB = 0, DiskMB = 0 } = nomad?.Client?.Reserved ?? {};

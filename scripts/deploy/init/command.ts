@@ -21,7 +21,7 @@ import { runScript } from "../../systems/ssh";
 import { checkPrerequisites, type RunProgram } from "../preview/prerequisites";
 import { discoverEnvironment, type DiscoverySources } from "./discover";
 import { sshKeyscan } from "./host-keys";
-import { fitMemoryLimits } from "./memory";
+import { raiseMemoryLimitsToFitNodes } from "./memory";
 import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./overrides";
 import { InitQuestionnaire, INIT_QUESTIONS, type InitAnswers, type TerminalPrompt } from "./questions";
 import { downloadText } from "./releases";
@@ -116,7 +116,7 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     const images = IN_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
     const build = (changes: readonly EnvironmentFieldOverride[]): EnvironmentFile =>
       applyOverrides({ ...found, images }, changes);
-    const limits = fitMemoryLimits(validate(name, build(overrides)), memoryMib);
+    const limits = raiseMemoryLimitsToFitNodes(validate(name, build(overrides)), memoryMib);
     const file = build([...limits, ...overrides]);
     const environment = validate(name, file);
     const source = renderEnvironmentFileCode(

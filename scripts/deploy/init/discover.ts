@@ -17,7 +17,7 @@ import {
   buildConsulSection,
   findConsulServers,
   findNomadCluster,
-  findReservationsAboveDefaults,
+  findNomadReservationsAboveDefaults,
   chooseNodeName,
   filterNomadNodes,
   type DiscoveredNode,
@@ -133,8 +133,8 @@ export async function discoverEnvironment(context: DiscoveryContext): Promise<Di
     name,
     versions,
     nodes: [
-      { ...first, reserved: findReservationsAboveDefaults(nodes[0]) },
-      { ...second, reserved: findReservationsAboveDefaults(nodes[1]) },
+      { ...first, reserved: findNomadReservationsAboveDefaults(nodes[0]) },
+      { ...second, reserved: findNomadReservationsAboveDefaults(nodes[1]) },
     ],
     witness,
     tailnet: {

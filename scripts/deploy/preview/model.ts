@@ -6,7 +6,12 @@ import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
 import { JOB_RULES } from "../../../constructs/guardrails/rules";
 import type { Environment } from "../../../environments/schema";
 import { buildTailnetAccessModel, type TailnetAccessModel } from "./model/access";
-import { deriveNetworkFlows, listNonJobFlowParticipants, type NetworkFlow, type FlowParticipant } from "./model/flows";
+import {
+  deriveNetworkFlows,
+  listNonJobFlowParticipants,
+  type NetworkFlow,
+  type NetworkFlowEndpoint,
+} from "./model/flows";
 import { buildImageModels, type ImageModel } from "./model/images";
 import { buildJobModel, buildAllJobSpecs, type JobModel } from "./model/jobs";
 import { buildNodeModels, type NodeModel } from "./model/nodes";
@@ -22,7 +27,7 @@ export interface PlatformModel {
   readonly nodes: readonly NodeModel[];
   readonly jobs: readonly JobModel[];
   /** The endpoints of the network flows in the topology diagram: jobs, people and external systems. */
-  readonly parties: readonly FlowParticipant[];
+  readonly parties: readonly NetworkFlowEndpoint[];
   readonly flows: readonly NetworkFlow[];
   readonly access: TailnetAccessModel;
   /** Display name of the secret store: "Vault" or "Nomad Variables". */
@@ -48,7 +53,7 @@ export function buildPlatformModel(
   });
   const ordered = deployed.map(({ spec }) => spec);
   const jobs = deployed.map(({ spec, stack }) => buildJobModel(environment, spec, stack));
-  const jobParties = jobs.map((job): FlowParticipant => ({
+  const jobParties = jobs.map((job): NetworkFlowEndpoint => ({
     id: job.id,
     kind: "job",
     label: job.id,

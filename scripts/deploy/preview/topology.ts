@@ -4,7 +4,7 @@ import { groupBy } from "../../command/collections";
 import { JOBS } from "../../../contracts/services";
 import type { PlatformModel } from "./model";
 import { html, rawHtml, type Html } from "./page/html";
-import type { FlowParticipant } from "./model/flows";
+import type { NetworkFlowEndpoint } from "./model/flows";
 
 /** Monospaced, so that labels fit their boxes: Graphviz cannot measure the font that the browser will use. */
 const FONT = { fontname: "Courier", fontsize: 12 };
@@ -12,7 +12,7 @@ const FONT = { fontname: "Courier", fontsize: 12 };
 /** Participants drawn without arrows. They connect to nearly every job, which would hide the request and data flows. */
 const WITHOUT_ARROWS: readonly string[] = ["operators", "nomad", "consul", "vault", JOBS.guardian, JOBS.metrics];
 
-function formatLabel({ id, label, detail }: FlowParticipant, jobs: PlatformModel["jobs"]): string {
+function formatLabel({ id, label, detail }: NetworkFlowEndpoint, jobs: PlatformModel["jobs"]): string {
   const job = jobs.find((it) => it.id === id);
   const ports = job?.ports.map(({ node, to }) => node ?? `any:${to}`).join(" ");
   return [label, detail, ports, job?.volume && "with a volume"].filter(Boolean).join("\n");

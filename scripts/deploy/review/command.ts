@@ -19,7 +19,12 @@ import { upsertPullRequestComment } from "../../systems/github";
 import { mergeDiffs, parseDiffJson, type DiffMergeOptions, type ParsedDiff } from "./merge";
 import { findChangedStacks, type ChangedStack } from "./changed-stacks";
 import { describeConfigurationChanges } from "./configuration-changes";
-import { formatOfflineComment, formatOfflineText, offlineCommentMarker, type OfflineDiff } from "./offline-report";
+import {
+  formatOfflineDiffComment,
+  formatOfflineDiffText,
+  offlineDiffCommentMarker,
+  type OfflineDiff,
+} from "./offline-report";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 const DEFAULT_GITHUB_API_URL = "https://api.github.com";
@@ -76,8 +81,8 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
           guardrails: { held: 0 },
           offline: { example: hasClusterPlaceholders(findPlaceholders(env)) },
         };
-        if (comment !== undefined) writeFileSync(comment, formatOfflineComment(diff, revision));
-        printResult(diff, () => formatOfflineText(diff));
+        if (comment !== undefined) writeFileSync(comment, formatOfflineDiffComment(diff, revision));
+        printResult(diff, () => formatOfflineDiffText(diff));
       }),
     );
 
@@ -153,8 +158,8 @@ function composeComment(
   const offline = diffs[0]?.offline;
   if (offline)
     return {
-      marker: offlineCommentMarker(diff.environment),
-      text: formatOfflineComment({ ...diff, offline }, revision),
+      marker: offlineDiffCommentMarker(diff.environment),
+      text: formatOfflineDiffComment({ ...diff, offline }, revision),
       isEmpty,
     };
   const marker = pullRequestCommentMarker(diff.environment);

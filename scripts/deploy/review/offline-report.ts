@@ -25,7 +25,7 @@ const LIMITS =
 const NO_CHANGES = "No stack changes.";
 
 /** Returns the hidden marker that identifies the offline diff's pull request comment, as distinct from the plan's. */
-export function offlineCommentMarker(environment: string): string {
+export function offlineDiffCommentMarker(environment: string): string {
   return `<!-- gvfx review diff ${environment} -->`;
 }
 
@@ -37,7 +37,7 @@ function listExampleWarning({ environment, offline }: OfflineDiff): string[] {
     : [];
 }
 
-export function formatOfflineText(diff: OfflineDiff): string {
+export function formatOfflineDiffText(diff: OfflineDiff): string {
   return [
     ...(diff.stacks.length === 0 ? [NO_CHANGES] : formatChangeLines(diff)),
     "",
@@ -47,10 +47,10 @@ export function formatOfflineText(diff: OfflineDiff): string {
 }
 
 /** Formats the diff as Markdown within a pull request comment's size limit, which also fits a CI job summary. */
-export function formatOfflineComment(diff: OfflineDiff, revision?: string): string {
+export function formatOfflineDiffComment(diff: OfflineDiff, revision?: string): string {
   const { environment, stacks } = diff;
   const title = [
-    offlineCommentMarker(environment),
+    offlineDiffCommentMarker(environment),
     `## Changes to ${escapeMarkdown(environment)}`,
     "",
     `**${NOT_LIVE}** ${LIMITS}`,

@@ -5,7 +5,7 @@ import { readSecretPaths, secretValuesByField } from "../../keys/secrets/state";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import type { FailingTask } from "../../systems/nomad/failing-tasks";
-import { REDACTED, redactRecognizedSecrets } from "../diff/secrets";
+import { REDACTED_SECRET_PLACEHOLDER, redactRecognizedSecrets } from "../diff/secrets";
 
 const TAIL_BYTES = 8_192;
 const MAX_LINES = { stdout: 3, stderr: 8 } as const;
@@ -60,6 +60,9 @@ export function redactOutput(text: string, secrets: readonly string[]): string {
     .filter(({ length }) => length >= MIN_SECRET_LENGTH)
     // Longest first, because one secret may contain another.
     .sort((a, b) => b.length - a.length);
-  const rest = forms.reduce((left, form) => left.replaceAll(form, REDACTED), stripVTControlCharacters(text));
-  return redactRecognizedSecrets(rest).replace(ISSUED_TOKEN, REDACTED);
+  const rest = forms.reduce(
+    (left, form) => left.replaceAll(form, REDACTED_SECRET_PLACEHOLDER),
+    stripVTControlCharacters(text),
+  );
+  return redactRecognizedSecrets(rest).replace(ISSUED_TOKEN, REDACTED_SECRET_PLACEHOLDER);
 }

@@ -6,7 +6,7 @@ import { JOBS, jobsOf } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { HeldClaim } from "../../procedure/claims";
 import { errorMessage } from "../../command/format";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement } from "../../health/acceptance/result";
 import { createProgressReporter } from "../progress";
 import { preconditionFailureOutcome, waitUntilNoProblems, type DrillOutcome } from "./failover";
@@ -73,7 +73,10 @@ export async function runDataPlaneDrill(
   const watch = startProbing([...apiLoad, reader, writer, ...cluster.targets], clock, signal);
   const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
-  let apiOutcome = inconclusive(`${JOBS.convex} was not restarted`, "resolve the failure above, and run it again");
+  let apiOutcome = inconclusiveOutcome(
+    `${JOBS.convex} was not restarted`,
+    "resolve the failure above, and run it again",
+  );
   try {
     await clock.wait(STEADY_STATE_MS);
     for (const job of RESTARTED_JOBS) {
@@ -83,7 +86,7 @@ export async function runDataPlaneDrill(
         checks.push({
           id: job,
           title: `${job} is restarted`,
-          outcome: fail("no allocation is running", `see why: gvfx why ${job}`),
+          outcome: failedOutcome("no allocation is running", `see why: gvfx why ${job}`),
         });
         break;
       }
@@ -128,10 +131,10 @@ export async function runDataPlaneDrill(
       outcome: await files.fetch(model).then(
         (found) =>
           found === artefact
-            ? pass(`${artefact.length} characters`)
-            : fail("the stored artefact is missing or differs", RESTORE_FIX),
+            ? passedOutcome(`${artefact.length} characters`)
+            : failedOutcome("the stored artefact is missing or differs", RESTORE_FIX),
         (error: unknown) =>
-          inconclusive(`the stored artefact could not be read: ${errorMessage(error)}`, UNREADABLE_FIX),
+          inconclusiveOutcome(`the stored artefact could not be read: ${errorMessage(error)}`, UNREADABLE_FIX),
       ),
     },
   );
@@ -162,13 +165,13 @@ function describeUnsteadyTargets(histories: readonly ProbeHistory[], since: numb
  */
 function judgeApiLoad(histories: readonly ProbeHistory[], from: number, restartedAt: number): CheckOutcome {
   const unsteady = describeUnsteadyTargets(histories, restartedAt);
-  if (unsteady.length > 0) return fail(unsteady.join("; "), `see why: gvfx why ${JOBS.api}`);
+  if (unsteady.length > 0) return failedOutcome(unsteady.join("; "), `see why: gvfx why ${JOBS.api}`);
   const during = histories.flatMap(({ samples }) => samples.filter(({ at, tookMs }) => at + tookMs >= from));
   const failed = during.filter(({ failure }) => failure !== undefined).length;
   const delayed = during.filter(({ failure, tookMs }) => failure === undefined && tookMs >= DELAYED_REQUEST_MS).length;
   return failed + delayed > 0
-    ? pass(`${during.length} requests: ${failed} failed and ${delayed} were delayed, then all were answered`)
-    : inconclusive(
+    ? passedOutcome(`${during.length} requests: ${failed} failed and ${delayed} were delayed, then all were answered`)
+    : inconclusiveOutcome(
         `the restart affected none of ${during.length} API requests, so they may not have reached this Convex`,
         `check that ${JOBS.convex} restarted and that the API uses it (gvfx status), then run the drill again`,
       );
@@ -181,7 +184,7 @@ async function verifyFiles(
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<CheckOutcome> {
-  if (stored.size === 0) return fail("Convex acknowledged no test file write", UNREADABLE_FIX);
+  if (stored.size === 0) return failedOutcome("Convex acknowledged no test file write", UNREADABLE_FIX);
   const report = createProgressReporter(clock, say);
   const lost: string[] = [];
   for (const [index, [id, content]] of [...stored].entries()) {
@@ -192,12 +195,15 @@ async function verifyFiles(
       if (found !== content) lost.push(`${id}: ${found === undefined ? "missing" : "different content"}`);
     } catch (error) {
       if (lost.length > 0) break;
-      return inconclusive(`${index} of ${stored.size} files were read, then: ${errorMessage(error)}`, UNREADABLE_FIX);
+      return inconclusiveOutcome(
+        `${index} of ${stored.size} files were read, then: ${errorMessage(error)}`,
+        UNREADABLE_FIX,
+      );
     }
   }
   return lost.length === 0
-    ? pass(`${stored.size} of ${stored.size} files are present and intact`)
-    : fail(
+    ? passedOutcome(`${stored.size} of ${stored.size} files are present and intact`)
+    : failedOutcome(
         `${lost.length} of ${stored.size}: ${lost.slice(0, 5).join("; ")}`,
         `${RESTORE_FIX}, and see Postgres' and the object store's logs`,
       );
@@ -216,7 +222,7 @@ async function removeFiles(
       await files.remove(id);
     } catch (error) {
       const detail = `${ids.length - index} small files remain in Convex: ${errorMessage(error)}`;
-      const outcome = fail(detail, `see why: gvfx why ${JOBS.convex}; the app does not use those files`);
+      const outcome = failedOutcome(detail, `see why: gvfx why ${JOBS.convex}; the app does not use those files`);
       return [{ id: "cleanup", title: "the drill's files are removed", outcome }];
     }
   }

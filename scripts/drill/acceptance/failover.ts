@@ -3,7 +3,7 @@
  * and regain their replica counts.
  */
 import { JOBS, jobsOf } from "../../../contracts/services";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage, formatDuration } from "../../command/format";
 import { createProgressReporter } from "../progress";
@@ -41,7 +41,7 @@ export interface DrillOutcome {
 
 /** Returns the failed outcome of a drill that could not start. */
 export function preconditionFailureOutcome(title: string, detail: string, fix: string): DrillOutcome {
-  return { checks: [{ id: "before", title, outcome: fail(detail, fix) }], figures: [], lanes: [] };
+  return { checks: [{ id: "before", title, outcome: failedOutcome(detail, fix) }], figures: [], lanes: [] };
 }
 
 /**
@@ -83,7 +83,7 @@ export async function runFailoverDrill(
       signal.throwIfAborted();
       const node = id === "drained" ? spare : await cluster.workerNode();
       if (node === undefined) {
-        const outcome = fail("nobody holds the worker's lease", "see why: gvfx lease status");
+        const outcome = failedOutcome("nobody holds the worker's lease", "see why: gvfx lease status");
         checks.push({ id, title: "the worker's node is drained", outcome });
         break;
       }
@@ -149,10 +149,10 @@ function judgeAvailability(watched: readonly ProbeHistory[]): CheckOutcome {
   );
   const requestCount = watched.reduce((sum, { samples }) => sum + samples.length, 0);
   if (requestCount === 0)
-    return inconclusive("no request was sent", "check the gateways (gvfx smoke), and run it again");
+    return inconclusiveOutcome("no request was sent", "check the gateways (gvfx smoke), and run it again");
   return failed.length === 0
-    ? pass(`${requestCount} of ${requestCount} requests were answered`)
-    : fail(
+    ? passedOutcome(`${requestCount} of ${requestCount} requests were answered`)
+    : failedOutcome(
         `${failed.length} of ${requestCount} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms at most`,
         "see the gateway and the drain of that service in docs/guides/lab.md",
       );
@@ -160,10 +160,11 @@ function judgeAvailability(watched: readonly ProbeHistory[]): CheckOutcome {
 
 function judgeIngestionGap(ms: number | undefined): CheckOutcome {
   const fix = "see who ran when: gvfx lease status, and the worker's log";
-  if (ms === undefined) return fail("no row was written since the drain began", `${fix}; check this computer's clock`);
+  if (ms === undefined)
+    return failedOutcome("no row was written since the drain began", `${fix}; check this computer's clock`);
   return ms <= MAX_INGESTION_GAP_MS
-    ? pass(`${ms} ms`)
-    : fail(
+    ? passedOutcome(`${ms} ms`)
+    : failedOutcome(
         `${ms} ms, and ${MAX_INGESTION_GAP_MS} ms are allowed`,
         `a busy node delays the worker's start, so check its CPU load; ${fix}`,
       );
@@ -274,8 +275,9 @@ export async function waitUntilNoProblems(
     signal.throwIfAborted();
     const found = await problems().catch((error: unknown) => [errorMessage(error)]);
     const took = clock.now() - began;
-    if (found.length === 0) return pass(formatDuration(took));
-    if (took >= ms) return fail(`after ${(took / 1_000).toFixed(0)} s: ${found.join("; ")}`, "see why: gvfx why");
+    if (found.length === 0) return passedOutcome(formatDuration(took));
+    if (took >= ms)
+      return failedOutcome(`after ${(took / 1_000).toFixed(0)} s: ${found.join("; ")}`, "see why: gvfx why");
     report(`waiting, ${(took / 1_000).toFixed(0)} of ${ms / 1_000} s: ${found.join("; ")}`);
     await clock.wait(POLL_INTERVAL_MS);
   }

@@ -6,7 +6,7 @@
 import { DEAD_NODE_LIMIT_MS } from "../../../contracts/keepalive";
 import { JOBS } from "../../../contracts/services";
 import { errorMessage } from "../../command/format";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import { Unreachable } from "../../systems/http";
 import { buildProbeTimelineLane, catchErrorMessage, startProbing, type ProbeHistory } from "./availability-probes";
 import type { DrillCluster, HealthyAllocation } from "./cluster";
@@ -269,21 +269,23 @@ function judgeTrainings(trainings: readonly Training[], lostAt: number): CheckOu
   const ends = trainings.flatMap(({ end }) => end ?? []);
   const failed = ends.filter(({ failure }) => failure !== undefined);
   const early = failed.find(({ at }) => at < lostAt);
-  if (early) return fail(`a training failed before the node was lost: ${early.failure}`, seeLogs);
+  if (early) return failedOutcome(`a training failed before the node was lost: ${early.failure}`, seeLogs);
   if (ends.some(({ at }) => at < lostAt))
-    return inconclusive(
+    return inconclusiveOutcome(
       "a training had finished before the node was lost, so the node's loss may not have interrupted one",
       "run the drill again, and cut the power as soon as it asks",
     );
   if (ends.length < trainings.length || failed.some(({ isOwnTimeout }) => isOwnTimeout))
-    return fail("a training got no response, and the drill stopped waiting for it", updateGateway);
-  if (failed.length === 0) return fail("both succeeded: one was repeated, or none was on the lost node", seeLogs);
-  if (failed.length > 1) return fail(`both failed: ${failed.map(({ failure }) => failure).join("; ")}`, seeLogs);
+    return failedOutcome("a training got no response, and the drill stopped waiting for it", updateGateway);
+  if (failed.length === 0)
+    return failedOutcome("both succeeded: one was repeated, or none was on the lost node", seeLogs);
+  if (failed.length > 1)
+    return failedOutcome(`both failed: ${failed.map(({ failure }) => failure).join("; ")}`, seeLogs);
   const [{ at, failure }] = failed;
   const detail = `one succeeded, one failed after ${toSeconds(at - lostAt)} s: ${failure}`;
   return at - lostAt <= DEAD_NODE_LIMIT_MS
-    ? pass(detail)
-    : fail(`${detail}; ${toSeconds(DEAD_NODE_LIMIT_MS)} s are allowed`, updateGateway);
+    ? passedOutcome(detail)
+    : failedOutcome(`${detail}; ${toSeconds(DEAD_NODE_LIMIT_MS)} s are allowed`, updateGateway);
 }
 
 /** Returns the longest time in milliseconds in which no caller got a successful response. */
@@ -300,14 +302,16 @@ function judgeInference(watched: readonly ProbeHistory[], gap: number): CheckOut
   const failed = samples.filter(({ failure }) => failure !== undefined);
   const hung = failed.find(({ tookMs }) => tookMs > DEAD_NODE_LIMIT_MS);
   const fix = "see the gateway's checks";
-  if (failed.length === samples.length) return fail(`none of ${samples.length} requests was answered`, fix);
+  if (failed.length === samples.length) return failedOutcome(`none of ${samples.length} requests was answered`, fix);
   if (gap > MAX_OUTAGE_MS)
-    return fail(
+    return failedOutcome(
       `${gap} ms without a response (${failed[0]?.failure ?? "slow"}), and ${MAX_OUTAGE_MS} ms are allowed`,
       fix,
     );
-  if (hung) return fail(`a request failed only after ${toSeconds(hung.tookMs)} s: ${hung.failure}`, fix);
-  return pass(`${samples.length - failed.length} of ${samples.length} answered, at most ${gap} ms without a response`);
+  if (hung) return failedOutcome(`a request failed only after ${toSeconds(hung.tookMs)} s: ${hung.failure}`, fix);
+  return passedOutcome(
+    `${samples.length - failed.length} of ${samples.length} answered, at most ${gap} ms without a response`,
+  );
 }
 
 async function waitForRecovery(
@@ -328,7 +332,7 @@ async function waitForRecovery(
     return problems.length === 0;
   });
   const took = `${toSeconds(cluster.clock.now() - began).toFixed(1)} s`;
-  return isBack ? pass(took) : fail(`after ${took}: ${problems.join("; ")}`, "see why: gvfx why");
+  return isBack ? passedOutcome(took) : failedOutcome(`after ${took}: ${problems.join("; ")}`, "see why: gvfx why");
 }
 
 /** Describes how the replicas' placement falls short of that before the fault, such as a node left without one. */

@@ -22,7 +22,7 @@ import {
 } from "./cell";
 import { openRecoveryLab } from "./lab";
 import {
-  listQuickModeMatrixCells,
+  listQuickRecoveryScenarios,
   RECOVERY_FAULTS,
   INTERRUPTED_OPERATIONS,
   sampleRecoveryMatrixCells,
@@ -103,7 +103,7 @@ ${EXIT_CODE.interrupted} interrupted.`,
         );
         const seed = flags.seed ?? (selected ? undefined : DEFAULT_SEED);
         const startedAt = new Date();
-        const wanted = flags.quick ? listQuickModeMatrixCells() : selectCells({ ...flags, seed });
+        const wanted = flags.quick ? listQuickRecoveryScenarios() : selectCells({ ...flags, seed });
         const cells = wanted.filter(({ fault }) => !findFaultSkipReason(fault, env, lab));
         if (cells.length === 0)
           throw new Error(

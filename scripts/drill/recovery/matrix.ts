@@ -178,7 +178,7 @@ export function sampleRecoveryMatrixCells(seed: number): RecoveryMatrixCell[] {
   });
 }
 
-export const listQuickModeMatrixCells = (): RecoveryMatrixCell[] =>
+export const listQuickRecoveryScenarios = (): RecoveryMatrixCell[] =>
   QUICK_CELLS.map(([fault, moment, lasts]) => ({
     fault: RECOVERY_FAULTS.find(({ id }) => id === fault)!,
     moment: INTERRUPTED_OPERATIONS.find(({ id }) => id === moment)!,

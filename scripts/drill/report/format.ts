@@ -1,6 +1,6 @@
 /** Formats times, commits and descriptions for the drill report. */
 import { formatDuration, pluralize } from "../../command/format";
-import type { CarriedOverRuns, WorkerJobPolicy } from "../result";
+import type { RunsKeptOnResume, WorkerJobPolicy } from "../result";
 
 /** One-line description of the two worker jobs that the drill compares: with and without a lease. */
 export const WORKER_POLICY_DESCRIPTIONS: Readonly<Record<WorkerJobPolicy, string>> = {
@@ -35,8 +35,8 @@ export function shortCommit(commit: string): string {
  * since.
  * @param code formats an identifier, for example with backticks
  */
-export function describeEarlierRuns(
-  { commit, values, runs }: CarriedOverRuns,
+export function describeRunsKeptOnResume(
+  { commit, values, runs }: RunsKeptOnResume,
   code: (text: string) => string = (text) => text,
 ): string {
   const count = runs.reduce((sum, { repetitions }) => sum + repetitions.length, 0);

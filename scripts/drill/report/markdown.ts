@@ -2,7 +2,7 @@
 import { pluralize } from "../../command/format";
 import { WORKER_JOB_POLICIES, HEARTBEAT_TICK_MS, type WorkerJobPolicy } from "../result";
 import type { SummarizedDrillReport } from "./json";
-import { describeEarlierRuns, formatUtcTime, shortCommit, formatDurationMs } from "./format";
+import { describeRunsKeptOnResume, formatUtcTime, shortCommit, formatDurationMs } from "./format";
 
 const VERDICT_TEXTS: Readonly<Record<SummarizedDrillReport["verdict"], string>> = {
   held: "every expectation held",
@@ -37,7 +37,7 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
         `${passed} / ${of} |`
       );
     }),
-    ...earlier.flatMap((it) => ["", describeEarlierRuns(it, (name) => `\`${name}\``)]),
+    ...earlier.flatMap((it) => ["", describeRunsKeptOnResume(it, (name) => `\`${name}\``)]),
     ...(notRun.length > 0 ? ["", "Not run:", "", ...notRun.map(({ title, why }) => `- ${title}: ${why}`)] : []),
   ].join("\n");
 }

@@ -4,7 +4,7 @@ import { html, type Html } from "../../deploy/preview/page/html";
 import { formatBytes, pluralize } from "../../command/format";
 import { countMissingRuns } from "../analysis-summary";
 import { WORKER_FROZEN_AFTER_MS, HEARTBEAT_TICK_MS, type DrillReport } from "../result";
-import { describeEarlierRuns, formatUtcTime, WORKER_POLICY_DESCRIPTIONS } from "./format";
+import { describeRunsKeptOnResume, formatUtcTime, WORKER_POLICY_DESCRIPTIONS } from "./format";
 
 /** The simulated parts of the lab that the drill depends on, each with a description. */
 const TEST_DOUBLES: readonly (readonly [string, string])[] = [
@@ -70,7 +70,7 @@ ${renderHtmlTable(
   ["setting", "value"],
   Object.entries(settings.values).map(([name, value]) => [html`<code>${name}</code>`, value]),
 )}
-${earlier.map((it) => html`<p>${describeEarlierRuns(it)}</p>`)}`;
+${earlier.map((it) => html`<p>${describeRunsKeptOnResume(it)}</p>`)}`;
 }
 
 export function renderSkippedRunsSection(report: DrillReport): Html {

@@ -1,6 +1,6 @@
 /** Decides whether missing market data is caused by the exchange instead of the app. */
 import type { ExchangeFault } from "../../../runtime/shared/exchange-faults";
-import { inconclusive, type CheckOutcome } from "../../command/outcome";
+import { inconclusiveOutcome, type CheckOutcome } from "../../command/outcome";
 import { findExchangeFault } from "../../data/backfill/worker-report";
 
 export const EXCHANGE_OUTAGE_FIX = "wait until the exchange answers the worker again";
@@ -13,5 +13,5 @@ export function markInconclusiveOnExchangeFault(
 ): CheckOutcome {
   const causes = pairs.map((pair) => findExchangeFault(faults, pair)?.message);
   if (causes.length === 0 || causes.includes(undefined)) return failure;
-  return inconclusive(`${failure.detail}; ${[...new Set(causes)].join("; ")}`, EXCHANGE_OUTAGE_FIX);
+  return inconclusiveOutcome(`${failure.detail}; ${[...new Set(causes)].join("; ")}`, EXCHANGE_OUTAGE_FIX);
 }

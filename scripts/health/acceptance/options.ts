@@ -8,7 +8,7 @@ import { kvPaths } from "../../../contracts/kv";
 import { ingestedPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { resolveAppApiUrls, readApiToken, createBackfillConnections } from "../../data/backfill/backfill-access";
-import { listExchangeFaults, readWorkerReport } from "../../data/backfill/worker-report";
+import { listExchangeFaults, readWorkerMarketDataReport } from "../../data/backfill/worker-report";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
 import { openClientIfCredentialsSet, type Connection } from "../../systems/connection";
 import { createCommandHints } from "../../systems/connect";
@@ -77,7 +77,7 @@ export async function resolveSmokeOptions(
         },
       }),
     ...(side === "nomad" && {
-      exchangeFaults: async () => listExchangeFaults(await readWorkerReport(connection, signal)),
+      exchangeFaults: async () => listExchangeFaults(await readWorkerMarketDataReport(connection, signal)),
     }),
     wait: async (time, ended) => {
       await pause(time.milliseconds, undefined, { signal: ended });

@@ -3,7 +3,7 @@
  * their HTML contains no pair names.
  */
 import type { MarketCatalog, Section } from "../../../contracts/markets";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 
 const REBUILD_FRONTEND_FIX = "the frontend's image has another catalog: build it with this environment's pairs";
 
@@ -42,17 +42,21 @@ export function checkPageTradingPairs(
 ): CheckOutcome {
   const offered = scripts.flatMap(findCatalogs).map((catalog) => catalog[section].join(", "));
   const expected = wanted.join(", ");
-  if (offered.includes(expected)) return pass(`a page with ${expected}`);
+  if (offered.includes(expected)) return passedOutcome(`a page with ${expected}`);
   if (offered.length > 0)
-    return fail(`/${section} offers ${offered[0]}, and the catalog has ${expected}`, REBUILD_FRONTEND_FIX);
+    return failedOutcome(`/${section} offers ${offered[0]}, and the catalog has ${expected}`, REBUILD_FRONTEND_FIX);
   if (scripts.some((script) => script.includes(`NEXT_PUBLIC_MARKET_${section.toUpperCase()}_PAIRS`)))
-    return fail(`/${section} was built without a catalog, and offers the app's default pairs`, REBUILD_FRONTEND_FIX);
+    return failedOutcome(
+      `/${section} was built without a catalog, and offers the app's default pairs`,
+      REBUILD_FRONTEND_FIX,
+    );
 
   // A server-rendered page has the pair names in its HTML.
   const missing = wanted.filter((pair) => !html.includes(pair));
-  if (missing.length === 0) return pass(`a page with ${expected}`);
-  if (scripts.length === 0) return fail(`/${section} does not name ${missing.join(", ")}`, REBUILD_FRONTEND_FIX);
-  return inconclusive(
+  if (missing.length === 0) return passedOutcome(`a page with ${expected}`);
+  if (scripts.length === 0)
+    return failedOutcome(`/${section} does not name ${missing.join(", ")}`, REBUILD_FRONTEND_FIX);
+  return inconclusiveOutcome(
     `no catalog was found in /${section} or its ${scripts.length} scripts`,
     "open the page; if it works, the app reads its pairs in a new way: adapt scripts/health/acceptance/page-catalog.ts",
   );

@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { z } from "zod";
-import { fail, inconclusive, pass } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../../command/outcome";
 import { pluralize } from "../../command/format";
 import { percentile } from "../../command/collections";
 import type { AcceptanceFindings } from "./action";
@@ -122,13 +122,16 @@ export function compareWithBaseline(
         atMost: atMostRatio,
       });
     const outcome = () => {
-      if (failed > 0) return fail(`${pluralize(failed, "request")} failed`, "see why: gvfx smoke");
-      if (ratio === undefined) return inconclusive("no baseline was recorded for it", record);
+      if (failed > 0) return failedOutcome(`${pluralize(failed, "request")} failed`, "see why: gvfx smoke");
+      if (ratio === undefined) return inconclusiveOutcome("no baseline was recorded for it", record);
       if (before!.failed > 0)
-        return inconclusive(`${pluralize(before!.failed, "request")} failed when the baseline was recorded`, record);
+        return inconclusiveOutcome(
+          `${pluralize(before!.failed, "request")} failed when the baseline was recorded`,
+          record,
+        );
       return ratio <= atMostRatio
-        ? pass(`${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms`)
-        : fail(
+        ? passedOutcome(`${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms`)
+        : failedOutcome(
             `${p95.toFixed(1)} ms is ${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms, and the limit is ${atMostRatio}`,
             "measure both again while nothing else runs; then check the job's resources",
           );

@@ -1,6 +1,6 @@
 /** The result of an acceptance command: checks with their verdicts, measured figures, and a timeline. */
 import { setMaxListeners } from "node:events";
-import { inconclusive, pass, type CheckOutcome, type CheckVerdict } from "../../command/outcome";
+import { inconclusiveOutcome, passedOutcome, type CheckOutcome, type CheckVerdict } from "../../command/outcome";
 import { errorMessage } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
 
@@ -68,7 +68,7 @@ async function runCheckSafely(run: AcceptanceCheck["run"], signal: AbortSignal):
   try {
     return await run(signal);
   } catch (error) {
-    return inconclusive(
+    return inconclusiveOutcome(
       `could not be checked: ${errorMessage(error)}`,
       signal.aborted ? "run it again: it was interrupted" : "restore connectivity, then run it again",
     );
@@ -83,9 +83,9 @@ const MAX_LISTED_ITEMS = 6;
  * @param again the command that shows every check
  */
 export function combineCheckResults(checks: readonly CheckResult[], again: string): CheckOutcome {
-  if (checks.length === 0) return inconclusive("nothing was checked", `see why: ${again}`);
+  if (checks.length === 0) return inconclusiveOutcome("nothing was checked", `see why: ${again}`);
   const verdict = overallVerdict(checks);
-  if (verdict === "pass") return pass(`${checks.length} checks passed`);
+  if (verdict === "pass") return passedOutcome(`${checks.length} checks passed`);
   const bad = checks.filter(({ outcome }) => outcome.verdict === verdict);
   const detail = formatTruncatedList(bad.map(({ title, outcome }) => `${title}: ${outcome.detail}`));
   const fixes = [...new Set(bad.flatMap(({ outcome }) => (outcome.verdict === "pass" ? [] : [outcome.fix])))];

@@ -7,7 +7,7 @@ import { hasPair, ingestedPairs, SECTIONS, type MarketCatalog, type Section } fr
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import { checkPageTradingPairs, findPageScriptUrls } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
 import { sendAppRequest } from "../../systems/app/request";
@@ -101,12 +101,12 @@ function candlesCheck(
         const loaded = await Promise.all(catalog[section].map((pair) => load(url, pair, signal)));
         const faults = loaded.flatMap(({ pair, fault }) => (fault ? [`${pair} ${fault}`] : []));
         if (faults.length > 0)
-          return fail(
+          return failedOutcome(
             faults.join(", "),
             "for missing candles: gvfx data backfill --gold; otherwise see the log of the API",
           );
         const empty = loaded.filter((it) => it.empty).map(({ pair }) => pair);
-        return pass(
+        return passedOutcome(
           `${loaded.length - empty.length} pairs${empty.length > 0 ? `; not ingested: ${empty.join(", ")}` : ""}`,
         );
       }),
@@ -125,7 +125,7 @@ async function checkEveryUrl(
   signal: AbortSignal,
   judge: (url: string) => Promise<CheckOutcome>,
 ): Promise<CheckOutcome> {
-  if (urls.length === 0) return inconclusive("the environment has no address for this service", "add one");
+  if (urls.length === 0) return inconclusiveOutcome("the environment has no address for this service", "add one");
   const outcomes = await Promise.all(
     urls.map(async (url): Promise<CheckOutcome> => {
       try {
@@ -133,7 +133,10 @@ async function checkEveryUrl(
         return outcome.verdict === "pass" ? outcome : { ...outcome, detail: `${url}: ${outcome.detail}` };
       } catch (error) {
         signal.throwIfAborted();
-        return fail(`${url}: ${(error as Error).message}`, "see the gateway of that node: the job gvfx-gateway");
+        return failedOutcome(
+          `${url}: ${(error as Error).message}`,
+          "see the gateway of that node: the job gvfx-gateway",
+        );
       }
     }),
   );
@@ -156,29 +159,29 @@ async function checkSectionRoute(
   if (expected === "closed") {
     // An app without this page also returns 404, so check that the 404 is the gateway's "section closed" response.
     if (status === 404 && !SECTION_CLOSED_PATTERN.test(text))
-      return fail(
+      return failedOutcome(
         `/${section} answered 404 from the app, not the gateway: the app has no such page`,
         "see the frontend's image",
       );
     return status === 404
-      ? pass("404 from the gateway")
-      : fail(
+      ? passedOutcome("404 from the gateway")
+      : failedOutcome(
           `/${section} answered ${status} while it must be closed`,
           "check the sections key in Consul, and whether the gateway has read it",
         );
   }
   if (status === 404 && SECTION_CLOSED_PATTERN.test(text))
-    return fail(
+    return failedOutcome(
       `/${section} is closed at the gateway`,
       "the gateway has not read the switch: see the job gvfx-gateway",
     );
   if (status !== 200 || !/text\/html/.test(headers["content-type"] ?? ""))
-    return fail(`/${section} answered ${status}, without a page`, "see the log of the frontend");
+    return failedOutcome(`/${section} answered ${status}, without a page`, "see the log of the frontend");
   const sources = findPageScriptUrls(text, url);
   const scripts = await Promise.all(sources.map((source) => requestNomadSide(source, undefined, signal)));
   const broken = scripts.findIndex((script) => script.status !== 200);
   if (broken >= 0)
-    return fail(
+    return failedOutcome(
       `/${section} cannot render: its script ${new URL(sources[broken]).pathname} answered ${scripts[broken].status}`,
       "check that all replicas of the frontend run the same image: gvfx why gvfx-frontend",
     );
@@ -192,13 +195,13 @@ async function checkSectionRoute(
 
 function checkPairList(answer: HttpResponse, section: Section, wanted: readonly string[]): CheckOutcome {
   if (answer.status !== 200)
-    return fail(
+    return failedOutcome(
       `the API's list of trading pairs for ${section} returned status ${answer.status}`,
       "see the log of the API",
     );
   const read = pairsSchema.safeParse(parseJsonBody(answer, "the list of pairs"));
   if (!read.success)
-    return fail(
+    return failedOutcome(
       `the API's list of trading pairs for ${section} has an unexpected format`,
       "compare the app's version with contracts/",
     );
@@ -214,8 +217,8 @@ function checkPairList(answer: HttpResponse, section: Section, wanted: readonly 
   ];
   if (wrong.length === 0 && found.join() !== wanted.join()) wrong.push(`in a different order: ${found.join(", ")}`);
   return wrong.length === 0
-    ? pass(`${wanted.length} pairs, in order`)
-    : fail(
+    ? passedOutcome(`${wanted.length} pairs, in order`)
+    : failedOutcome(
         `the API's list of ${section}: ${wrong.join("; ")}`,
         "deploy app, so it reads this environment's market catalog",
       );

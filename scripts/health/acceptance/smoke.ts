@@ -9,7 +9,7 @@ import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import type { MarketDataReader } from "../../data/backfill/market-data";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import type { WorkerState } from "../../worker/sources";
 import type { CutoverSide } from "../../systems/sides";
 import { formatDuration } from "../../command/format";
@@ -105,7 +105,7 @@ const RESPONSE_SCHEMAS = {
 /** API paths that require the bearer token, according to the app's contract. */
 const PROTECTED_PATHS = ["/ops/alerts", "/ops/gaps/health", "/bingx/market-data/pairs"] as const;
 /** Feeds that receive new rows continuously. Excludes funding, which arrives every four or eight hours. */
-export const LIVE_FEEDS = (Object.keys(FEEDS) as Feed[]).filter((feed) => feed !== "funding");
+export const CONTINUOUS_MARKET_DATA_FEEDS = (Object.keys(FEEDS) as Feed[]).filter((feed) => feed !== "funding");
 
 export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
   const { apis, frontends, rlServices, token, side } = options;
@@ -221,10 +221,10 @@ function singleWorkerCheck(query: () => Promise<string | undefined>, { commands 
     async run() {
       const found = await query().catch((error: Error) => error);
       if (found instanceof Error)
-        return inconclusive(found.message, `see which workers are running: ${commands.lease}`);
+        return inconclusiveOutcome(found.message, `see which workers are running: ${commands.lease}`);
       return found === undefined
-        ? pass("at most one")
-        : fail(`TWO WORKERS: ${found}`, `immediately run: ${commands.lease}`);
+        ? passedOutcome("at most one")
+        : failedOutcome(`TWO WORKERS: ${found}`, `immediately run: ${commands.lease}`);
     },
   };
 }
@@ -239,15 +239,15 @@ function publicAddressCheck(
     title: "the worker's address is on the exchange's allowlist",
     async run() {
       const found = await query().catch((error: Error) => error);
-      if (found instanceof Error) return inconclusive(found.message, see);
+      if (found instanceof Error) return inconclusiveOutcome(found.message, see);
       if (!found?.address)
-        return inconclusive(
+        return inconclusiveOutcome(
           found ? "the worker does not report its public IP address" : "the worker has no allocation on Nomad",
           see,
         );
       return found.expected
-        ? pass(found.address)
-        : fail(`orders come from ${found.address}, which is not in egress.addresses: they are refused`, see);
+        ? passedOutcome(found.address)
+        : failedOutcome(`orders come from ${found.address}, which is not in egress.addresses: they are refused`, see);
     },
   };
 }
@@ -287,15 +287,17 @@ async function failIfUnreachable(
     return await judge();
   } catch (error) {
     signal.throwIfAborted();
-    return fail(`${url}: ${(error as Error).message}`, `see why: ${commands.why}`);
+    return failedOutcome(`${url}: ${(error as Error).message}`, `see why: ${commands.why}`);
   }
 }
 
 function combineUrlOutcomes(outcomes: readonly (readonly [string, CheckOutcome])[]): CheckOutcome {
   const bad = outcomes.filter(([, { verdict }]) => verdict !== "pass");
-  if (outcomes.length === 0) return inconclusive("the environment has no address for this service", "add one");
+  if (outcomes.length === 0) return inconclusiveOutcome("the environment has no address for this service", "add one");
   if (bad.length === 0)
-    return pass(`${outcomes[0][1].detail} (at ${outcomes.length} address${outcomes.length === 1 ? "" : "es"})`);
+    return passedOutcome(
+      `${outcomes[0][1].detail} (at ${outcomes.length} address${outcomes.length === 1 ? "" : "es"})`,
+    );
   const [, worst] = bad.find(([, { verdict }]) => verdict === "fail") ?? bad[0];
   return {
     ...worst,
@@ -310,7 +312,7 @@ function checkResponseSchema(
   found: (body: unknown) => string,
 ): CheckOutcome {
   if (answer.status !== 200)
-    return fail(
+    return failedOutcome(
       `${path} answered ${answer.status}`,
       answer.status === 401 ? "export the API_TOKEN that the app is deployed with" : "see the log of the API",
     );
@@ -318,12 +320,12 @@ function checkResponseSchema(
   try {
     body = parseJsonBody(answer, path);
   } catch (error) {
-    return fail((error as Error).message, "check what is listening there: it is not the app");
+    return failedOutcome((error as Error).message, "check what is listening there: it is not the app");
   }
   const read = shape.safeParse(body);
-  if (read.success) return pass(found(read.data));
+  if (read.success) return passedOutcome(found(read.data));
   const [issue] = read.error.issues;
-  return fail(
+  return failedOutcome(
     `${path} answered 200 in an unexpected format: ${issue.path.join(".") || "the body"}: ${issue.message}`,
     "compare the app's version with contracts/: the API's clients would take status 200 for success",
   );
@@ -332,18 +334,18 @@ function checkResponseSchema(
 function checkAllUnauthorized(answers: readonly (readonly [string, number])[]): CheckOutcome {
   const open = answers.filter(([, status]) => status !== 401);
   return open.length === 0
-    ? pass("401")
-    : fail(
+    ? passedOutcome("401")
+    : failedOutcome(
         `${open.map(([path, status]) => `${path} answered ${status}`).join(", ")} without a token: anyone who reaches the gateway could trade`,
         "deploy the API with API_TOKEN (secret app/api-token)",
       );
 }
 
 function checkHtmlPage({ status, headers, text }: HttpResponse): CheckOutcome {
-  if (status !== 200) return fail(`the page answered ${status}`, "see the log of the frontend");
+  if (status !== 200) return failedOutcome(`the page answered ${status}`, "see the log of the frontend");
   return /text\/html/.test(headers["content-type"] ?? "") && /<html/i.test(text)
-    ? pass("a page")
-    : fail("it answered 200 without a page", "check what is listening there: it is not the app");
+    ? passedOutcome("a page")
+    : failedOutcome("it answered 200 without a page", "check what is listening there: it is not the app");
 }
 
 /**
@@ -388,16 +390,16 @@ async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): P
   const stale: { pair: string; text: string }[] = [];
   const pairs = options.pairs.filter((pair) => !mayBeEmpty(pair));
   for (const pair of pairs) {
-    for (const feed of LIVE_FEEDS) {
+    for (const feed of CONTINUOUS_MARKET_DATA_FEEDS) {
       signal.throwIfAborted();
       if ((await newestRowTime(options, pair, feed, now)) === undefined)
         stale.push({ pair, text: `${pair} ${feed} (older than ${options.maxSilence[feed].toString()}, or none)` });
     }
   }
-  const all = pairs.length * LIVE_FEEDS.length;
-  if (all === 0) return inconclusive("the exchange streams none of the ingested pairs", "add a pair to markets");
-  if (stale.length === 0) return pass(`${all} of ${all} pairs and feeds`);
-  const failure = fail(
+  const all = pairs.length * CONTINUOUS_MARKET_DATA_FEEDS.length;
+  if (all === 0) return inconclusiveOutcome("the exchange streams none of the ingested pairs", "add a pair to markets");
+  if (stale.length === 0) return passedOutcome(`${all} of ${all} pairs and feeds`);
+  const failure = failedOutcome(
     `${stale.length} of ${all} pairs and feeds are stale: ${formatTruncatedList(stale.map(({ text }) => text))}`,
     (await options.workerRuns()) ? workerLogHint(options) : `see why no worker runs: ${options.commands.lease}`,
   );
@@ -422,17 +424,17 @@ async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): P
     await options.wait(Duration.ms(Math.ceil(options.apart.milliseconds / NEW_ROW_READS)), signal);
     after = await readNewestRow();
   }
-  if (after > before) return pass(`${pair} has rows that are ${formatDuration(after - before)} newer`);
+  if (after > before) return passedOutcome(`${pair} has rows that are ${formatDuration(after - before)} newer`);
   return (await options.workerRuns())
     ? markInconclusiveOnExchangeFault(
-        fail(
+        failedOutcome(
           `${pair}: no new row of order book or ticker within ${options.apart.toString()}, although a worker runs`,
           workerLogHint(options),
         ),
         (await options.exchangeFaults?.()) ?? [],
         [pair],
       )
-    : inconclusive(
+    : inconclusiveOutcome(
         `${pair}: no new row within ${options.apart.toString()}, and no worker runs that would write one`,
         `see who holds the lease: ${options.commands.lease}`,
       );

@@ -1,7 +1,7 @@
 /** Checks a remote clock's offset against a limit, allowing for measurement uncertainty. */
 import type { Duration } from "../../../contracts/units";
 import type { ClockOffset } from "../../systems/http";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import { formatDuration } from "../../command/format";
 
 /**
@@ -15,18 +15,18 @@ export function checkClockOffset(
   consequence: string,
   fix: string,
 ): CheckOutcome {
-  if (!offset) return inconclusive("the clock could not be read", fix);
+  if (!offset) return inconclusiveOutcome("the clock could not be read", fix);
   const distance = Math.abs(offset.milliseconds);
   const seen =
     distance <= offset.uncertainty
       ? `matches this machine within ${formatDuration(Math.ceil(offset.uncertainty), "precise")}`
       : `${formatDuration(distance, "precise")} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (±${formatDuration(Math.ceil(offset.uncertainty), "precise")})`;
   if (distance - offset.uncertainty > limit.milliseconds)
-    return fail(`${seen}, more than ${limit}: ${consequence}`, fix);
+    return failedOutcome(`${seen}, more than ${limit}: ${consequence}`, fix);
   if (distance + offset.uncertainty > limit.milliseconds)
-    return inconclusive(
+    return inconclusiveOutcome(
       `${seen}: the measurement is too imprecise to tell whether the clock offset is within ${limit}`,
       `Run gvfx doctor again over a faster connection; ${fix}`,
     );
-  return pass(seen);
+  return passedOutcome(seen);
 }

@@ -9,7 +9,7 @@ import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { overallVerdict } from "../acceptance/result";
 import type { DoctorCheck, DoctorCheckSelection } from "./check";
-import { fail } from "../../command/outcome";
+import { failedOutcome } from "../../command/outcome";
 import { nomadClusterAdoptionChecks } from "./checks/adoption";
 import { createBackupBucketCheckOrSkip } from "./checks/backup-bucket";
 import { consulChecks } from "./checks/consul";
@@ -81,7 +81,7 @@ function placeholderChecks(env: Environment, values: ReturnType<typeof findPlace
     title: path,
     needs: [],
     run: async () =>
-      fail(
+      failedOutcome(
         `still a placeholder: ${value.split("\n")[0].replace(/^(.{60}).+$/, "$1…")}`,
         `enter your own values in ${file} (README, "Your own platform"); until then no other check runs`,
       ),

@@ -4,7 +4,7 @@ import { ProblemError } from "../../../contracts/problem";
 import type { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 import type { DoctorCheck } from "./check";
-import { inconclusive, type CheckOutcome } from "../../command/outcome";
+import { inconclusiveOutcome, type CheckOutcome } from "../../command/outcome";
 import type { DoctorContext } from "./context";
 
 export interface DoctorCheckResult {
@@ -36,7 +36,7 @@ export async function runChecks(
         check,
         outcome:
           outcome === "ended"
-            ? inconclusive(
+            ? inconclusiveOutcome(
                 `no response before the run ended (${check.needs.join(", ") || "this machine"})`,
                 "Run gvfx doctor again",
               )
@@ -53,8 +53,8 @@ async function runCheckSafely(check: DoctorCheck, context: DoctorContext): Promi
     return await check.run(context);
   } catch (error) {
     const [problem, fix] = error instanceof ProblemError ? error.message.split(/\s+Fix: /) : [];
-    if (fix) return inconclusive(`not checked: ${problem}`, fix);
-    return inconclusive(
+    if (fix) return inconclusiveOutcome(`not checked: ${problem}`, fix);
+    return inconclusiveOutcome(
       `could not be evaluated: ${errorMessage(error)}`,
       "Check it manually; this is a bug in gvfx doctor",
     );

@@ -12,14 +12,14 @@ export const MAX_NODE_CLOCK_SKEW = Duration.ms(500);
  * Maximum offset of Consul's and Vault's clocks. Both allow 60 s of skew from the clock that signed a workload identity
  * (clock_skew_leeway). The limit is half of that, since either clock may drift.
  */
-export const MAX_SERVER_CLOCK_SKEW = Duration.seconds(30);
+export const MAX_CONSUL_VAULT_CLOCK_SKEW = Duration.seconds(30);
 
 /**
  * Maximum 99th percentile latency of synchronous 4 KiB writes. Raft responds only after a write is on disk, and etcd,
  * which also uses Raft, recommends less than 10 ms. A slower disk causes Nomad leader elections, each of which can
  * delay the worker's failover by failover_heartbeat_ttl.
  */
-export const MAX_SYNC_LATENCY_P99 = Duration.ms(10);
+export const MAX_DISK_SYNC_LATENCY_P99 = Duration.ms(10);
 /** Minimum number of test writes that a disk must finish within the latency test's time limit, or it is too slow. */
 export const MIN_SYNC_WRITE_SAMPLES = 20;
 
@@ -68,7 +68,7 @@ export const MIN_EXISTING_CONSUL_VERSION = "1.17.0";
  * Maximum number of minor versions by which Consul agents may trail the Consul servers. Consul's upgrade guide moves
  * two at a time; a larger gap is untested.
  */
-export const MAX_CONSUL_MINORS_BEHIND = 2;
+export const MAX_CONSUL_MINOR_VERSION_LAG = 2;
 
 /**
  * Minimum remaining lifetime of the Consul and Vault tokens for a first deploy, which must not expire midway. That

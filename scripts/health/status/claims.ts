@@ -1,7 +1,7 @@
 /** Reads, evaluates and formats claims (Consul records of operator commands in progress) for `gvfx status`. */
 import { openProcedureClaims } from "../../procedure/open-claims";
 import { formatClaim, type ProcedureClaimStatus } from "../../procedure/claims";
-import type { Connection, CommandHints } from "../../systems/connection";
+import type { Connection, SuggestedCommandLines } from "../../systems/connection";
 import { tryQuery } from "./observation";
 import type { StatusProblem, QueryResult } from "./report";
 
@@ -21,7 +21,10 @@ export async function readClaims(connection: Connection): Promise<ObservedProced
   return { claims, ledgerError };
 }
 
-export function findClaimProblems(claims: ObservedProcedureClaims["claims"], help: CommandHints): StatusProblem[] {
+export function findClaimProblems(
+  claims: ObservedProcedureClaims["claims"],
+  help: SuggestedCommandLines,
+): StatusProblem[] {
   if ("error" in claims)
     return claims.unchecked ? [] : [{ what: `the claims cannot be read: ${claims.error}`, help: help.consul() }];
   return claims.value

@@ -6,7 +6,7 @@ import { Duration } from "../../../contracts/units";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { CLOCK_SKEW_FIX_HINT, isInFuture, parsePastTime } from "../../../runtime/shared/clock-skew";
 import { formatRange } from "../../data/restore/select/ranges";
-import type { CommandHints } from "../../systems/connection";
+import type { SuggestedCommandLines } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { formatBytes, formatDuration } from "../../command/format";
 import { type ObservedPlatform, type StatusProblem } from "./report";
@@ -59,7 +59,7 @@ export function assessContinuousBackup(
   env: Environment,
   { runs, stream, deployedAt }: BackupReports,
   { nomad }: Pick<ObservedPlatform, "nomad">,
-  help: CommandHints,
+  help: SuggestedCommandLines,
   now: Date,
 ): ContinuousBackupStatus {
   const { maxLag, lateAfter, s3 } = env.dataPlane.backup;

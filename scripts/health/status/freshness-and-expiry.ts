@@ -10,16 +10,16 @@ import type { MarketDataReader } from "../../data/backfill/market-data";
 import { formatCertificateRenewalCommand } from "../../keys/rotation/certificates";
 import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
-import { LIVE_FEEDS, readNewestRowTimes } from "../acceptance/smoke";
+import { CONTINUOUS_MARKET_DATA_FEEDS, readNewestRowTimes } from "../acceptance/smoke";
 import { MIN_CA_LIFETIME } from "../doctor/thresholds";
-import type { CommandHints } from "../../systems/connection";
+import type { SuggestedCommandLines } from "../../systems/connection";
 import type { DataFreshness, ExpiringItem, StatusProblem } from "./report";
 
 /** Returns the age of the newest backup's recovery point. */
 export async function readBackupFreshness(
   env: Environment,
   nomad: NomadClient,
-  help: CommandHints,
+  help: SuggestedCommandLines,
 ): Promise<DataFreshness> {
   const { recoveryPoint, lastFailure } = ((await nomad.variable(BACKUP_STATUS_VARIABLE)) ?? {}) as BackupStatus;
   const { lateAfter } = env.dataPlane.backup;
@@ -53,14 +53,14 @@ export function findFutureTimestampProblems(ages: readonly DataFreshness[], now:
 export async function measureFeedAges(
   env: Environment,
   data: MarketDataReader,
-  help: CommandHints,
+  help: SuggestedCommandLines,
 ): Promise<DataFreshness[]> {
   const pairs = ingestedPairs(env.markets);
   const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
   const { maxSilence, intervals } = env.coverage;
   const [interval] = intervals;
-  const rows = await readNewestRowTimes({ data, maxSilence, interval }, pair, LIVE_FEEDS);
-  return LIVE_FEEDS.map((feed, index) => ({
+  const rows = await readNewestRowTimes({ data, maxSilence, interval }, pair, CONTINUOUS_MARKET_DATA_FEEDS);
+  return CONTINUOUS_MARKET_DATA_FEEDS.map((feed, index) => ({
     what: `${feed} of ${pair}`,
     since: rows[index] === undefined ? undefined : new Date(rows[index]),
     atMost: maxSilence[feed],

@@ -7,8 +7,8 @@ import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import { isFullSoon } from "../../../runtime/shared/disk-trend";
 import { formatTable, pluralize } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import type { CommandHints } from "../../systems/connection";
-import { findPositionFaults } from "../../trading/positions";
+import type { SuggestedCommandLines } from "../../systems/connection";
+import { findPositionReconciliationProblems } from "../../trading/positions";
 import { findExpiryProblems, findStalenessProblems, type QueryResult, type StatusProblem } from "./report";
 import type { PlatformStatus } from "./platform-status";
 
@@ -19,7 +19,7 @@ import type { PlatformStatus } from "./platform-status";
 export function findOpenAlertProblems(
   pages: QueryResult<readonly OpenPage[]>,
   status: PlatformStatus,
-  help: CommandHints,
+  help: SuggestedCommandLines,
 ): { problems: StatusProblem[]; unchecked: string[] } {
   if ("error" in pages) return { problems: [], unchecked: [`the open pages could not be read: ${pages.error}`] };
   const found = listFoundConditions(status);
@@ -86,7 +86,7 @@ function listFoundConditions(status: PlatformStatus): string[] {
       : [];
   return [
     ...Object.entries(conditions).flatMap(([id, isFound]) => (isFound ? [id] : [])),
-    ...(status.positions ? findPositionFaults(status.positions).map(({ page }) => page) : []),
+    ...(status.positions ? findPositionReconciliationProblems(status.positions).map(({ page }) => page) : []),
     ...lostNodes.flatMap(({ name }) => [`outage:node:${name}`, `measured:NodeAway:${name}`]),
     ...jobs.flatMap(({ id, problem, healthy }) => {
       const service = id.replace(/^gvfx-/, "");

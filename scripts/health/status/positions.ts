@@ -1,9 +1,9 @@
 /** Reports in `gvfx status` whether the app's trading positions match the exchange's. */
-import { findPositionFaults, formatPositionTable, type PositionsStatus } from "../../trading/positions";
+import { findPositionReconciliationProblems, formatPositionTable, type PositionsStatus } from "../../trading/positions";
 import type { StatusProblem } from "./report";
 
 export function findPositionProblems(positions: PositionsStatus | undefined): StatusProblem[] {
-  return positions ? findPositionFaults(positions).map(({ what, help }) => ({ what, help })) : [];
+  return positions ? findPositionReconciliationProblems(positions).map(({ what, help }) => ({ what, help })) : [];
 }
 
 export function formatPositionsSection(positions: PositionsStatus | undefined, now: Date): string[] {

@@ -10,7 +10,7 @@ import {
   formatRelease,
   formatResumeHint,
   openReleaseHistory,
-  parseTagCommit,
+  parseCommitFromImageSource,
   type ReleaseHistory,
 } from "../../systems/app/release-history";
 import type { Connection } from "../../systems/connection";
@@ -91,9 +91,9 @@ export function assessRelease(
   for (const { job, role, allocations } of jobs)
     for (const { digest } of allocations) {
       const image = candidates.findLast(
-        (images) => images[role].digest === digest && parseTagCommit(images[role].source),
+        (images) => images[role].digest === digest && parseCommitFromImageSource(images[role].source),
       )?.[role];
-      const commit = parseTagCommit(image?.source ?? null);
+      const commit = parseCommitFromImageSource(image?.source ?? null);
       running.set(commit, (running.get(commit) ?? new Set<string>()).add(job));
     }
   return {

@@ -1,5 +1,5 @@
 /** Types for a platform's observed state, and pure functions that derive its problems. */
-import type { CommandHints } from "../../systems/connection";
+import type { SuggestedCommandLines } from "../../systems/connection";
 import { JOBS } from "../../../contracts/services";
 import type { Duration } from "../../../contracts/units";
 import type { NomadAllocation, NomadJob, NomadNode, NomadServer } from "../../systems/nomad/client";
@@ -101,7 +101,7 @@ export function assessJobs({ nomad, consul, expected }: ObservedPlatform): JobSt
 export function findPlatformProblems(
   seen: ObservedPlatform,
   jobs: readonly JobStatus[],
-  help: CommandHints,
+  help: SuggestedCommandLines,
 ): StatusProblem[] {
   return [
     ...consulProblems(seen, help),
@@ -122,7 +122,7 @@ export function findPlatformProblems(
 }
 
 /** Reports all undeployed jobs as one problem, because one deploy creates them all. */
-function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: CommandHints): StatusProblem[] {
+function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: SuggestedCommandLines): StatusProblem[] {
   const missing = jobs.filter(({ problem }) => problem === NOT_DEPLOYED).map(({ id }) => id);
   return missing.length === 0 ? [] : [{ what: `${missing.join(", ")}: ${NOT_DEPLOYED}`, help: deploy }];
 }
@@ -131,7 +131,7 @@ function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: CommandHi
 function colocatedReplicaProblems(
   { nomad, expected }: ObservedPlatform,
   jobs: readonly JobStatus[],
-  { reschedule: moved }: CommandHints,
+  { reschedule: moved }: SuggestedCommandLines,
 ): StatusProblem[] {
   const takes = ({ name, status, eligible, draining }: NomadNode): boolean =>
     expected.nodes.includes(name) && status === "ready" && eligible && !draining;
@@ -156,7 +156,7 @@ function colocatedReplicaProblems(
 function suggestJobFix(
   { id, kind, dead, allocations }: JobStatus,
   { nomad, expected }: ObservedPlatform,
-  help: CommandHints,
+  help: SuggestedCommandLines,
 ): string {
   const takesWork = (name: string) =>
     "value" in nomad &&
@@ -257,7 +257,7 @@ function failedQueryProblems(
   return seen.unchecked ? [] : [{ what: `${name}: ${seen.error}`, help }];
 }
 
-function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHints): StatusProblem[] {
+function consulProblems({ consul, expected }: ObservedPlatform, help: SuggestedCommandLines): StatusProblem[] {
   if ("error" in consul) return failedQueryProblems("Consul", consul, help.consul());
   const { leader, servers } = consul.value;
   if (!leader) return [{ what: "Consul has no leader", help: help.consul() }];
@@ -274,7 +274,7 @@ function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHin
 
 function vaultProblems(
   { vault }: ObservedPlatform,
-  { vault: vaultStatusCommand, sealed, deploy, vaultName }: CommandHints,
+  { vault: vaultStatusCommand, sealed, deploy, vaultName }: SuggestedCommandLines,
 ): StatusProblem[] {
   if (!vault) return [];
   if ("error" in vault) return failedQueryProblems(vaultName, vault, vaultStatusCommand);
@@ -282,7 +282,7 @@ function vaultProblems(
   return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];
 }
 
-function nomadProblems({ nomad, expected }: ObservedPlatform, help: CommandHints): StatusProblem[] {
+function nomadProblems({ nomad, expected }: ObservedPlatform, help: SuggestedCommandLines): StatusProblem[] {
   if ("error" in nomad)
     return failedQueryProblems(
       "Nomad",
@@ -326,13 +326,13 @@ function nomadProblems({ nomad, expected }: ObservedPlatform, help: CommandHints
   ];
 }
 
-function gatewayProblems({ gateways }: ObservedPlatform, help: CommandHints): StatusProblem[] {
+function gatewayProblems({ gateways }: ObservedPlatform, help: SuggestedCommandLines): StatusProblem[] {
   return gateways.flatMap(({ node, problem }) =>
     problem ? [{ what: `the API through the gateway of ${node}: ${problem}`, help: help.job(JOBS.gateway) }] : [],
   );
 }
 
-function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints): StatusProblem[] {
+function leaseProblems({ consul, lease }: ObservedPlatform, help: SuggestedCommandLines): StatusProblem[] {
   // Report no worker lease problem while Consul is down, because the Consul outage is reported separately.
   if ("error" in consul || !consul.value.leader) return [];
   if ("error" in lease) return failedQueryProblems("the worker's lease", lease, help.lease);
@@ -348,7 +348,7 @@ function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints):
 }
 
 /** Lists the reasons why it could not be verified that exactly one worker runs. */
-export function listUnverifiedWorkerReasons({ lease }: Pick<ObservedPlatform, "lease">): string[] {
+export function listWorkerCountCheckGaps({ lease }: Pick<ObservedPlatform, "lease">): string[] {
   if ("error" in lease) return [];
   const { verdict, holder, runs, seen } = lease.value;
   const { unleased = { problem: "it was not queried" } } = seen;

@@ -6,7 +6,7 @@ import type { MarketDataReport } from "../../../contracts/market-data-report";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { readKitStatus, type KitFreshnessStatus } from "../../keys/kit/status";
-import { openClientIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
+import { openClientIfCredentialsSet, type Connection, type SuggestedCommandLines } from "../../systems/connection";
 import { nomadServers } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
@@ -34,7 +34,7 @@ import {
   findExpiryProblems,
   assessJobs,
   findPlatformProblems,
-  listUnverifiedWorkerReasons,
+  listWorkerCountCheckGaps,
   type DataFreshness,
   type ExpiringItem,
   type ObservedPlatform,
@@ -112,7 +112,7 @@ function holdsLeaseOnNomad({ lease }: ObservedPlatform): boolean {
   return "value" in lease && lease.value.owner === "nomad" && lease.value.verdict === "held";
 }
 
-async function readFeedAges(connection: Connection, help: CommandHints): Promise<DataFreshness[]> {
+async function readFeedAges(connection: Connection, help: SuggestedCommandLines): Promise<DataFreshness[]> {
   await requireAdminKey(connection);
   return measureFeedAges(connection.env, createBackfillConnections(connection, "nomad").data, help);
 }
@@ -153,7 +153,7 @@ interface StatusQueryResults
 export function assembleStatus(
   environment: string,
   platform: ObservedPlatform,
-  help: CommandHints,
+  help: SuggestedCommandLines,
   at: Date,
   results: StatusQueryResults,
 ): PlatformStatus {
@@ -185,7 +185,7 @@ export function assembleStatus(
     .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
   const unchecked = [
     ...parts.flatMap((part) => ("error" in part && part.unchecked ? [part.error] : [])),
-    ...listUnverifiedWorkerReasons(platform),
+    ...listWorkerCountCheckGaps(platform),
     ...findTradingAgentProblems(agent).unchecked,
     ...(positions ? listPositionReadErrors(positions) : []),
     ...(nomadAnswers ? market.unchecked : []),

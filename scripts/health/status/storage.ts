@@ -24,7 +24,7 @@ import {
 } from "../../../runtime/guardian/rehearsals";
 import { formatDuration, formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import type { CommandHints } from "../../systems/connection";
+import type { SuggestedCommandLines } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";
 import { formatQueryError } from "./format-status";
@@ -86,7 +86,7 @@ export function findStorageProblems(
   ];
 }
 
-export function listUnmeasuredDisks({ disks }: StorageStatus, help: CommandHints): string[] {
+export function listUnmeasuredDisks({ disks }: StorageStatus, help: SuggestedCommandLines): string[] {
   return disks
     .filter(({ state }) => state === "unmeasured")
     .map((trend) => `${describeDiskTrend(trend)}. See: ${help.log(JOBS.backupStream)}`);

@@ -12,9 +12,9 @@ import { CommandInterrupted, UserError } from "../../command/errors";
 import { errorMessage } from "../../command/format";
 import type { CommandIo } from "../../command/io";
 import { withLocks } from "../../procedure/lock-lifetime";
-import { openStoredClaims } from "../../procedure/open-claims";
+import { openConsulOnlyClaimClient } from "../../procedure/open-claims";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
-import { SecretValueSource, inputDisplayName, type ValueSourceDependencies } from "../secrets/value-source";
+import { SecretValueSource, formatInputFileName, type ValueSourceDependencies } from "../secrets/value-source";
 import { checkRecipients, decryptWithAge, parseIdentities, type EncryptionKey } from "./age";
 import { unpackKit, type RecoveryKit } from "./archive";
 import type { KitConflictPolicy } from "./conflict";
@@ -83,7 +83,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
       if (identity === undefined)
         throw new UserError(`${file} is encrypted to a recipient's key.\nFix: add --identity KEY_FILE`);
       const text = given.readText(identity);
-      return { identities: parseIdentities(inputDisplayName(identity), text) };
+      return { identities: parseIdentities(formatInputFileName(identity), text) };
     });
     return unpackKit(file, archive);
   }
@@ -112,7 +112,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
       run(async ({ env, connection, write, logError, now }, file: string, flags: { recipient?: string[] }) => {
         requireUnusedOutputPath(file);
         const lock = await chooseEncryptionKey(flags.recipient ?? []);
-        const claim = () => openStoredClaims(connection, logError).take("kit");
+        const claim = () => openConsulOnlyClaimClient(connection, logError).take("kit");
         const kit = await withLocks({ claim }, () => collectKitContents(connection, now()));
         await writeKit(file, kit, lock);
         saveKitDigests(kit);

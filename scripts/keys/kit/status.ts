@@ -84,7 +84,7 @@ function readRecord(environment: string): KitRecord | undefined {
   return existsSync(file) ? recordSchema.safeParse(parseJson(readText(file))).data : undefined;
 }
 
-export const hasKitRecord = ({ name }: Environment): boolean => readRecord(name) !== undefined;
+export const hasSavedKitDigests = ({ name }: Environment): boolean => readRecord(name) !== undefined;
 
 /** Saves a kit's digests on this machine, unless those of a newer kit are already saved. */
 export function saveKitDigests({ environment, createdAt, files, secrets, cutover }: RecoveryKit): void {

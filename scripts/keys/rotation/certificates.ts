@@ -20,7 +20,11 @@ export const formatCertificateRenewalCommand = ({ name }: Pick<Environment, "nam
   `${gvfxInvocation(name)} rotate certificates --confirm ${name}`;
 
 /** Returns a warning if the certificates are within `nomad.certificateRenewal` of their expiry. */
-export function describeDueRenewal(env: Environment, expiry: Date | undefined, now: number): string | undefined {
+export function formatCertificateRenewalWarning(
+  env: Environment,
+  expiry: Date | undefined,
+  now: number,
+): string | undefined {
   if (!expiry || +expiry - now > env.nomad.certificateRenewal.milliseconds) return undefined;
   const day = expiry.toISOString().slice(0, 10);
   return `Warning: Nomad's certificates are valid until ${day}, and a release does not renew them.\nFix: ${formatCertificateRenewalCommand(env)}`;

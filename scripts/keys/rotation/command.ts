@@ -8,7 +8,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { runProcedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
-import { claimForDeploy, continueWithoutClaimOption } from "../../procedure/open-claims";
+import { acquireDeployClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { Terraform, type TerraformDeployOperations } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
@@ -16,10 +16,10 @@ import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-
 import { readLease } from "../../worker/read-lease";
 import { readEarliestExpiry } from "../../systems/nomad/certificates";
 import { planCertificateRotation } from "./certificates";
-import { isCaFileStale, syncCaFile, openKeyGenerationsFile, writeCaFile } from "./files";
+import { isCaFileStale, syncCaFile, openKeyRotationStateFile, writeCaFile } from "./files";
 import { planManagementTokenRotation, type AclBootstrapClient } from "./management-token";
 import { createAclBootstrapClient } from "./acl-bootstrap";
-import { sharedKeyCliName, planSharedKeyRotation, type KeyGenerationsFile } from "./shared-keys";
+import { sharedKeyCliName, planSharedKeyRotation, type KeyRotationStateFile } from "./shared-keys";
 import { TOKEN_HOLDER_NAMES, planTokenRotation, type TokenHolderName } from "./tokens";
 import { approveNodeSshLogins } from "../../systems/machines";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
@@ -38,7 +38,7 @@ const ROTATION_TARGETS = [
 
 interface RotationDependencies extends CommandIo {
   readonly deployer?: (env: Environment) => TerraformDeployOperations;
-  readonly file?: (env: Environment) => KeyGenerationsFile;
+  readonly file?: (env: Environment) => KeyRotationStateFile;
   readonly management?: (connection: Connection, deployer: TerraformDeployOperations) => AclBootstrapClient;
   /** Updates the CA file with the deployed CA certificate. Returns whether the file changed. */
   readonly syncCaFile?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
@@ -57,7 +57,7 @@ interface RotateFlags {
 
 export function rotateCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const {
-    file = openKeyGenerationsFile,
+    file = openKeyRotationStateFile,
     deployer: deployerFor = (env) => new Terraform(env),
     management = createAclBootstrapClient,
     isCaFileStale: stale = isCaFileStale,
@@ -118,7 +118,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
           {
             claim: writeOnly
               ? undefined
-              : () => claimForDeploy({ ...task, yes }, ["foundation", "cutover"], () => claimToken),
+              : () => acquireDeployClaim({ ...task, yes }, ["foundation", "cutover"], () => claimToken),
             steps: [
               () => (keys.length > 0 ? planKeys() : []),
               async () =>
@@ -204,7 +204,7 @@ function isHolder(name: string): name is TokenHolderName {
   return (TOKEN_HOLDER_NAMES as readonly string[]).includes(name);
 }
 
-function formatRotationStatus(file: KeyGenerationsFile): string {
+function formatRotationStatus(file: KeyRotationStateFile): string {
   const rotation = file.read();
   return [
     ...SHARED_KEYS.map((key) => {

@@ -6,9 +6,9 @@ import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { replaceFile } from "../../systems/replace-file";
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
-import type { KeyGenerationsFile } from "./shared-keys";
+import type { KeyRotationStateFile } from "./shared-keys";
 
-export function openKeyGenerationsFile({ nomad: { rotationFile: path } }: Environment): KeyGenerationsFile {
+export function openKeyRotationStateFile({ nomad: { rotationFile: path } }: Environment): KeyRotationStateFile {
   return {
     path,
     read: () => (existsSync(path) ? parseRotation(readText(path), path) : FIRST_GENERATIONS),

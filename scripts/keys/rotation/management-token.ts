@@ -6,7 +6,7 @@
 import type { Rotation } from "../../../contracts/rotation";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
-import { requireNoUndeployedChanges, type KeyGenerationsFile } from "./shared-keys";
+import { requireNoUndeployedChanges, type KeyRotationStateFile } from "./shared-keys";
 
 /** The cluster operations needed to install a new Nomad management token. */
 export interface AclBootstrapClient {
@@ -26,7 +26,7 @@ export interface AclBootstrapClient {
 
 interface ManagementTokenOptions {
   readonly deployer: TerraformDeployOperations;
-  readonly file: KeyGenerationsFile;
+  readonly file: KeyRotationStateFile;
   readonly bootstrapClient: AclBootstrapClient;
   readonly say: (line: string) => void;
 }

@@ -7,7 +7,7 @@ import { nextOf, SHARED_KEYS, stepOf, type Rotation, type SharedKey, type Step }
 import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
 
-export interface KeyGenerationsFile {
+export interface KeyRotationStateFile {
   readonly path: string;
   read(): Rotation;
   write(rotation: Rotation): void;
@@ -15,7 +15,7 @@ export interface KeyGenerationsFile {
 
 interface SharedKeyRotationOptions {
   readonly deployer: TerraformDeployOperations;
-  readonly file: KeyGenerationsFile;
+  readonly file: KeyRotationStateFile;
   readonly say: (line: string) => void;
   /** Whether to record the next rotation step without deploying it, for use in a pull request. @default false */
   readonly writeOnly?: boolean;

@@ -8,7 +8,7 @@ import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { kitCreateCommandLine } from "../kit/status";
 import { isImportableFromDotenv, requireSecretAbsentFromDotenv, extractSecrets } from "./dotenv";
 import { fillMissingSecrets, type MissingSecretSupplier } from "./fill";
-import { inputDisplayName, type SecretValueSource } from "./value-source";
+import { formatInputFileName, type SecretValueSource } from "./value-source";
 import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./state";
 
 /** The secret values that an operator supplies, in a .env file or at prompts. */
@@ -36,7 +36,7 @@ export function readSecretInput(
   env: SecretDeclarations,
 ): OperatorSuppliedSecrets {
   const read = dotenv === undefined ? undefined : parseDotenv(given.readText(dotenv));
-  const file = inputDisplayName(dotenv ?? "");
+  const file = formatInputFileName(dotenv ?? "");
   const inFile = read ? extractSecrets(read, file, log, env) : new Map<string, string>();
   return { file, fieldsInFile: [...inFile.keys()], values: inFile, dotenv: read, prompt: given.prompt };
 }

@@ -10,7 +10,7 @@ import type { SecretStore } from "../../systems/secret-store";
 import { kitCreateCommandLine } from "../kit/status";
 import { parseDotenv } from "../../systems/dotenv";
 import { isImportableFromDotenv, extractSecrets } from "./dotenv";
-import { inputDisplayName, type SecretValueSource } from "./value-source";
+import { formatInputFileName, type SecretValueSource } from "./value-source";
 import { restartJobs, requireRotatableSecrets, rotateSecrets, type JobRestarter } from "./rotate";
 
 interface RotateDependencies {
@@ -92,10 +92,10 @@ async function createNewValueReader(
   if (madeHere.length > 0)
     throw new Error(
       `${madeHere.map(({ field }) => field).join(", ")} ${madeHere.length === 1 ? "is" : "are"} generated, ` +
-        `so the value in ${inputDisplayName(file ?? dotenv!)} would be ignored. Nothing was changed.\n` +
+        `so the value in ${formatInputFileName(file ?? dotenv!)} would be ignored. Nothing was changed.\n` +
         "Fix: remove it from the input",
     );
-  const inFile = read && extractSecrets(read, inputDisplayName(dotenv!), logError, env);
+  const inFile = read && extractSecrets(read, formatInputFileName(dotenv!), logError, env);
   // Read the new secret before the rotation installs its signal handlers, so that Ctrl-C still exits the command while
   // it waits for input.
   const fromFile = file === undefined ? undefined : await given.value(fields[0], { file });
@@ -104,7 +104,7 @@ async function createNewValueReader(
     if (lacking.length > 0)
       throw new Error(
         `${lacking.map(({ field }) => field).join(", ")} ${lacking.length === 1 ? "is" : "are"} missing or empty ` +
-          `in ${inputDisplayName(dotenv!)}, so nothing was changed; ` +
+          `in ${formatInputFileName(dotenv!)}, so nothing was changed; ` +
           `it contains ${[...inFile.keys()].join(", ") || "no app or operator secret"}`,
       );
   }

@@ -113,7 +113,7 @@ function readInputFile(path: string): string {
 }
 
 /** Returns a path for use in messages, showing "-" as "standard input". */
-export function inputDisplayName(path: string): string {
+export function formatInputFileName(path: string): string {
   return path === "-" ? "standard input" : path;
 }
 

@@ -4,7 +4,7 @@ import { Argument, Option, type Command } from "commander";
 import { containerAddress } from "../../../constructs/lab/names";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
-import { readLabAccess } from "../../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../../systems/lab/credentials";
 import { DockerClient } from "../../systems/docker";
 import { listLabMachines } from "../../systems/lab/machines";
 import { createLabClients } from "../../systems/lab/clients";
@@ -48,7 +48,7 @@ export function createLabFaultInjector(env: Environment, lab: Lab, engine = new 
  */
 function createJobControl(env: Environment, lab: Lab): NomadJobOperations {
   const nomad = () => {
-    const client = createLabClients(env, lab, readLabAccess(env)).nomad;
+    const client = createLabClients(env, lab, readLabEndpointsAndCredentials(env)).nomad;
     if (!client) throw new Error("Nomad is not deployed, so no job can be found; bring the lab up with: npm run lab");
     return client;
   };

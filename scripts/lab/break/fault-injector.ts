@@ -14,7 +14,7 @@ import {
   HEALED_MESSAGES,
 } from "./fault-tables";
 import { PERSISTENT_FAULTS, ActiveFaults, isSameFault, type FaultRecord, type PersistentFault } from "./active-faults";
-import { isMembershipFault, MEMBERSHIP_FAULT_SCRIPTS, type MembershipFault } from "./tailnet-membership";
+import { isMembershipFault, MEMBERSHIP_FAULT_SCRIPTS, type TailnetMembershipFault } from "./tailnet-membership";
 import { NetworkNamespaceRunner, type NetworkNamespaceRunnerProps } from "./namespaces";
 import {
   buildBlockClusterPortsScript,
@@ -319,7 +319,11 @@ export class FaultInjector {
     return control.container;
   }
 
-  private async runMembershipScript(fault: MembershipFault, machine: string, act: "break" | "heal"): Promise<void> {
+  private async runMembershipScript(
+    fault: TailnetMembershipFault,
+    machine: string,
+    act: "break" | "heal",
+  ): Promise<void> {
     await this.props.engine.text([
       "exec",
       this.requireControlContainer(fault),

@@ -33,6 +33,6 @@ export const MEMBERSHIP_FAULT_SCRIPTS = {
       ),
   },
 } as const;
-export type MembershipFault = keyof typeof MEMBERSHIP_FAULT_SCRIPTS;
-export const isMembershipFault = (fault: string): fault is MembershipFault =>
+export type TailnetMembershipFault = keyof typeof MEMBERSHIP_FAULT_SCRIPTS;
+export const isMembershipFault = (fault: string): fault is TailnetMembershipFault =>
   Object.hasOwn(MEMBERSHIP_FAULT_SCRIPTS, fault);

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Environment, Lab } from "../../../environments/schema";
 import { connect } from "../../systems/connect";
-import { readLabAccess } from "../../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../../systems/lab/credentials";
 import { createLabFaultInjector } from "../break/command";
 import { DockerClient } from "../../systems/docker";
 import { readSecretValue } from "../../systems/secrets";
@@ -32,7 +32,7 @@ export async function createLabOutageOperations(
   write: (line: string) => void,
   engine = new DockerClient(),
 ): Promise<OutageTestOperations> {
-  const access = readLabAccess(env);
+  const access = readLabEndpointsAndCredentials(env);
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
   const breaker = createLabFaultInjector(env, lab, engine);

@@ -25,7 +25,7 @@ const FOLLOWED = new Set(
   [...COMMANDS.map(extractCommandName), "data move undo", "cutover roll-back"].filter((name) => name !== "init"),
 );
 
-export interface CommandResult {
+export interface ChecklistCommandResult {
   readonly name: string;
   readonly options: Readonly<Record<string, unknown>>;
   readonly exitCode: number;
@@ -37,7 +37,7 @@ export interface CommandResult {
  */
 export function recordChecklistCommandResult(
   progress: MigrationProgress,
-  { name, options, exitCode }: CommandResult,
+  { name, options, exitCode }: ChecklistCommandResult,
 ): MigrationProgress {
   const passed = COMMANDS.filter((command) => {
     const { step, line, counts = () => true, passes = [0] } = command;

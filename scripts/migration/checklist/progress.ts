@@ -11,11 +11,11 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { firstDeployMarkerPath } from "../../deploy/first-deploy/progress";
 import { perfBaselinePath } from "../../health/acceptance/perf";
-import { hasKitRecord } from "../../keys/kit/status";
+import { hasSavedKitDigests } from "../../keys/kit/status";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { replaceFile } from "../../systems/replace-file";
-import { CHECKLIST, type ChecklistCommand, type ChecklistStep, type Milestone } from "./steps";
+import { CHECKLIST, type ChecklistCommand, type ChecklistStep, type MigrationMilestone } from "./steps";
 
 /** Timeout for reading the migration's progress from Consul. It is short, so as not to delay a finished command. */
 const READ_TIMEOUT_MS = 3_000;
@@ -26,7 +26,7 @@ const RECOMMENDED_BEFORE_CUTOVER: Readonly<Record<string, string>> = {
 };
 
 export interface MigrationProgress {
-  readonly milestones: ReadonlySet<Milestone>;
+  readonly milestones: ReadonlySet<MigrationMilestone>;
   /** The checklist commands that have succeeded on this machine, each as its `ChecklistCommand.line`. */
   readonly passed: readonly string[];
 }
@@ -49,7 +49,7 @@ export function savePassedChecklistCommands(env: Environment, passed: readonly s
 export function readLocalProgress(env: Environment): MigrationProgress {
   const milestones = {
     baseline: existsSync(perfBaselinePath(env)),
-    kit: hasKitRecord(env),
+    kit: hasSavedKitDigests(env),
     retired: env.legacy.retired,
   };
   return { milestones: selectReached(milestones), passed: readPassed(env) };
@@ -82,15 +82,16 @@ export async function readMigrationProgress(connection: Connection): Promise<Mig
   return { milestones: new Set([...milestones, ...reached]), passed };
 }
 
-const selectReached = (milestones: Partial<Record<Milestone, boolean>>): Set<Milestone> =>
-  new Set(Object.entries(milestones).flatMap(([name, isReached]) => (isReached ? [name as Milestone] : [])));
+const selectReached = (milestones: Partial<Record<MigrationMilestone, boolean>>): Set<MigrationMilestone> =>
+  new Set(Object.entries(milestones).flatMap(([name, isReached]) => (isReached ? [name as MigrationMilestone] : [])));
 
 /** Returns the step's commands that are left to run. */
 export function listRemainingStepCommands(
   step: ChecklistStep,
   { milestones, passed }: MigrationProgress,
 ): ChecklistCommand[] {
-  const isReached = (milestone: Milestone | undefined): boolean => milestone !== undefined && milestones.has(milestone);
+  const isReached = (milestone: MigrationMilestone | undefined): boolean =>
+    milestone !== undefined && milestones.has(milestone);
   // The "init" step is always done: progress can only be read once the environment file exists.
   if (step.id === "init" || isReached(step.provenBy) || isReached(step.supersededBy)) return [];
   return step.commands.filter(({ line }) => step.provenBy !== undefined || !passed.includes(line));

@@ -4,7 +4,7 @@
  * A stage of the migration that is detected from the cluster, the environment file or local files, instead of from the
  * commands that ran on this machine.
  */
-export type Milestone = "deployed" | "baseline" | "moved" | "kit" | "cut-over" | "retired";
+export type MigrationMilestone = "deployed" | "baseline" | "moved" | "kit" | "cut-over" | "retired";
 
 export interface ChecklistCommand {
   /** The command's arguments after `gvfx`, as one string. */
@@ -30,11 +30,11 @@ export interface ChecklistStep {
    * The migration stage that marks this step as done once it is reached, whichever commands have run.
    * @default the step is done once each of its commands has succeeded on this machine
    */
-  readonly provenBy?: Milestone;
+  readonly provenBy?: MigrationMilestone;
   /** The migration stage after which this checklist step is no longer needed. */
-  readonly supersededBy?: Milestone;
+  readonly supersededBy?: MigrationMilestone;
   /** The migration stage that must be reached before this step's commands can be recorded as passed. */
-  readonly requires?: Milestone;
+  readonly requires?: MigrationMilestone;
 }
 
 export const MIGRATION_PHASE_TITLES = [

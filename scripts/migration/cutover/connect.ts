@@ -13,7 +13,7 @@ import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import type { CoverageReport } from "../../data/backfill/report";
 import { selectPairs } from "../../data/backfill/select-pairs";
-import { listExchangeCandleGaps, readWorkerReport } from "../../data/backfill/worker-report";
+import { listExchangeCandleGaps, readWorkerMarketDataReport } from "../../data/backfill/worker-report";
 import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
 import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-permissions";
@@ -22,7 +22,7 @@ import { createDataMoveClients } from "../data-move/connect";
 import { moveSettings } from "../data-move/settings";
 import { movesFolder } from "../data-move/journal";
 import { listStoredMoves } from "../data-move/stored-moves";
-import { createCachingValidator } from "../data-move/adapters/snapshot-validator";
+import { createCachingSnapshotValidator } from "../data-move/adapters/snapshot-validator";
 import type { MoveConsulKeys } from "../data-move/clients";
 import { createMoveConsulKeys } from "../data-move/adapters/keys";
 import { buildLegacyProcessSettings } from "../../systems/legacy/connect";
@@ -43,8 +43,8 @@ import { computeGuardianStatus, judgeRollbackTriggers } from "./guardian";
 import { NomadVariableLedger } from "./nomad-ledger";
 import { cutoverSettings } from "./settings";
 import type { CutoverClients } from "./clients";
-import { createAcceptanceGates } from "./adapters/acceptance";
-import { judgeFeedsBeforeHandover, checkCandleAndFundingCoverage } from "./adapters/coverage";
+import { createSmokeAndSectionChecks } from "./adapters/acceptance";
+import { checkCoverageBeforeWorkerHandover, checkCandleAndFundingCoverage } from "./adapters/coverage";
 import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./adapters/data-move";
 import { exchangeHosts, lookUpPublicAddress } from "./adapters/exchange";
 import { readGuardianLedgerEntries } from "./adapters/guardian-entries";
@@ -120,7 +120,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
       runScript(machine, script, { variables: sshVariables, signal });
   const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;
   const { legacy, dataMove } = env;
-  const check = createCachingValidator({ signal, acceptMixedNumbers: true });
+  const check = createCachingSnapshotValidator({ signal, acceptMixedNumbers: true });
   const guardian = async () =>
     computeGuardianStatus(
       await readGuardianLedgerEntries(
@@ -150,7 +150,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
       side: "nomad",
       pairs: selectPairs(env.markets, { gold: true }),
       settings: env.coverage,
-      holes: listExchangeCandleGaps(await readWorkerReport(connection, stepSignal)),
+      holes: listExchangeCandleGaps(await readWorkerMarketDataReport(connection, stepSignal)),
       signal: stepSignal,
     });
   return {
@@ -213,13 +213,13 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
     dataMove: async () => toDataMoveStatus(await evidence.evidence(), movesFolder(env.name)),
     isSnapshotIntact: (path) => isSnapshotIntact(path, check),
-    ...createAcceptanceGates(connection, settings, say),
+    ...createSmokeAndSectionChecks(connection, settings, say),
     async feeds(stepSignal) {
       const { data } = createBackfillConnections(connection, "nomad", stepSignal);
-      return judgeFeedsBeforeHandover(await measure(stepSignal), data, env.coverage, settings.commands);
+      return checkCoverageBeforeWorkerHandover(await measure(stepSignal), data, env.coverage, settings.commands);
     },
     coverage: async (stepSignal) => checkCandleAndFundingCoverage(await measure(stepSignal), settings.commands),
-    workerReport: (stepSignal) => readWorkerReport(connection, stepSignal),
+    workerReport: (stepSignal) => readWorkerMarketDataReport(connection, stepSignal),
     workers,
     traffic: (requests, stepSignal) =>
       countGatewayResponsesBySide({ urls: gatewayUrls(connection), requests, signal: stepSignal }),

@@ -1,5 +1,5 @@
 /** Derives the guardian's status from its ledger entries, for the cutover's gates. Performs no I/O. */
-import { fail, inconclusive, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, type CheckOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
 import type { GuardianStatus } from "./clients";
 import { type GuardianEntry, guardianEntrySchema } from "./guardian-entry";
@@ -82,9 +82,9 @@ export function judgeRollbackTriggers(
   silentAfter: Duration,
   rollBack: string,
 ): CheckOutcome {
-  if (failing.length > 0) return fail(failing.join("; "), rollBack);
+  if (failing.length > 0) return failedOutcome(failing.join("; "), rollBack);
   if (silentFor > silentAfter.seconds)
-    return inconclusive(
+    return inconclusiveOutcome(
       Number.isFinite(silentFor)
         ? `the guardian wrote nothing for ${Math.round(silentFor)} s`
         : "the guardian has written no entry",
@@ -92,5 +92,5 @@ export function judgeRollbackTriggers(
     );
   return verdict === "pass"
     ? { verdict: "pass", detail: "every trigger passes" }
-    : inconclusive("not every rollback trigger can be evaluated yet", rollBack);
+    : inconclusiveOutcome("not every rollback trigger can be evaluated yet", rollBack);
 }

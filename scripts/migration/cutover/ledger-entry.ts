@@ -17,7 +17,7 @@ const verdictSchema = z.enum(["pass", "fail", "inconclusive"]);
  * contain secrets.
  */
 const factsSchema = z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]));
-export type RecordedStepValues = z.infer<typeof factsSchema>;
+export type CutoverStepLedgerData = z.infer<typeof factsSchema>;
 
 export const cutoverPlanSchema = z.strictObject({
   /** Hex SHA-256 of the plan's other fields. */
@@ -85,7 +85,7 @@ export function ledgerHead(entries: readonly LedgerEntry[]): LedgerHead {
 }
 
 /** Builds and hashes the ledger entry that follows `after`. */
-export function createNextEntry(after: LedgerHead, at: string, by: string, body: LedgerEntryBody): LedgerEntry {
+export function createNextLedgerEntry(after: LedgerHead, at: string, by: string, body: LedgerEntryBody): LedgerEntry {
   const entry = { number: after.number + 1, at, by, parent: after.hash, body };
   return { ...entry, hash: hashJson(entry) };
 }
@@ -94,7 +94,7 @@ export function createNextEntry(after: LedgerHead, at: string, by: string, body:
  * Parses the ledger's entries, oldest first, and verifies their hash chain.
  * @throws Error naming the first entry that is missing, malformed or modified
  */
-export function parseEntryChain(texts: readonly string[]): LedgerEntry[] {
+export function parseAndVerifyLedgerEntries(texts: readonly string[]): LedgerEntry[] {
   const entries: LedgerEntry[] = [];
   for (const [index, text] of texts.entries()) {
     const number = index + 1;

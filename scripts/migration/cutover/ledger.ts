@@ -13,7 +13,7 @@ export interface CutoverLedger {
    */
   append(after: LedgerHead, body: LedgerEntryBody): Promise<LedgerEntry>;
   /** Acquires the ledger's lock, or returns its current holder. The lock expires if the holding process dies. */
-  lock(): Promise<HeldLedgerLock | OtherLockHolder>;
+  lock(): Promise<HeldLedgerLock | CompetingLedgerLockHolder>;
 }
 
 export interface HeldLedgerLock {
@@ -24,7 +24,7 @@ export interface HeldLedgerLock {
 }
 
 /** The operator who holds the ledger's lock, returned when it could not be acquired. */
-export interface OtherLockHolder {
+export interface CompetingLedgerLockHolder {
   readonly held: false;
   /** The lock's holder, such as "user@host, process 4711". */
   readonly who: string;

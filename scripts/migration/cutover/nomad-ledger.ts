@@ -11,13 +11,13 @@ import { Duration } from "../../../contracts/units";
 import type { NomadVariablesClient } from "../../systems/nomad/variables";
 import { parseJson } from "../../command/json";
 import {
-  createNextEntry,
-  parseEntryChain,
+  createNextLedgerEntry,
+  parseAndVerifyLedgerEntries,
   type LedgerEntry,
   type LedgerEntryBody,
   type LedgerHead,
 } from "./ledger-entry";
-import { LedgerConflictError, type HeldLedgerLock, type CutoverLedger, type OtherLockHolder } from "./ledger";
+import { LedgerConflictError, type HeldLedgerLock, type CutoverLedger, type CompetingLedgerLockHolder } from "./ledger";
 
 const ENTRY_PATH_PREFIX = `${CUTOVER_VARIABLES}/entry`;
 const LOCK_PATH = `${CUTOVER_VARIABLES}/lock`;
@@ -62,14 +62,14 @@ export class NomadVariableLedger implements CutoverLedger {
 
   async entries(): Promise<readonly LedgerEntry[]> {
     const { variables } = this.options;
-    return parseEntryChain(
+    return parseAndVerifyLedgerEntries(
       (await variables.readAll(await variables.list(ENTRY_PATH_PREFIX))).map(({ entry }) => entry ?? ""),
     );
   }
 
   async append(after: LedgerHead, body: LedgerEntryBody): Promise<LedgerEntry> {
     const { variables, by } = this.options;
-    const entry = createNextEntry(after, this.now().toISOString(), by, body);
+    const entry = createNextLedgerEntry(after, this.now().toISOString(), by, body);
     const path = entryPath(entry.number);
     const text = JSON.stringify(entry);
     let created: boolean;
@@ -93,7 +93,7 @@ export class NomadVariableLedger implements CutoverLedger {
     throw new LedgerConflictError(entry.number);
   }
 
-  async lock(): Promise<HeldLedgerLock | OtherLockHolder> {
+  async lock(): Promise<HeldLedgerLock | CompetingLedgerLockHolder> {
     const own = await this.acquire();
     if (own) return own;
     const staleLockId = this.findStaleLocalLock();
@@ -156,7 +156,7 @@ export class NomadVariableLedger implements CutoverLedger {
     return kept && !this.options.alive(kept.pid) ? kept.id : undefined;
   }
 
-  private async readHolder(): Promise<OtherLockHolder> {
+  private async readHolder(): Promise<CompetingLedgerLockHolder> {
     const { by = "an unknown operator", pid = "?", since = "" } = await this.options.variables.read(LOCK_PATH);
     return { held: false, who: `${by}, process ${pid}`, since };
   }

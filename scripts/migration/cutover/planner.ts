@@ -12,7 +12,7 @@ interface PlannedStep {
 }
 
 /** All steps of the cutover and of the rollback, each in execution order. */
-export type StepOrder = Readonly<Record<CutoverDirection, readonly PlannedStep[]>>;
+export type CutoverAndRollbackStepOrder = Readonly<Record<CutoverDirection, readonly PlannedStep[]>>;
 
 interface GateVerdicts {
   /** Verdict that `gvfx data move` recorded in Consul, or "none" if there is none. */
@@ -37,7 +37,7 @@ export interface PlanInputs {
   readonly reverted?: boolean;
   /** The current time, as an ISO 8601 timestamp. */
   readonly now: string;
-  readonly order: StepOrder;
+  readonly order: CutoverAndRollbackStepOrder;
   readonly commands: {
     readonly run: string;
     readonly rollBack: string;

@@ -15,7 +15,7 @@ import {
   type LedgerEntryBody,
   type CutoverPlan,
 } from "./ledger-entry";
-import type { CutoverLedger, OtherLockHolder } from "./ledger";
+import type { CutoverLedger, CompetingLedgerLockHolder } from "./ledger";
 import { isCutoverHalfDone } from "./half-done";
 import { replayLedger } from "./state";
 import type { CutoverStepDefinition, CutoverStepContext, StepOutcome } from "./step";
@@ -57,7 +57,7 @@ export type CutoverRunResult =
   /** The ledger's lock or the claim was lost, which stops the run like an interrupt. */
   | { readonly outcome: "lock-lost"; readonly step: string }
   /** The run was refused before it changed anything. */
-  | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: OtherLockHolder }
+  | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: CompetingLedgerLockHolder }
   | { readonly outcome: "refused"; readonly why: "stale"; readonly since: readonly LedgerEntry[] };
 
 /** Thrown to end the procedure early with an expected result, such as a failed gate. */

@@ -1,5 +1,5 @@
 /** Derives a cutover's state by replaying its ledger entries. Performs no I/O. */
-import type { LedgerEntry, RecordedStepValues, CutoverPlan } from "./ledger-entry";
+import type { LedgerEntry, CutoverStepLedgerData, CutoverPlan } from "./ledger-entry";
 
 interface StopReason {
   readonly step: string;
@@ -36,7 +36,7 @@ export interface LedgerState {
    * The values that each step last recorded since the forward cutover began. A rollback can still read those of the
    * forward steps.
    */
-  readonly facts: ReadonlyMap<string, RecordedStepValues>;
+  readonly facts: ReadonlyMap<string, CutoverStepLedgerData>;
 }
 
 export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
@@ -48,7 +48,7 @@ export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
   let interrupted = new Set<string>();
   let stop: StopReason | undefined;
   const startedForwardSteps = new Set<string>();
-  const facts = new Map<string, RecordedStepValues>();
+  const facts = new Map<string, CutoverStepLedgerData>();
   for (const { at, body } of entries) {
     switch (body.kind) {
       case "plan":

@@ -5,7 +5,7 @@
 import type { Duration } from "../../../contracts/units";
 import type { CheckOutcome } from "../../command/outcome";
 import type { PlannedDowntimeAnnouncer } from "../downtime";
-import type { RecordedStepValues } from "./ledger-entry";
+import type { CutoverStepLedgerData } from "./ledger-entry";
 import type { StepRunbookText } from "../../procedure/step";
 
 /**
@@ -14,13 +14,13 @@ import type { StepRunbookText } from "../../procedure/step";
  */
 export type StepKind = "check" | "change";
 
-export type StepOutcome = CheckOutcome & { readonly facts?: RecordedStepValues };
+export type StepOutcome = CheckOutcome & { readonly facts?: CutoverStepLedgerData };
 
 /**
  * Marks a step's outcome as having changed nothing. A cutover that stops after only such steps is not half done, so it
  * releases its lock in Consul.
  */
-export const markOutcomeUnchanged = (outcome: CheckOutcome): StepOutcome => ({
+export const markStepAsHavingChangedNothing = (outcome: CheckOutcome): StepOutcome => ({
   ...outcome,
   facts: { unchanged: true },
 });
@@ -51,7 +51,7 @@ export interface CutoverStepContext<Clients> {
   /** The cutover's claim (its lock in Consul), on which a step can announce planned worker downtime to the guardian. */
   readonly claim?: PlannedDowntimeAnnouncer;
   /** Returns the values that a step last recorded in the ledger, or undefined if it has no result yet. */
-  fact(step: string): RecordedStepValues | undefined;
+  fact(step: string): CutoverStepLedgerData | undefined;
   /** Prints a progress line for the operator. */
   say(line: string): void;
   readonly signal: AbortSignal;

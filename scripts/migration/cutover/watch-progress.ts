@@ -19,7 +19,7 @@ const TRADING_CHECK = "trading";
 const MISSING_VERDICT = { verdict: "inconclusive", reason: "the guardian has recorded no verdict" };
 
 /** Progress of the monitoring period after the cutover. Timestamps are milliseconds since the epoch. */
-export interface HealthWatchProgress {
+export interface PostCutoverHealthProgress {
   /**
    * Time during which ingestion and every rollback trigger passed, since worker downtime last exceeded
    * `WORKER_DOWNTIME_BUDGET`.
@@ -43,11 +43,11 @@ interface TimeSpan {
  * Measures the healthy time between `from` and `to`, and when worker downtime exceeded `WORKER_DOWNTIME_BUDGET`.
  * @param entries in any order; those before `from` only establish the verdicts at that time
  */
-export function computeHealthWatchProgress(
+export function computePostCutoverHealthProgress(
   entries: readonly GuardianEntry[],
   { from, to }: TimeSpan,
   triggers: readonly string[],
-): HealthWatchProgress {
+): PostCutoverHealthProgress {
   const names = [TRADING_CHECK, ...triggers];
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const latestVerdicts = new Map<string, typeof MISSING_VERDICT>();
@@ -55,7 +55,7 @@ export function computeHealthWatchProgress(
   const notPassing = () => names.filter((name) => verdictOf(name).verdict !== "pass");
   let healthyMs = 0;
   let gaps: TimeSpan[] = [];
-  let breach: HealthWatchProgress["breach"];
+  let breach: PostCutoverHealthProgress["breach"];
   let outdatedGuardian = false;
 
   for (const [index, entry] of sorted.entries()) {

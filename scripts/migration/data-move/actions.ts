@@ -11,7 +11,7 @@ import { explainConvexError } from "../../data/convex/error-hints";
 import { dryRun } from "./dry-run";
 import { JournalFile, createMoveId, listMoveIds, type MoveOptions } from "./journal";
 import { releaseEndedMoveClaims, listStoredMoves, findLastMove } from "./stored-moves";
-import { readMeasurements } from "./measurements";
+import { readEarlierMoveMeasurements } from "./measurements";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
 import { moveSettings } from "./settings";
@@ -55,7 +55,7 @@ export async function startOrResumeMove(
     throw createMoveRefusalError([
       `--dry-run and --resume are mutually exclusive. To check the move: ${settings.commands.move} status`,
     ]);
-  const measurements = readMeasurements(storedMoves);
+  const measurements = readEarlierMoveMeasurements(storedMoves);
   if (flags.dryRun) {
     const clients = await open(flags);
     return dryRun(task, clients, toMoveOptions(flags, clients), measurements);

@@ -81,12 +81,12 @@ interface SnapshotOperations {
 }
 
 /** Whether legacy or Nomad is assigned to run the worker, and to receive the traffic. */
-export interface WorkerAndTrafficOwners {
+export interface WorkerAndTrafficAssignment {
   readonly worker: string | undefined;
   readonly traffic: string | undefined;
 }
 
-export interface DataMoveVerdictAndRecord {
+export interface DataMoveVerdictAndReport {
   readonly verdict: string | undefined;
   /** The JSON report of the data move that recorded the verdict. */
   readonly record: string | undefined;
@@ -94,7 +94,7 @@ export interface DataMoveVerdictAndRecord {
 
 /** Access to the Consul keys that a data move reads and writes. */
 export interface MoveConsulKeys {
-  owners(): Promise<WorkerAndTrafficOwners>;
+  owners(): Promise<WorkerAndTrafficAssignment>;
   /** Returns the operator's trading halt, if one is active. */
   halt(): Promise<TradingHalt | undefined>;
   /**
@@ -103,11 +103,11 @@ export interface MoveConsulKeys {
    */
   setHalt(wanted: TradingHalt): Promise<TradingHalt | undefined>;
   /** Returns the verdict and JSON report that the last data move stored in Consul. */
-  evidence(): Promise<DataMoveVerdictAndRecord>;
+  evidence(): Promise<DataMoveVerdictAndReport>;
   /** Returns which of the move's verdict and report keys the Consul token may not write. Changes nothing. */
   unwritable(): Promise<readonly string[]>;
   /** Writes the move's verdict and JSON report to Consul. An undefined value deletes its key. */
-  setEvidence(evidence: DataMoveVerdictAndRecord): Promise<void>;
+  setEvidence(evidence: DataMoveVerdictAndReport): Promise<void>;
   /**
    * Takes the move's lock (claim) in Consul, which stops other commands from reassigning the worker or the traffic. A
    * resumed move may take it again.

@@ -9,7 +9,7 @@ import type { CommandIo } from "../../command/io";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
-import { acceptLowMemoryOption } from "../../data/convex/sqlite-export";
+import { createAcceptLowMemoryOption } from "../../data/convex/sqlite-export";
 import { acquireDataMoveFileLock, movesFolder } from "./journal";
 import { createDataMoveClients, type DataMoveClientsOptions } from "./connect";
 import { moveSettings } from "./settings";
@@ -114,7 +114,7 @@ function defineMoveCommand(): Command {
       "confirm that the app writes both int64 and fractional values to one field; otherwise such an export is refused as corrupted by a JSON tool",
       false,
     )
-    .addOption(acceptLowMemoryOption())
+    .addOption(createAcceptLowMemoryOption())
     .option(
       "--app-source <folder>",
       "app checkout to deploy the Convex functions from; must contain the pinned commit (default: GVFX_APP_SOURCE, else the environment's repository)",

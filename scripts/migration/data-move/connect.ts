@@ -17,13 +17,17 @@ import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { runScript } from "../../systems/ssh";
 import type { CutoverSide } from "../../systems/sides";
 import { diffSnapshots } from "../../data/snapshot/diff";
-import { TIMESCALE_URL_VARIABLE, TRADING_STORE_VARIABLE, readEffectiveEnvValues } from "../../systems/legacy/variables";
+import {
+  TIMESCALE_URL_VARIABLE,
+  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  readEffectiveEnvValues,
+} from "../../systems/legacy/variables";
 import type { Clock, DataMoveClients } from "./clients";
 import { CommandInterrupted } from "../../command/errors";
 import { createTradingHaltAnnouncer } from "./adapters/announce";
 import { createLegacyApiClient } from "../../systems/app/trading";
 import { resolveConvexFunctionsSourceCode } from "./adapters/app-source";
-import { createCachingValidator } from "./adapters/snapshot-validator";
+import { createCachingSnapshotValidator } from "./adapters/snapshot-validator";
 import { createConvexAdminClient } from "./adapters/convex-side";
 import { createRemoteConvexImportLister } from "./adapters/host-convex";
 import { createMoveConsulKeys } from "./adapters/keys";
@@ -61,7 +65,7 @@ export async function createDataMoveClients(
   /** Reads a variable as the legacy processes see it: from the first env file that sets it. */
   const hostValue = async (key: string): Promise<string | undefined> =>
     (await readEffectiveEnvValues(host, dataMove, [key]))[key];
-  const check = createCachingValidator({ progress, signal, acceptMixedNumbers });
+  const check = createCachingSnapshotValidator({ progress, signal, acceptMixedNumbers });
   const open = (side: CutoverSide): Promise<ConvexClients> => createConvexClients(connection, side, { signal, say });
   const convex = (opened: ConvexClients): DataMoveClients["source"] =>
     createConvexAdminClient(opened, {
@@ -86,9 +90,9 @@ export async function createDataMoveClients(
       checkout: legacy.checkout,
       isUsed: memoizeSuccess(async () =>
         findEnabledTimescaleFlags(
-          await readEffectiveEnvValues(host, dataMove, [TRADING_STORE_VARIABLE]),
+          await readEffectiveEnvValues(host, dataMove, [TRADING_IN_POSTGRES_ENV_VARIABLE]),
           await host.inspect(),
-        ).some(({ key }) => key === TRADING_STORE_VARIABLE),
+        ).some(({ key }) => key === TRADING_IN_POSTGRES_ENV_VARIABLE),
       ),
       currentUrl: () => hostValue(TIMESCALE_URL_VARIABLE),
       run,

@@ -1,7 +1,7 @@
 /** Computes how long each step of a data move may keep the worker stopped before the guardian pages. */
 import { Duration } from "../../../contracts/units";
 import type { PlannedDowntime } from "../../procedure/step";
-import { latestHaltEstimate } from "./measurements";
+import { selectLatestTradingHaltEstimate } from "./measurements";
 import { MOVE_STEPS } from "./plan";
 import type { DataMoveStep, DataMoveStepContext } from "./step";
 
@@ -27,7 +27,7 @@ const stepIndex = (id: DataMoveStep["id"]): number => MOVE_STEPS.findIndex((step
  * Returns the downtime allowed for a step or its undo. Returns undefined for steps that run before the legacy worker is
  * stopped, or after the restarted worker has written its first row.
  */
-export function allowedDowntime(
+export function computeStepDowntimeAllowance(
   { id }: DataMoveStep,
   { settings, optionalFact: maybe }: DataMoveStepContext,
   reason: string,
@@ -35,7 +35,9 @@ export function allowedDowntime(
   if (stepIndex(id) < stepIndex("stop") || stepIndex(id) > stepIndex("writing")) return undefined;
   if (id === "writing") return { reason, atMost: settings.writesWithin };
   const trial = maybe("trial");
-  const estimated = latestHaltEstimate({ trial, preflight: maybe("preflight") })?.steps.find(({ step }) => step === id);
+  const estimated = selectLatestTradingHaltEstimate({ trial, preflight: maybe("preflight") })?.steps.find(
+    ({ step }) => step === id,
+  );
   const seconds = Math.max(
     TRIAL_EXPORT_MULTIPLIER * (trial?.seconds ?? 0),
     ESTIMATE_MULTIPLIER * (estimated?.seconds ?? 0),

@@ -7,7 +7,7 @@ import { MOVE_STEPS } from "./plan";
 import { moveSettings } from "./settings";
 import { createMoveRefusalError } from "./step";
 import {
-  describeCapacity,
+  describeDiskCapacityForImport,
   describeSettingsComparison,
   describeSkippedTimescaleObject,
   runPreflight,
@@ -61,7 +61,7 @@ export async function dryRun(
         ...MOVE_STEPS.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
         "",
         ...describeHaltEstimate(findings, settings),
-        ...describeCapacity(findings),
+        ...describeDiskCapacityForImport(findings),
         "",
         ...(leftBehind ?? []).map(describeSkippedTimescaleObject),
         ...describeSettingsComparison(findings),

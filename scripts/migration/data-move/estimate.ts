@@ -9,15 +9,15 @@ import {
   POSTGRES_SECONDS_PER_BYTE,
   OPERATION_SECONDS_COEFFICIENTS,
   SQLITE_LOAD_COST_PER_ROW,
-  THROTTLED_BYTES_COEFFICIENTS,
-  THROTTLE_BYTES_PER_SECOND,
+  CONVEX_WRITE_BYTES_COEFFICIENTS,
+  CONVEX_WRITE_LIMIT_BYTES_PER_SECOND,
   estimateCostForDataSize,
 } from "../../data/convex/reference-figures";
-import { TYPICAL_DOCUMENT, computeDataSize, type ConvexDataSize } from "../../data/convex/size";
+import { TYPICAL_CANDLE_DOCUMENT_SIZE, computeDataSize, type ConvexDataSize } from "../../data/convex/size";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 
 /** The tables whose rows `dataMove.archiveMarketData` does not import. */
-export const ARCHIVED_TABLES: readonly string[] = TABLES_REPLACED_BY[STORE_SWITCHES.marketData];
+export const ARCHIVED_MARKET_DATA_TABLES: readonly string[] = TABLES_REPLACED_BY[STORE_SWITCHES.marketData];
 
 /** The data that a move copies. */
 export interface DataSize extends ConvexDataSize {
@@ -84,14 +84,14 @@ export function refineDataSize(
   snapshot?: { readonly tables: readonly SnapshotTableSummary[]; readonly files?: StoredFilesSummary | null },
 ): DataSize {
   const { convexBytes = 0, fileBytes = 0, postgresBytes = 0, concurrentExports = false } = estimated;
-  const { documents = convexBytes / TYPICAL_DOCUMENT.bytes } = estimated;
-  const { indexEntries = documents * TYPICAL_DOCUMENT.indexEntries } = estimated;
-  const indexesPerDocument = documents > 0 ? indexEntries / documents : TYPICAL_DOCUMENT.indexEntries;
+  const { documents = convexBytes / TYPICAL_CANDLE_DOCUMENT_SIZE.bytes } = estimated;
+  const { indexEntries = documents * TYPICAL_CANDLE_DOCUMENT_SIZE.indexEntries } = estimated;
+  const indexesPerDocument = documents > 0 ? indexEntries / documents : TYPICAL_CANDLE_DOCUMENT_SIZE.indexEntries;
   const convex = snapshot
     ? computeDataSize(snapshot.tables, snapshot.files, () => indexesPerDocument)
     : { convexBytes, fileBytes, documents, indexEntries };
   const { reloadedRows } = estimated;
-  const kept = snapshot?.tables.filter(({ name }) => !ARCHIVED_TABLES.includes(name));
+  const kept = snapshot?.tables.filter(({ name }) => !ARCHIVED_MARKET_DATA_TABLES.includes(name));
   const imported =
     estimated.imported && kept ? computeDataSize(kept, snapshot?.files, () => indexesPerDocument) : estimated.imported;
   return {
@@ -148,7 +148,8 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
       // With `dataMove.archiveMarketData`, a second snapshot without market data is also written and validated.
       return exportSeconds + seconds("validateSnapshot", size) + (size.imported ? 2 * seconds("validateSnapshot") : 0);
     case "import": {
-      const throttled = estimateCostForDataSize(THROTTLED_BYTES_COEFFICIENTS, imported) / THROTTLE_BYTES_PER_SECOND;
+      const throttled =
+        estimateCostForDataSize(CONVEX_WRITE_BYTES_COEFFICIENTS, imported) / CONVEX_WRITE_LIMIT_BYTES_PER_SECOND;
       return Math.max(seconds("importDocuments"), throttled) + seconds("importFiles");
     }
     case "validate":

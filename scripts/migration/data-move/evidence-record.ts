@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { parseJson } from "../../command/json";
-import { ARCHIVED_TABLES } from "./estimate";
+import { ARCHIVED_MARKET_DATA_TABLES } from "./estimate";
 import type { DataMoveStepContext, StepTimestamps } from "./step";
 
 /**
@@ -39,7 +39,7 @@ export const secondsBetween = (from: string | undefined, to: string | undefined)
  * Returns the move's evidence record as JSON, without secrets. A Consul value holds up to 512 KiB, and each table adds
  * about 150 bytes.
  */
-export function buildMoveEvidenceRecord(context: DataMoveStepContext): string {
+export function buildDataMoveReportJson(context: DataMoveStepContext): string {
   const { move, environment, clients, fact, optionalFact: maybe, settings } = context;
   const snapshot = fact("export");
   const times = context.times();
@@ -60,7 +60,7 @@ export function buildMoveEvidenceRecord(context: DataMoveStepContext): string {
         snapshot.tables.find(({ name }) => name === table)?.documents ?? 0,
       ]),
     ),
-    archive: snapshot.imported && { tables: ARCHIVED_TABLES, ...maybe("archive") },
+    archive: snapshot.imported && { tables: ARCHIVED_MARKET_DATA_TABLES, ...maybe("archive") },
     compared: maybe("compare"),
     closedRuns: maybe("close-runs")?.closed,
     timescale: maybe("timescale") ?? null,

@@ -6,7 +6,7 @@ import type { StoredMove } from "./stored-moves";
 import { secondsBetween } from "./evidence-record";
 import { replayJournal } from "./state";
 
-export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journal">[]): MoveMeasurement[] {
+export function readEarlierMoveMeasurements(moves: readonly Pick<StoredMove, "id" | "journal">[]): MoveMeasurement[] {
   return moves.flatMap(({ id, journal }) => extractMeasurement(id, journal.entries()) ?? []);
 }
 
@@ -14,7 +14,7 @@ export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journa
  * Returns the trading halt's duration as estimated after the trial export, or else in the preflight. Returns undefined
  * for journals from earlier releases, which have neither estimate.
  */
-export function latestHaltEstimate(
+export function selectLatestTradingHaltEstimate(
   facts: Partial<Pick<DataMoveStepResults, "preflight" | "trial">>,
 ): TradingHaltEstimate | undefined {
   return facts.trial?.estimate ?? facts.preflight?.estimate;
@@ -23,7 +23,7 @@ export function latestHaltEstimate(
 function extractMeasurement(move: string, entries: readonly JournalEntry[]): MoveMeasurement | undefined {
   const { done, times } = replayJournal(entries);
   const facts: Partial<DataMoveStepResults> = Object.fromEntries(done);
-  const estimated = latestHaltEstimate(facts)?.size;
+  const estimated = selectLatestTradingHaltEstimate(facts)?.size;
   if (!estimated && !facts.export) return undefined;
   const seconds = SIZE_DEPENDENT_STEPS.flatMap((step) => {
     // Ignore a retried step: its duration includes waiting for the operator, or omits work done by the first attempt.

@@ -2,7 +2,7 @@
 import type { DataMoveStepResults } from "./facts";
 import type { DataMoveStep } from "./step";
 import { copyArchiveToNodesStep } from "./steps/archive";
-import { checkCapacityStep, takeBaseBackupStep } from "./steps/capacity";
+import { checkNodeDiskSpaceStep, takeBaseBackupStep } from "./steps/capacity";
 import {
   closeIngestionRunsStep,
   compareCopiedDataStep,
@@ -13,7 +13,7 @@ import {
 } from "./steps/data";
 import { eraseTargetConvexStep } from "./steps/erase";
 import { stopLegacyWorkerAndApiStep } from "./steps/stop-writers";
-import { verifyNoWritesStep } from "./steps/write-activity";
+import { verifyLegacyConvexIdleStep } from "./steps/write-activity";
 import { settleOrdersStep } from "./steps/open-orders";
 import { haltTradingStep, recordKillSwitchStep } from "./steps/kill-switch";
 import { preflightStep } from "./steps/preflight";
@@ -26,11 +26,11 @@ import {
 } from "./steps/prepare";
 import {
   recordMoveVerdictStep,
-  finalizeEvidenceRecordStep,
+  finalizeDataMoveReportStep,
   resumeTradingStep,
   startLegacyWorkerAndApiStep,
   switchDatabaseUrlsStep,
-  verifyWritesStep,
+  verifyWorkerWritesToNewConvexStep,
 } from "./steps/thaw";
 
 export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
@@ -40,7 +40,7 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   eraseTargetConvexStep,
   deployFunctionsStep,
   copyConvexEnvVariablesStep,
-  checkCapacityStep,
+  checkNodeDiskSpaceStep,
   announceTradingHaltStep,
   // These steps halt trading.
   recordKillSwitchStep,
@@ -48,7 +48,7 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   settleOrdersStep,
   // From here on, the legacy worker and API are stopped.
   stopLegacyWorkerAndApiStep,
-  verifyNoWritesStep,
+  verifyLegacyConvexIdleStep,
   exportStep,
   importStep,
   validateImportedDataStep,
@@ -59,9 +59,9 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   switchDatabaseUrlsStep,
   // From here on, the legacy processes write to the platform's Convex, and an undo discards those writes.
   startLegacyWorkerAndApiStep,
-  verifyWritesStep,
+  verifyWorkerWritesToNewConvexStep,
   resumeTradingStep,
   copyArchiveToNodesStep,
-  finalizeEvidenceRecordStep,
+  finalizeDataMoveReportStep,
   takeBaseBackupStep,
 ];

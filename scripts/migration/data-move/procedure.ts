@@ -10,7 +10,7 @@ import type { LockedWorkContext } from "../../procedure/lock-lifetime";
 import { createStepTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { RunnableProcedureStep as ProcedureStep, ProcedureStepSequence } from "../../procedure/step";
-import { allowedDowntime } from "./downtime";
+import { computeStepDowntimeAllowance } from "./downtime";
 import type { MoveMeasurement } from "./estimate";
 import type { DataMoveStepResults } from "./facts";
 import type { DataMoveJournal } from "./journal";
@@ -63,7 +63,7 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
   const defineStep = (step: DataMoveStep, index: number): ProcedureStep => ({
     id: step.id,
     title: `${index + 1}/${plan.length} ${step.title}`,
-    downtime: allowedDowntime(step, context, step.id),
+    downtime: computeStepDowntimeAllowance(step, context, step.id),
     async run(scope) {
       if (step.id === "preflight") {
         // Run the preflight twice: before and after taking the move's lock in Consul. The first run reports an
@@ -187,7 +187,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
     return {
       id: step.id,
       title: `undo: ${step.title}`,
-      downtime: step.undoAfterRestart ? undefined : allowedDowntime(step, context, `undo ${step.id}`),
+      downtime: step.undoAfterRestart ? undefined : computeStepDowntimeAllowance(step, context, `undo ${step.id}`),
       async run() {
         // Check again that legacy owns the worker: its processes have restarted since the first check, and the worker
         // may have been handed over to Nomad.

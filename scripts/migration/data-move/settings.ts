@@ -4,7 +4,7 @@ import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { leaseCommandHints } from "../../worker/lease-access";
-import { TIMESCALE_STORE_FLAGS } from "../../systems/legacy/variables";
+import { POSTGRES_STORAGE_ENV_FLAGS } from "../../systems/legacy/variables";
 import type { MoveSettings } from "./step";
 
 export function moveSettings(env: Environment): MoveSettings {
@@ -16,7 +16,7 @@ export function moveSettings(env: Environment): MoveSettings {
     sourceUrl: legacy.convexUrl,
     hostAddress: legacy.host.tailnetAddress,
     apiStartsAlone: legacy.commands.startApi !== undefined,
-    switchesOn: TIMESCALE_STORE_FLAGS.filter((key) => inPostgres(tuning.worker, key)),
+    switchesOn: POSTGRES_STORAGE_ENV_FLAGS.filter((key) => inPostgres(tuning.worker, key)),
     platform: { tuning, markets, legacy, app: env.app },
     commands: {
       move: `${gvfx} data move`,

@@ -4,7 +4,7 @@ import { formatImportBackup, type ImportBackupResult } from "../../data/convex/i
 import { formatDuration } from "../../command/format";
 import type { TradingHaltEstimate } from "./estimate";
 import type { JournalEntry } from "./journal";
-import { latestHaltEstimate } from "./measurements";
+import { selectLatestTradingHaltEstimate } from "./measurements";
 import { UNDO_TRADING_HALT_STEP, replayJournal, hasLegacyRestartBegun, type JournalState } from "./state";
 import { MOVE_STEPS } from "./plan";
 import { tradingHaltTimestamps, secondsBetween } from "./evidence-record";
@@ -101,7 +101,7 @@ export function moveStatus(
     },
     haltedSeconds: secondsBetween(from.halted, until.halted ?? open),
     stoppedSeconds: secondsBetween(from.stopped, until.stopped ?? open),
-    estimate: latestHaltEstimate(Object.fromEntries(done)),
+    estimate: selectLatestTradingHaltEstimate(Object.fromEntries(done)),
     backup: done.get("backup") as ImportBackupResult | undefined,
     halt: rewindHalt,
     next: nextCommands(journalState, commands),

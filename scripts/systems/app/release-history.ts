@@ -10,7 +10,7 @@ import { ConsulCluster, type ConsulKvEntry } from "../consul/cluster";
 /**
  * Value of `Release.functions` when the Convex functions came from the folder in `dataMove.app`, not from a release.
  */
-export const FUNCTIONS_SOURCE_DATA_MOVE = "data-move";
+export const CONVEX_FUNCTIONS_FROM_DATA_MOVE = "data-move";
 
 const commitSchema = z.string().regex(/^[0-9a-f]{40}$/);
 const imageSchema = z.object({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/), source: z.string().nullable() });
@@ -24,7 +24,7 @@ const releaseSchema = z.object({
   subject: z.string(),
   images: z.object({ backend: imageSchema, frontend: imageSchema, rlService: imageSchema }),
   /** The commit whose Convex functions run with the images. */
-  functions: z.union([commitSchema, z.literal(FUNCTIONS_SOURCE_DATA_MOVE)]),
+  functions: z.union([commitSchema, z.literal(CONVEX_FUNCTIONS_FROM_DATA_MOVE)]),
   /** The release to which `release roll-back` returns from this one. */
   previous: z.number().int().nullable(),
   /** For a rollback, the release that it restores. */
@@ -125,7 +125,7 @@ export function formatImageSource(tag: string | undefined, commit: string): stri
  * Extracts the commit from an image's `source` in the lock file, or returns null. The last word of `source` is the
  * commit, or a tag `gvfx-<commit>-<image id>` as written by platform release 67f78c0f.
  */
-export function parseTagCommit(source: string | null): string | null {
+export function parseCommitFromImageSource(source: string | null): string | null {
   const [, released, pushed] =
     /(?:^| )(?:gvfx-([0-9a-f]{40})(?:-[0-9a-f]{12})?|([0-9a-f]{40}))$/.exec(source ?? "") ?? [];
   return released ?? pushed ?? null;

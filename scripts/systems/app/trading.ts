@@ -84,7 +84,7 @@ export function createLegacyApiClient(
     },
     async agents() {
       const response = await send("GET", "/agents");
-      if (response.status === 500) throw new TradingStoreUnavailable("GET /agents answers with status 500");
+      if (response.status === 500) throw new TradingDatabaseUnavailable("GET /agents answers with status 500");
       return parseResponse(response, agentsSchema, "the legacy API's /agents").map(({ id }) => id);
     },
     async killSwitch(): Promise<KillSwitchSetting> {
@@ -94,7 +94,7 @@ export function createLegacyApiClient(
         "the legacy API's /agent/config",
       );
       if (config.id === FALLBACK_AGENT_CONFIG_ID)
-        throw new TradingStoreUnavailable(`GET /agent/config answers its fallback, "${FALLBACK_AGENT_CONFIG_ID}"`);
+        throw new TradingDatabaseUnavailable(`GET /agent/config answers its fallback, "${FALLBACK_AGENT_CONFIG_ID}"`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     },
     async setKillSwitch(agent, { enabled, reason }) {
@@ -157,7 +157,7 @@ export interface LivePosition {
  * The app cannot read its kill switch, and therefore cannot trade: the database of its trading agents is failing or not
  * configured.
  */
-export class TradingStoreUnavailable extends Error {
+export class TradingDatabaseUnavailable extends Error {
   override readonly name = "TradingStoreUnavailable";
 }
 
@@ -165,11 +165,11 @@ export class TradingStoreUnavailable extends Error {
 export interface LegacyApi {
   /** Checks the API's /health endpoint. @throws Error when the API is unreachable or unhealthy */
   healthy(): Promise<void>;
-  /** Returns the IDs of the trading agents. @throws TradingStoreUnavailable */
+  /** Returns the IDs of the trading agents. @throws TradingDatabaseUnavailable */
   agents(): Promise<readonly string[]>;
   /**
    * Reads the kill switch from the app's database. Throws if that fails, whereas the app's GET route reports "off".
-   * @throws TradingStoreUnavailable
+   * @throws TradingDatabaseUnavailable
    */
   killSwitch(): Promise<KillSwitchSetting>;
   /** Sets a trading agent's kill switch. @throws Error unless the response confirms the new state */

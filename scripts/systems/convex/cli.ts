@@ -9,9 +9,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { readText } from "../../../contracts/text-file";
 import type { ProcessEnvVariables } from "../../command/io";
-import { FUNCTION_SUPPORT_PATHS } from "../app/repository";
+import { CONVEX_DEPLOY_SUPPORT_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
-import { currentWriteGuard, withClaimRevokedSignal } from "../../command/write-guard";
+import { currentWriteGuard, abortAlsoOnClaimRevoked } from "../../command/write-guard";
 import { isPrivateUrl } from "../proxy";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
@@ -187,7 +187,7 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
   if (!existsSync(join(source, functions)))
     throw new CliFailure(`${source} has no folder ${functions} with Convex functions; name the app's checkout`);
   await cp(join(source, functions), join(folder, functions), { recursive: true });
-  for (const path of FUNCTION_SUPPORT_PATHS.filter((name) => existsSync(join(source, name))))
+  for (const path of CONVEX_DEPLOY_SUPPORT_PATHS.filter((name) => existsSync(join(source, name))))
     await cp(join(source, path), join(folder, path), { recursive: true });
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
@@ -211,7 +211,7 @@ async function runCli(
 ): Promise<void> {
   const key = await access.adminKey();
   await currentWriteGuard()?.check();
-  const signal = withClaimRevokedSignal(interrupt);
+  const signal = abortAlsoOnClaimRevoked(interrupt);
   const isDirect = isPrivateUrl(new URL(access.address));
   const kept = Object.fromEntries(
     INHERITED_VARIABLES.filter((name) => !(isDirect && /_proxy$/i.test(name))).flatMap((name) =>

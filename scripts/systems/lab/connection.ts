@@ -11,7 +11,12 @@ import { NomadSecretStore } from "../nomad/secret-store";
 import { VaultClient } from "../vault";
 import { VaultSecretStore } from "../vault-secret-store";
 import { nomadAddresses } from "./clients";
-import { readHeadscaleApiKey, matchLabOperatorToken, readLabAccess, addLabSshHostKeys } from "./credentials";
+import {
+  readHeadscaleApiKey,
+  keepIfLabOperatorToken,
+  readLabEndpointsAndCredentials,
+  addLabSshHostKeys,
+} from "./credentials";
 import { readStackOutputs } from "../terraform/state-outputs";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { listLabProbeHosts } from "./probe-hosts";
@@ -44,7 +49,7 @@ export function connectToLab(
     credentials() {
       const own = readCredentials(variables, readFile);
       if (!isUp()) return own;
-      const { consul, vault } = readLabAccess(env);
+      const { consul, vault } = readLabEndpointsAndCredentials(env);
       return {
         ...own,
         consulToken: consul.token,
@@ -62,10 +67,10 @@ export function connectToLab(
       };
     },
     nomad(role) {
-      const { nomad } = readLabAccess(env);
+      const { nomad } = readLabEndpointsAndCredentials(env);
       const { stack, output } = NOMAD_TOKEN_OUTPUTS[role];
       // Use the same Nomad token as an operator would, so that a missing ACL permission also fails in the lab.
-      const token = matchLabOperatorToken(env, variables.NOMAD_TOKEN) ?? readStackOutputs(env, stack)?.[output]?.value;
+      const token = keepIfLabOperatorToken(env, variables.NOMAD_TOKEN) ?? readStackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
         throw new Error(
           `${stack} is not deployed in the lab, and this command needs its Nomad; bring it up with: npm run lab`,
@@ -78,7 +83,7 @@ export function connectToLab(
       };
     },
     consul() {
-      const { consul } = readLabAccess(env);
+      const { consul } = readLabEndpointsAndCredentials(env);
       // Use Consul's management token if CONSUL_HTTP_TOKEN holds it, as in production. The default, the operator token
       // in the cutover stack's state, becomes invalid when Consul is rebuilt.
       const own =
@@ -100,7 +105,7 @@ export function connectToLab(
         ? new VaultSecretStore(connection.vault(purpose), env.vault.kvMount)
         : new NomadSecretStore(connection.nomad("operator")),
     vault(_purpose, transport) {
-      const { vault } = readLabAccess(env);
+      const { vault } = readLabEndpointsAndCredentials(env);
       if (!vault) throw new Error(`"${env.name}" has no Vault`);
       return new VaultClient(vault.address, { ca: vault.caPem, ...transport }, vault.token);
     },

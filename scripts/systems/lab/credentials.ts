@@ -36,7 +36,7 @@ function requireStringOutput(outputs: TerraformStateOutputs, name: string): stri
  * Reads the lab's endpoints, tokens and SSH keys from its Terraform states.
  * @throws Error when LabStack is not deployed
  */
-export function readLabAccess(env: Environment): LabEndpointsAndCredentials {
+export function readLabEndpointsAndCredentials(env: Environment): LabEndpointsAndCredentials {
   const lab = readStackOutputs(env, "lab");
   if (!lab) throw new Error("the lab is not up, so there is nothing to reach; start it with: npm run lab");
   const caPem = requireStringOutput(lab, "ca");
@@ -63,7 +63,7 @@ export function readLabAccess(env: Environment): LabEndpointsAndCredentials {
 }
 
 /** Returns `token` if it is the lab's Nomad operator token; otherwise undefined, as it may be another cluster's. */
-export function matchLabOperatorToken(env: Environment, token: string | undefined): string | undefined {
+export function keepIfLabOperatorToken(env: Environment, token: string | undefined): string | undefined {
   return token === readStackOutputs(env, "foundation")?.["operator-token"]?.value ? token : undefined;
 }
 
@@ -75,7 +75,7 @@ export function readHeadscaleApiKey(): string {
 /** Adds a running lab's SSH host keys to the environment. Returns any other environment unchanged. */
 export function addLabSshHostKeys(env: Environment): Environment {
   if (!env.lab || !readStackOutputs(env, "lab")) return env;
-  const { hostKeys } = readLabAccess(env);
+  const { hostKeys } = readLabEndpointsAndCredentials(env);
   const known = <T extends { readonly hostKey?: string }>(machine: string, ssh: T): T => ({
     ...ssh,
     hostKey: ssh.hostKey ?? hostKeys[machine],

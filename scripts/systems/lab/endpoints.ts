@@ -2,8 +2,8 @@
 import { quoted } from "../../../contracts/shell";
 import type { Environment, Lab } from "../../../environments/schema";
 import { nomadCaVariables } from "../client-variables";
-import type { OpenCommandOptions } from "../connection";
-import { readHeadscaleApiKey, readLabAccess, type LabEndpointsAndCredentials } from "./credentials";
+import type { EndpointListingOptions } from "../connection";
+import { readHeadscaleApiKey, readLabEndpointsAndCredentials, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { listSshEndpoints, writeSshLoginFiles } from "./ssh-login";
 import { writeCaCertificateFile } from "./variables";
@@ -121,9 +121,9 @@ export function formatLabShellExports(
 export function formatLabEndpoints(
   env: Environment,
   section: Lab,
-  { tokens, env: exports }: OpenCommandOptions,
+  { tokens, env: exports }: EndpointListingOptions,
   {
-    access = readLabAccess,
+    access = readLabEndpointsAndCredentials,
     writeCaFile = writeCaCertificateFile,
     writeSsh = writeSshLoginFiles,
   }: LabEndpointDependencies = {},

@@ -1,11 +1,11 @@
 /** The troubleshooting commands that messages suggest to the operator of a lab. */
 import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
-import type { CommandHints } from "../connection";
+import type { SuggestedCommandLines } from "../connection";
 
 const LAB_UP_COMMAND = "npm run lab";
 const GVFX_COMMAND = "npm run gvfx --";
 
-export function createLabCommandHints(namespace: string): CommandHints {
+export function createLabCommandHints(namespace: string): SuggestedCommandLines {
   return {
     deploy: LAB_UP_COMMAND,
     deployStack: () => LAB_UP_COMMAND,

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment, Lab } from "../../../environments/schema";
 import { replaceFile } from "../replace-file";
-import { readLabAccess, type LabEndpointsAndCredentials } from "./credentials";
+import { readLabEndpointsAndCredentials, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 
 export const SSH_FOLDER = ".gvfx/lab/ssh";
@@ -49,6 +49,6 @@ export function writeSshLoginFiles(env: Environment, lab: Lab, access: LabEndpoi
  * @throws Error when the lab is not up
  */
 export function writeLabIdentityFile(env: Environment, lab: Lab): string {
-  writeSshLoginFiles(env, lab, readLabAccess(env));
+  writeSshLoginFiles(env, lab, readLabEndpointsAndCredentials(env));
   return join(resolve(SSH_FOLDER), "id");
 }

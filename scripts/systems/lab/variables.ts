@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { readDockerContextVariables } from "../docker-context";
 import { replaceFile } from "../replace-file";
-import { readHeadscaleApiKey, readLabAccess } from "./credentials";
+import { readHeadscaleApiKey, readLabEndpointsAndCredentials } from "./credentials";
 import { readStackOutputs } from "../terraform/state-outputs";
 
 /** Provider cache shared by all five stacks, used unless a mirror is configured. */
@@ -42,7 +42,7 @@ function terraformVariables(): Record<string, string | undefined> {
 /** Returns the credentials for a stack's providers, in the same variables that an operator would set. */
 export function providerCredentials(env: Environment, stack: string): Record<string, string> {
   if (stack === "lab") return {};
-  const { consul, vault, nomad } = readLabAccess(env);
+  const { consul, vault, nomad } = readLabEndpointsAndCredentials(env);
   const caFile = writeCaCertificateFile("lab", consul.caPem);
   const existing = {
     CONSUL_HTTP_TOKEN: consul.token,

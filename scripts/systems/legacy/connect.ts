@@ -10,7 +10,7 @@ import type { LegacyHost } from "./types";
 import { createLegacyHostClient, type LegacyProcessSettings } from "./host";
 
 /** Command-line substring of the wrapper that runs the worker under its Consul lock (docs/guides/legacy-lease.md). */
-export const LEASE_PROGRAM_NAME = "worker-lease";
+export const WORKER_LEASE_WRAPPER_NAME = "worker-lease";
 
 export function buildLegacyProcessSettings({ legacy, dataMove }: Connection["env"]): LegacyProcessSettings {
   const { checkout, pidFiles, commands } = legacy;
@@ -61,6 +61,6 @@ export async function findWorkersWithoutLease(connection: Connection): Promise<r
   if (connection.env.legacy.retired) return [];
   const { running, ours, foreign } = (await connectToLegacyHost(connection).inspect()).writers.worker;
   return [...(running && ours ? [running] : []), ...foreign]
-    .filter(({ args }) => !args.includes(LEASE_PROGRAM_NAME))
+    .filter(({ args }) => !args.includes(WORKER_LEASE_WRAPPER_NAME))
     .map(({ pid, args }) => `process ${pid} (${args})`);
 }

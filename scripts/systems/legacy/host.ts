@@ -6,7 +6,7 @@ import { pollUntil } from "../../command/poll";
 import { dotenvVariables, parseDotenv } from "../dotenv";
 import { isDescendant, parseParentPids } from "./processes";
 import { findReadinessProblems } from "./readiness";
-import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "./variables";
+import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, POSTGRES_STORAGE_ENV_FLAGS } from "./variables";
 import {
   DATABASE_WRITER_ENTRY_FILES,
   DATABASE_WRITER_PROCESSES,
@@ -55,7 +55,7 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
             pidFile: pidFiles[name],
             program: DATABASE_WRITER_ENTRY_FILES[name],
           })),
-          [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, ...TIMESCALE_STORE_FLAGS],
+          [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, ...POSTGRES_STORAGE_ENV_FLAGS],
         ),
       ),
       checkout,

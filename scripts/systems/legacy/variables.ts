@@ -5,9 +5,9 @@ import type { LegacyHost } from "./types";
 export const CONVEX_URL_VARIABLE = "CONVEX_URL";
 export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
 /** The environment variable that makes the app keep its trading data in Postgres. The app cannot trade without it. */
-export const TRADING_STORE_VARIABLE = STORE_SWITCHES.trading;
+export const TRADING_IN_POSTGRES_ENV_VARIABLE = STORE_SWITCHES.trading;
 /** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
-export const TIMESCALE_STORE_FLAGS: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
+export const POSTGRES_STORAGE_ENV_FLAGS: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
 
 /** The values that the legacy processes get for the given keys: the first env file that sets a key wins. */
 export async function readEffectiveEnvValues(

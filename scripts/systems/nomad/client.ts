@@ -1,8 +1,8 @@
 /** Client for Nomad's cluster and job status. It uses stale reads, which work without a leader. */
 import { z } from "zod";
 import { DECLARED_JOB_PREFIX } from "../../../contracts/services";
-import { findLastDeclaredRun } from "../../../runtime/guardian/declared-runs";
-import { findLastEndedRuns, type EndedRun } from "../../../runtime/guardian/failed-runs";
+import { findLastFinishedBatchJobRun } from "../../../runtime/guardian/declared-runs";
+import { findLastFinishedPeriodicRuns, type FinishedPeriodicJobRun } from "../../../runtime/guardian/failed-runs";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
@@ -167,12 +167,12 @@ export class NomadClient {
   }
 
   /** Returns the most recent finished run of each of the given periodic jobs. */
-  async lastRuns(jobs: readonly string[]): Promise<EndedRun[]> {
+  async lastRuns(jobs: readonly string[]): Promise<FinishedPeriodicJobRun[]> {
     const allocations = await this.listAllocations();
     return jobs.flatMap((job) =>
       job.startsWith(DECLARED_JOB_PREFIX)
-        ? findLastDeclaredRun(job, allocations, Date.now())
-        : findLastEndedRuns(allocations, [job]),
+        ? findLastFinishedBatchJobRun(job, allocations, Date.now())
+        : findLastFinishedPeriodicRuns(allocations, [job]),
     );
   }
 

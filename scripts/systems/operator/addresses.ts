@@ -2,7 +2,7 @@
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import type { ProcessEnvVariables } from "../../command/io";
-import { readBooleanVariable, readVariable, throwInvalidVariableError } from "../client-variables";
+import { readBooleanVariable, readTrimmedEnvVariable, throwInvalidVariableError } from "../client-variables";
 
 const UNIX_SOCKET_SCHEME = "unix://";
 /** Vault CLI variables that are rejected, because they would reroute or alter requests. */
@@ -28,7 +28,7 @@ export function resolveConsulConnectionTarget(
 ): ConsulConnectionTarget {
   const { consul } = env;
   refuseConsulTenancy(variables);
-  const given = readVariable(variables, "CONSUL_HTTP_ADDR");
+  const given = readTrimmedEnvVariable(variables, "CONSUL_HTTP_ADDR");
   if (!given) {
     refusePlainConsul(env, variables);
     const each = consul.servers.map((server) => {
@@ -60,7 +60,7 @@ export function requireUsableConsulAddress(env: Environment, variables: ProcessE
 
 function refuseConsulTenancy(variables: ProcessEnvVariables): void {
   for (const name of ["CONSUL_NAMESPACE", "CONSUL_PARTITION"])
-    if ((readVariable(variables, name) ?? "default") !== "default")
+    if ((readTrimmedEnvVariable(variables, name) ?? "default") !== "default")
       throwInvalidVariableError(name, "is set, but the platform's keys and services are in Consul's default one");
 }
 
@@ -78,14 +78,14 @@ function refusePlainConsul({ consul }: Environment, variables: ProcessEnvVariabl
  * is harmless, because that cluster's certificate fails verification against the environment's CA.
  */
 export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: ProcessEnvVariables): string[] {
-  const given = readVariable(variables, "NOMAD_ADDR");
+  const given = readTrimmedEnvVariable(variables, "NOMAD_ADDR");
   if (given && !(given.startsWith("https://") && URL.canParse(given)))
     throwInvalidVariableError(
       "NOMAD_ADDR",
       "is not an https:// address, and the platform's Nomad accepts only TLS",
       `unset it, or export NOMAD_ADDR=${nomad.address}`,
     );
-  const region = readVariable(variables, "NOMAD_REGION");
+  const region = readTrimmedEnvVariable(variables, "NOMAD_REGION");
   if (region && region !== nomad.region)
     throwInvalidVariableError("NOMAD_REGION", `is ${region}, but the platform is in ${nomad.region}`);
   const each = nodes.map(({ tailnetAddress }) => `https://${tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`);
@@ -100,11 +100,11 @@ export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: 
  */
 export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, variables: ProcessEnvVariables): string {
   for (const name of UNSUPPORTED_VAULT_VARIABLES)
-    if (readVariable(variables, name)) throwInvalidVariableError(name, "is not supported");
+    if (readTrimmedEnvVariable(variables, name)) throwInvalidVariableError(name, "is not supported");
   if (readBooleanVariable(variables, "VAULT_SRV_LOOKUP"))
     throwInvalidVariableError("VAULT_SRV_LOOKUP", "is not supported");
   const { address, operatorAddress = address, servers } = vault;
-  const given = readVariable(variables, "VAULT_ADDR");
+  const given = readTrimmedEnvVariable(variables, "VAULT_ADDR");
   if (!given) return operatorAddress;
   const { protocol, port } = new URL(address);
   const known = [address, operatorAddress, ...servers.map((server) => `${protocol}//${server}:${port}`)];

@@ -3,9 +3,9 @@ import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
-import type { CommandHints } from "../connection";
+import type { SuggestedCommandLines } from "../connection";
 
-export function createOperatorCommandHints(env: Environment): CommandHints {
+export function createOperatorCommandHints(env: Environment): SuggestedCommandLines {
   const gvfx = gvfxInvocation(env.name);
   const { namespace, configDir } = env.nomad;
   const on = (name: string, command: string): string => {

@@ -36,6 +36,6 @@ function formatReaderTokenExports({ backend }: Environment, variables: ProcessEn
 }
 
 /** Unsets NOMAD_TOKEN if it is the read-only token that gvfx exported, so that each command selects its own token. */
-export function unsetDefaultNomadToken(variables: NodeJS.ProcessEnv): void {
+export function unsetExportedNomadReaderToken(variables: NodeJS.ProcessEnv): void {
   if (variables.NOMAD_TOKEN === variables[DEFAULT_TOKEN_VARIABLE]) delete variables.NOMAD_TOKEN;
 }

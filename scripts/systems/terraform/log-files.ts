@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 /** Files kept per stack and Terraform command, so that a retry or a rollback does not erase the log of a failure. */
-export const KEPT_LOG_FILES = 10;
+export const MAX_LOG_FILES_PER_COMMAND = 10;
 
 /** Returns the path for a new run's log, and deletes the oldest logs of the same stack and command. */
 export function allocateLogFile(environment: string, stack: string, command: string): string {
@@ -11,6 +11,7 @@ export function allocateLogFile(environment: string, stack: string, command: str
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const prefix = `${stack}-${command}-`;
   const earlier = readdirSync(folder).filter((name) => name.startsWith(prefix) && name.endsWith("Z.log"));
-  for (const name of earlier.sort().slice(0, 1 - KEPT_LOG_FILES)) rmSync(join(folder, name), { force: true });
+  for (const name of earlier.sort().slice(0, 1 - MAX_LOG_FILES_PER_COMMAND))
+    rmSync(join(folder, name), { force: true });
   return join(folder, `${prefix}${new Date().toISOString().replace(/[-:]/g, "")}.log`);
 }

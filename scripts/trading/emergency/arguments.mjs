@@ -1,6 +1,6 @@
 // @ts-check
 /** Parses `gvfx trading halt` and `status` in plain JavaScript, so they work if the TypeScript does not compile. */
-import { recoverSwallowedFlags } from "../../command/npm-flags.mjs";
+import { recoverFlagsConsumedByNpm } from "../../command/npm-flags.mjs";
 
 /** @typedef {{ readonly args: readonly string[], readonly refusal?: string }} EmergencyCommand */
 
@@ -14,7 +14,7 @@ import { recoverSwallowedFlags } from "../../command/npm-flags.mjs";
 export function parseEmergencyCommand(args, variables) {
   const [group] = args;
   if (group !== "trading") return undefined;
-  const typed = recoverSwallowedFlags("gvfx", args, ["--reason", "--json", "--env"], variables);
+  const typed = recoverFlagsConsumedByNpm("gvfx", args, ["--reason", "--json", "--env"], variables);
   const name = (typed ?? args)[1]?.startsWith("--reason") && args.includes("halt") ? "halt" : args[1];
   if (!["halt", "status"].includes(name)) return undefined;
   if (name === "status") return !typed && args.slice(2).every((word) => word === "--json") ? { args } : undefined;

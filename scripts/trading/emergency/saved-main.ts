@@ -4,7 +4,7 @@ import { environmentSchema } from "../../../environments/schema";
 import { exitWithError, runToCompletion } from "../../command/exit";
 import { tolerateClosedOutput } from "../../command/interrupt";
 import { addExampleEnvironmentGuard } from "../../systems/example-guard";
-import { unsetDefaultNomadToken } from "../../systems/operator/shell-exports";
+import { unsetExportedNomadReaderToken } from "../../systems/operator/shell-exports";
 import { createTradingCommand } from "../command";
 import { parseEmergencyCommand } from "./arguments.mjs";
 
@@ -15,7 +15,7 @@ const env = environmentSchema.parse(SAVED.environment);
 process.env.GVFX_ENV = SAVED.selector;
 // Unset GVFX_BUNDLE, so that this fallback bundle never saves a new bundle over itself.
 delete process.env.GVFX_BUNDLE;
-unsetDefaultNomadToken(process.env);
+unsetExportedNomadReaderToken(process.env);
 tolerateClosedOutput();
 console.error(`\nFalling back to environment "${env.name}" as it was last deployed or checked (saved ${SAVED.at}).`);
 const program = addExampleEnvironmentGuard(new Command("gvfx").addCommand(createTradingCommand(() => env)));

@@ -1,11 +1,11 @@
 /** Doubles of Terraform over foundation and cutover, of Nomad's management tokens, and of the rotation file. */
 import { FIRST_GENERATIONS, type Rotation } from "../../../../contracts/rotation";
 import type { AclBootstrapClient } from "../../../../scripts/keys/rotation/management-token";
-import type { KeyGenerationsFile } from "../../../../scripts/keys/rotation/shared-keys";
+import type { KeyRotationStateFile } from "../../../../scripts/keys/rotation/shared-keys";
 import type { ApplyOptions } from "../../../../scripts/systems/terraform/stack";
 import type { TerraformDeployOperations, StackId } from "../../../../scripts/systems/terraform/terraform";
 
-export class FileDouble implements KeyGenerationsFile {
+export class FileDouble implements KeyRotationStateFile {
   readonly path = "environments/example.rotation.json";
   rotation: Rotation = FIRST_GENERATIONS;
   read(): Rotation {

@@ -1,8 +1,8 @@
 /** An in-memory ledger that several executors share, with hooks for killing the active executor. */
 import {
   ledgerHead,
-  createNextEntry,
-  parseEntryChain,
+  createNextLedgerEntry,
+  parseAndVerifyLedgerEntries,
   type LedgerEntry,
   type LedgerEntryBody,
   type LedgerHead,
@@ -11,12 +11,12 @@ import {
   LedgerConflictError,
   type HeldLedgerLock,
   type CutoverLedger,
-  type OtherLockHolder,
+  type CompetingLedgerLockHolder,
 } from "../../../../scripts/migration/cutover/ledger";
 
 export class MemoryLedger implements CutoverLedger {
   readonly texts: string[] = [];
-  holder: OtherLockHolder | undefined;
+  holder: CompetingLedgerLockHolder | undefined;
   /** Abort it to lose the lock that is held. */
   lost = new AbortController();
   private seconds = 0;
@@ -26,13 +26,14 @@ export class MemoryLedger implements CutoverLedger {
   afterAppend: (body: LedgerEntryBody) => Promise<void> = async () => undefined;
 
   entries(): Promise<readonly LedgerEntry[]> {
-    return Promise.resolve(parseEntryChain(this.texts));
+    return Promise.resolve(parseAndVerifyLedgerEntries(this.texts));
   }
 
   async append(after: LedgerHead, body: LedgerEntryBody): Promise<LedgerEntry> {
     await this.beforeAppend(body);
-    if (ledgerHead(parseEntryChain(this.texts)).hash !== after.hash) throw new LedgerConflictError(after.number + 1);
-    const entry = createNextEntry(
+    if (ledgerHead(parseAndVerifyLedgerEntries(this.texts)).hash !== after.hash)
+      throw new LedgerConflictError(after.number + 1);
+    const entry = createNextLedgerEntry(
       after,
       new Date(Date.UTC(2026, 0, 1, 12, 0, this.seconds++)).toISOString(),
       "operator@laptop",
@@ -43,7 +44,7 @@ export class MemoryLedger implements CutoverLedger {
     return entry;
   }
 
-  lock(): Promise<HeldLedgerLock | OtherLockHolder> {
+  lock(): Promise<HeldLedgerLock | CompetingLedgerLockHolder> {
     if (this.holder) return Promise.resolve(this.holder);
     this.holder = { held: false, who: "operator@laptop, process 1", since: "2026-01-01T12:00:00.000Z" };
     this.lost = new AbortController();
@@ -56,7 +57,7 @@ export class MemoryLedger implements CutoverLedger {
 
   /** Returns one line per entry, for golden transcripts. */
   lines(): string[] {
-    return parseEntryChain(this.texts).map(({ body }) => {
+    return parseAndVerifyLedgerEntries(this.texts).map(({ body }) => {
       switch (body.kind) {
         case "plan":
           return `plan ${body.plan.direction}: ${body.plan.steps.join(" ")}`;

@@ -3,7 +3,7 @@
  */
 import type { SqliteExportPlan } from "../../../../scripts/data/convex/sqlite-export";
 import { createHash } from "node:crypto";
-import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../../scripts/systems/legacy/variables";
+import { TIMESCALE_URL_VARIABLE, POSTGRES_STORAGE_ENV_FLAGS } from "../../../../scripts/systems/legacy/variables";
 import { formatKillSwitchReason, isKillSwitchLatched } from "../../../../runtime/guardian/halt-record";
 import { hasAssignment } from "../../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../../scripts/migration/data-move/step";
@@ -16,7 +16,7 @@ import type {
 import {
   type KillSwitchSetting,
   type LivePosition,
-  TradingStoreUnavailable,
+  TradingDatabaseUnavailable,
 } from "../../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../../scripts/systems/legacy/types";
 import type { SnapshotValidationReport, TableDiff } from "../../../../scripts/data/snapshot/types";
@@ -310,7 +310,7 @@ export class ClientsDouble implements DataMoveClients {
 
   private mustTrade(): void {
     this.mustRun();
-    if (this.faults.tradingImpossible) throw new TradingStoreUnavailable(this.faults.tradingImpossible);
+    if (this.faults.tradingImpossible) throw new TradingDatabaseUnavailable(this.faults.tradingImpossible);
   }
 
   private envValue(path: string, key: string): string | undefined {
@@ -346,7 +346,7 @@ export class ClientsDouble implements DataMoveClients {
   private fromFiles(): Record<string, string> {
     return Object.fromEntries(
       [...SETTINGS.envFiles].reverse().flatMap((path) =>
-        [TIMESCALE_URL_VARIABLE, ...TIMESCALE_STORE_FLAGS].flatMap((key) => {
+        [TIMESCALE_URL_VARIABLE, ...POSTGRES_STORAGE_ENV_FLAGS].flatMap((key) => {
           const value = this.envValue(path, key);
           return value ? [[key, value] as const] : [];
         }),

@@ -1,6 +1,6 @@
 /** The data that ClientsDouble holds, and its value before a move. */
 import type { TradingHalt } from "../../../../runtime/guardian/halt-record";
-import type { DataMoveVerdictAndRecord } from "../../../../scripts/migration/data-move/clients";
+import type { DataMoveVerdictAndReport } from "../../../../scripts/migration/data-move/clients";
 import type { KillSwitchSetting } from "../../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../../scripts/systems/legacy/types";
 
@@ -21,7 +21,7 @@ export interface State {
   /** The operator's trading halt, as stored in Consul. */
   halt?: TradingHalt;
   openOrders: number;
-  evidence: DataMoveVerdictAndRecord;
+  evidence: DataMoveVerdictAndReport;
   /** The holder of the Consul lock. */
   lock: string | undefined;
   owners: { worker: string | undefined; traffic: string | undefined };

@@ -21,7 +21,7 @@ type CandleRun = z.infer<typeof runsSchema>["data"][number];
  * Returns whether the two newest finished candle ingestion runs succeeded without backfilling.
  * @param runs newest first
  */
-export function hasCaughtUp(runs: readonly CandleRun[]): boolean {
+export function hasFinishedCandleBackfill(runs: readonly CandleRun[]): boolean {
   const newest = runs.filter(({ status }) => status !== "running").slice(0, 2);
   return newest.length === 2 && newest.every((run) => run.status === "succeeded" && run.new_count < CANDLES_PER_PAGE);
 }
@@ -41,12 +41,12 @@ export async function shortenExchangeHistory(env: Environment): Promise<void> {
 }
 
 /** @throws Error if the worker has not caught up within an hour */
-export async function waitForCatchUp(convex: ConvexInstance, say: (line: string) => void): Promise<void> {
+export async function waitForCandleBackfill(convex: ConvexInstance, say: (line: string) => void): Promise<void> {
   const poll = async (): Promise<boolean> => {
     const args = { source_type: "bingx", source_id: null, feed: "candles", page_size: 3 };
     const { data } = runsSchema.parse(await convex.call("query", "ingestion_runs:list", args));
     say(`newest candle runs: ${data.map((run) => `${run.status} (${run.new_count} rows)`).join(", ") || "none"}`);
-    return hasCaughtUp(data);
+    return hasFinishedCandleBackfill(data);
   };
   // The backfill can overload Convex, so a failed query does not end the wait.
   const tryPoll = () => poll().catch((error: unknown) => say(errorMessage(error)));

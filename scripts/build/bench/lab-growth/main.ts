@@ -8,7 +8,7 @@ import { parseDuration } from "../../../command/options";
 import { connect, requireLab } from "../../../systems/connect";
 import { createConvexAccess } from "../../../systems/convex/access";
 import { ConvexInstance } from "../../../systems/convex/instance";
-import { shortenExchangeHistory, waitForCatchUp } from "./catch-up";
+import { shortenExchangeHistory, waitForCandleBackfill } from "./catch-up";
 import { takeGrowthSample } from "./sampler";
 import { appendSample, readSamples } from "./samples";
 import { formatGrowth, summarizeGrowth } from "./summary";
@@ -35,7 +35,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
         "Fix: GVFX_APP_SOURCE=CHECKOUT npm run lab, or measure the double with --no-wait",
     );
   await shortenExchangeHistory(env);
-  if (wait) await waitForCatchUp(convex, say);
+  if (wait) await waitForCandleBackfill(convex, say);
 
   const file = `.gvfx/lab/growth/${new Date().toISOString().replaceAll(":", "-")}.jsonl`;
   say(`sampling for ${duration}; for the figures so far: npm run bench:growth -- --summarize ${file}`);

@@ -11,7 +11,7 @@ import { requireLab } from "../../../systems/connect";
 import type { ConvexInstance } from "../../../systems/convex/instance";
 import { DockerClient } from "../../../systems/docker";
 import { createLabClients } from "../../../systems/lab/clients";
-import { readLabAccess } from "../../../systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../../../systems/lab/credentials";
 import type { GrowthSample } from "./samples";
 
 /** The job of each measured task. */
@@ -74,7 +74,7 @@ export async function takeGrowthSample(env: Environment, convex: ConvexInstance)
 }
 
 async function listMeasuredTasks(env: Environment): Promise<RunningTask[]> {
-  const { nomad } = createLabClients(env, requireLab(env), readLabAccess(env));
+  const { nomad } = createLabClients(env, requireLab(env), readLabEndpointsAndCredentials(env));
   const allocations = (await nomad?.allocations()) ?? [];
   return Object.entries(JOB_BY_TASK).flatMap(([name, job]) => {
     const found = runningTasks(allocations, env.nodes, job).filter(({ task }) => task === name);

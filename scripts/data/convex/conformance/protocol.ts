@@ -20,7 +20,7 @@ function requireFunctionError({ status, text }: HttpResponse, reason: string): v
   requireEqual("status and error message", [status, ...lines], [200, "[Request ID: …] Server Error", reason]);
 }
 
-export function createDerivedKeyCheck(secret: string): ConformanceCheck {
+export function createDerivedAdminKeyCheck(secret: string): ConformanceCheck {
   return {
     what: "an admin key computed from the instance secret is accepted",
     async run(context) {

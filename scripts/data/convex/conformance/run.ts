@@ -13,7 +13,7 @@ import type { ConformanceContext } from "./check";
 import { DATASET_CHECKS } from "./dataset";
 import { FUNCTION_CHECKS } from "./functions";
 import { IMPORT_CHECKS } from "./imports";
-import { createDerivedKeyCheck, PROTOCOL_CHECKS } from "./protocol";
+import { createDerivedAdminKeyCheck, PROTOCOL_CHECKS } from "./protocol";
 import { SCHEMA_CHECKS } from "./schemas";
 
 /**
@@ -70,7 +70,7 @@ export async function* runConformanceChecks(
     file,
   };
   for (const { what, run } of [
-    ...(secret === undefined ? [] : [createDerivedKeyCheck(secret)]),
+    ...(secret === undefined ? [] : [createDerivedAdminKeyCheck(secret)]),
     ...PROTOCOL_CHECKS,
     ...DATASET_CHECKS,
     ...IMPORT_CHECKS,

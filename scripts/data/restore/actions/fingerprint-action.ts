@@ -7,7 +7,7 @@ import type { RestoreCommandContext } from "../context";
 import { buildLiveFingerprintScript } from "../verify/database";
 import { parseFingerprint } from "../verify/fingerprint";
 
-export async function printLiveFingerprint(
+export async function printLiveDatabaseFingerprint(
   { env, access, signal, progress, json, write }: RestoreCommandContext,
   { node = env.dataPlane.node }: { readonly node?: string },
 ): Promise<number> {

@@ -6,10 +6,10 @@ import { createProgressBarReporter } from "../../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../../procedure/runner";
 import type { RunnableProcedureStep, ProcedureStepSequence } from "../../../procedure/step";
 import { runScript } from "../../../systems/ssh";
-import { createRestoreRun } from "../node/owner-mutex";
+import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
 import { listStepsBeforeTrading } from "./advice";
-import { END_STATE_WITH_CONSISTENT_VOLUMES, RESTORE_CLAIM_ID } from "../procedure";
+import { HALF_DONE_DATA_PLANE_DEPLOYABLE, RESTORE_CLAIM_ID } from "../procedure";
 import {
   maxRestoreDowntime,
   startJobsInDependencyOrder,
@@ -17,8 +17,8 @@ import {
   jobStopTimeout,
   type DataJobControl,
 } from "../swap/jobs";
-import { describeRestoreHalt, requireTradingHalted } from "../swap/halt";
-import { buildUnfinishedSwapsScript } from "../plan/node-facts";
+import { formatTradingHaltedNotice, requireTradingHalted } from "../swap/halt";
+import { buildListUnfinishedSwapsScript } from "../plan/node-facts";
 import { prefixScriptWithLockCheck, type RestoreRun } from "../node/owner";
 import {
   buildDiscardOldDataScript,
@@ -65,7 +65,7 @@ function dataNodeRunner(
   };
 }
 
-export async function haltBeforeSwap({ access, logError, now }: RestoreCommandContext): Promise<void> {
+export async function haltTradingBeforeVolumeSwap({ access, logError, now }: RestoreCommandContext): Promise<void> {
   const warning = await access.recordHalt(now());
   if (warning !== undefined) logError(warning);
 }
@@ -97,7 +97,7 @@ export async function undoInPlaceRestore(
  */
 function defineUndo(context: RestoreCommandContext, takeOver: string | undefined, output: string[]): Procedure {
   const { env, access, now } = context;
-  const { run, mutex } = createRestoreRun(context, env.dataPlane.node, takeOver);
+  const { run, mutex } = createRestoreRunWithNodeLock(context, env.dataPlane.node, takeOver);
   const { volumesRoot, on } = dataNodeRunner(context, run);
   let jobs: DataJobControl;
   let ran: readonly string[];
@@ -141,10 +141,10 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
   async function swapBack(): Promise<void> {
     const users = (await on(buildListVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
     if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
-    await haltBeforeSwap(context);
+    await haltTradingBeforeVolumeSwap(context);
     hasSwapBegun = true;
     output.push(...(await on(buildUndoSwapScript(volumesRoot, formatFileTimestamp(now())))));
-    end = END_STATE_WITH_CONSISTENT_VOLUMES;
+    end = HALF_DONE_DATA_PLANE_DEPLOYABLE;
   }
 }
 
@@ -163,7 +163,7 @@ async function recoverFromFailedUndo(
   const { env, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context, run);
   const again = `to resume: ${gvfx} data restore --undo --confirm ${env.name}`;
-  const half = await on(buildUnfinishedSwapsScript(volumesRoot)).catch(() => undefined);
+  const half = await on(buildListUnfinishedSwapsScript(volumesRoot)).catch(() => undefined);
   if (half === undefined)
     return {
       restarted: false,
@@ -210,7 +210,7 @@ function defineStartStep(
 export async function startJobsAfterRestore(context: RestoreCommandContext): Promise<number> {
   const { env, access, write, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context);
-  const half = await on(buildUnfinishedSwapsScript(volumesRoot));
+  const half = await on(buildListUnfinishedSwapsScript(volumesRoot));
   if (half.length > 0)
     throw new Error(
       `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
@@ -256,7 +256,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
       // After a failed `--start`, the app may need a deploy to recover. That deploy starts the API, so allow it only if
       // trading was halted, or did not need to be.
       return halts && !halted
-        ? END_STATE_WITH_CONSISTENT_VOLUMES
+        ? HALF_DONE_DATA_PLANE_DEPLOYABLE
         : { state: "half-done", deployable: ["data-plane", "app"] };
     },
   };
@@ -264,7 +264,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
   const absent = facts.filter(({ state }) => state === "absent").map(({ id }) => id);
   if (absent.length > 0) write(`Not registered in Nomad: ${absent.join(", ")}. Fix: ${gvfx} deploy app`);
-  if (halts) write(describeRestoreHalt(gvfx).join("\n"));
+  if (halts) write(formatTradingHaltedNotice(gvfx).join("\n"));
   return 0;
 }
 
@@ -290,7 +290,7 @@ export async function discardRestoreFolders(
     )
   )
     return 1;
-  const { run, mutex } = createRestoreRun(context, to, takeOver);
+  const { run, mutex } = createRestoreRunWithNodeLock(context, to, takeOver);
   const lines = await withLocks({ mutex }, () => {
     context.markChanged();
     return runScript(

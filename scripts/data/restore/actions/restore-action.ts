@@ -6,7 +6,7 @@ import { ProblemError } from "../../../../contracts/problem";
 import type { Environment } from "../../../../environments/schema";
 import { EXIT_CODE } from "../../../command/exit-codes";
 import { takeClaimOrConfirmSkip } from "../../../procedure/open-claims";
-import { createRestoreRun } from "../node/owner-mutex";
+import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
 import { END_OF_TIME } from "../select/clock-step";
 import { parseDamageKinds, type RestoredDataDefect, type DamageKind } from "../verify/damage";
@@ -16,12 +16,12 @@ import { maxRestoreDowntime, type DataJobControl } from "../swap/jobs";
 import { inspectJobs, inspectNodes } from "../plan/inspection";
 import { parseTimeOrAge, parseRecoveryTime, type TargetNodeAndTime } from "./time-options";
 import { planRestore } from "../plan/plan";
-import { chooseRestorePoint, requireLastRecoveryPointOfStream, type RestorePointSelector } from "../select/points";
+import { chooseRestorePoint, requireLatestPointInWalStream, type RestorePointSelector } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { findRestoreRecord, listVerifiedRestoreRecords } from "../verify/record";
 import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";
 import { createSshRestoreOperations } from "../ssh-operations";
-import { haltBeforeSwap } from "./follow-up-actions";
+import { haltTradingBeforeVolumeSwap } from "./follow-up-actions";
 import { formatFileTimestamp } from "../swap/swap";
 import { formatPlan, formatProblems, formatReport } from "./format-restore";
 import {
@@ -83,7 +83,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
   const sources = plan.steps.some(({ kind }) => kind === "fetch")
     ? { repository: await access.repository(plan.request.from), objectstore: await access.objectstore() }
     : undefined;
-  const { run, mutex } = createRestoreRun(context, plan.request.target, options.takeOver);
+  const { run, mutex } = createRestoreRunWithNodeLock(context, plan.request.target, options.takeOver);
   const operations = createSshRestoreOperations({
     env,
     images: access.images,
@@ -104,7 +104,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
       context.markChanged();
       return claim;
     },
-    beforeSwap: () => haltBeforeSwap(context),
+    beforeSwap: () => haltTradingBeforeVolumeSwap(context),
     progress: context.progress,
     signal: context.signal,
     convexDatabase: convexDatabase(env.dataPlane.convexInstance),
@@ -233,7 +233,7 @@ async function choosePointFromRepository(
   const { env, gvfx } = context;
   const backups = await findBackups(context, place, { nodes, destination });
   const point = chooseRestorePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
-  if (accept?.includes("unmarked-wal")) requireLastRecoveryPointOfStream(backups, point, selector);
+  if (accept?.includes("unmarked-wal")) requireLatestPointInWalStream(backups, point, selector);
   const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(

@@ -22,7 +22,7 @@ const RUN_ID_PATTERN = /^[0-9a-f]{12}$/;
  * mutex throws an error that names the holder.
  * @param takeOver id of a crashed restore run whose lock is taken over (`--take-over`)
  */
-export function createRestoreRun(
+export function createRestoreRunWithNodeLock(
   { env, access, now, logError }: Pick<RestoreCommandContext, "env" | "access" | "now" | "logError">,
   node: string,
   takeOver: string | undefined,

@@ -43,7 +43,7 @@ export const PRINT_UNFINISHED_SWAPS_SHELL = `for half in "$root"/${RESTORE_FOLDE
 [ ! -e "$root/${UNDO_MARKER_FILE}" ] || echo undoing`;
 
 /** Returns a script that reports any restore or `--undo` that was interrupted while replacing the live volumes. */
-export function buildUnfinishedSwapsScript(volumesRoot: string): string {
+export function buildListUnfinishedSwapsScript(volumesRoot: string): string {
   return wrapRemoteShellScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SHELL}`);
 }
 

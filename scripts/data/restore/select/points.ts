@@ -142,7 +142,7 @@ export function chooseRestorePoint(
  * Checks that a restore point is its stream's last recovery point (mark), as `--accept-damage unmarked-wal` requires.
  * @throws ProblemError otherwise, because the replay would pass the time that the operator chose
  */
-export function requireLastRecoveryPointOfStream(
+export function requireLatestPointInWalStream(
   catalog: BackupCatalog,
   { replay }: RestorePoint,
   { at, to }: RestorePointSelector,

@@ -15,7 +15,7 @@ import { judgeGatewayHalt, type TradingHaltState } from "../../../trading/state"
 const HALT_REASON = "restored from a backup; reconcile with the exchange";
 
 /** Returns the notice, printed last by `gvfx data restore --start`, that trading is halted and how to resume it. */
-export const describeRestoreHalt = (gvfx: string): string[] => [
+export const formatTradingHaltedNotice = (gvfx: string): string[] => [
   "Trading is halted, because the restored data may lack orders that the exchange has.",
   `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${gvfx} trading resume`,
 ];
@@ -25,7 +25,7 @@ export const describeRestoreHalt = (gvfx: string): string[] => [
  * that uses the restored data before `--start`, such as legacy's. A restore must also work while Consul is down.
  * @returns a warning if the halt could not be stored
  */
-export function recordRestoreHalt(
+export function storeTradingHaltInConsul(
   connection: Pick<Connection, "env" | "consul">,
   now: Date,
 ): Promise<string | undefined> {
@@ -43,7 +43,7 @@ export function recordRestoreHalt(
  * Halts trading after a restore. Does not wait for in-flight orders: no API is running, so none is being sent, even if
  * the restored data has trades with the status "placed".
  */
-export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingHaltState> {
+export function haltTradingAfterRestore(connection: Connection, now: Date): Promise<TradingHaltState> {
   const access = {
     ...createTradingHaltClients(connection),
     listDatabases: () => [createSqlOnlyKillSwitchDatabase(connection)],

@@ -86,7 +86,10 @@ export function applyVersionsToInventory(
 }
 
 /** Returns the entries of the backup's object list that exist on disk, with their actual size and hash. */
-export function selectExistingObjects(inventory: readonly InventoryLine[], found: FolderFileHashes): InventoryLine[] {
+export function selectInventoryObjectsOnDisk(
+  inventory: readonly InventoryLine[],
+  found: FolderFileHashes,
+): InventoryLine[] {
   const files = new Map(found.files.map((file) => [file.path, file]));
   return inventory.flatMap((line) => {
     const file = files.get(objectPath(line));

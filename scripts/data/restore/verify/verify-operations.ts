@@ -20,7 +20,7 @@ import {
   type FolderFileHashes,
 } from "./files";
 import {
-  selectExistingObjects,
+  selectInventoryObjectsOnDisk,
   selectObjectVersions,
   buildListObjectVersionsScript,
   applyVersionsToInventory,
@@ -78,7 +78,7 @@ export function createVerifyOperations(
       ];
       if (problems.length === 0) await runOnTarget(buildMovePgdataScript(folder, run));
       const objectProblems = findRestoredObjectProblems(inventory.lines, objects, "objects");
-      return { manifest, inventory: selectExistingObjects(inventory.lines, objects), problems, objectProblems };
+      return { manifest, inventory: selectInventoryObjectsOnDisk(inventory.lines, objects), problems, objectProblems };
     },
     async checkStream({ manifest: { postgres }, inventory }) {
       const { to } = replay!;

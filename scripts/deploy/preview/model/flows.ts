@@ -11,7 +11,7 @@ import { groupBy } from "../../../command/collections";
 type FlowParticipantKind = "people" | "job" | "cluster" | "outside";
 
 /** A caller or callee in the topology: a group of people, a job, the Nomad cluster, or an external system. */
-export interface FlowParticipant {
+export interface NetworkFlowEndpoint {
   readonly id: string;
   readonly kind: FlowParticipantKind;
   readonly label: string;
@@ -39,7 +39,7 @@ const NON_JOB_PARTICIPANT_IDS = {
 } as const;
 
 /** Returns the callers and callees that are not jobs, in drawing order. */
-export function listNonJobFlowParticipants(env: Environment): FlowParticipant[] {
+export function listNonJobFlowParticipants(env: Environment): NetworkFlowEndpoint[] {
   const { tailnet, legacy } = env;
   // Count Nomad's Raft voters: the app nodes, plus the witness (a server that runs no jobs).
   const voters = env.nodes.length + 1;

@@ -1,6 +1,6 @@
 /** Checks what adopting the existing Nomad cluster would change, and whether anything blocks it. */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { formatAdoptionPlan, planAdoption, type AdoptionPlan } from "../../../deploy/adopt/plan";
 import { SshFailure } from "../../../systems/ssh";
 import type { DoctorCheck } from "../check";
@@ -18,7 +18,7 @@ export function nomadClusterAdoptionChecks(env: Environment): DoctorCheck[] {
 async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext): Promise<CheckOutcome> {
   const targets = new Map(listNodesToProbe(env).map((node) => [node.name, sshTarget(node)]));
   if (!targets.has(env.witness.name))
-    return fail(
+    return failedOutcome(
       "the witness is one of the servers to adopt, and has no SSH settings",
       "Set witness.tailnetAddress and witness.ssh.hostKey in the environment file",
     );
@@ -26,15 +26,15 @@ async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext):
     return checkNomadAdoptionPlan(await planAdoption(env, (name) => targets.get(name)!, programOptions));
   } catch (error) {
     if (!(error instanceof SshFailure)) throw error;
-    return inconclusive(`not checked: ${error.message}`, "Restore SSH access to every node first");
+    return inconclusiveOutcome(`not checked: ${error.message}`, "Restore SSH access to every node first");
   }
 }
 
 export function checkNomadAdoptionPlan(plan: AdoptionPlan | undefined): CheckOutcome {
-  if (!plan) return pass("no node runs a Nomad agent that is still to be adopted");
+  if (!plan) return passedOutcome("no node runs a Nomad agent that is still to be adopted");
   const { problems } = plan;
-  if (problems.length === 0) return pass(formatAdoptionPlan(plan).join("\n"));
-  return fail(
+  if (problems.length === 0) return passedOutcome(formatAdoptionPlan(plan).join("\n"));
+  return failedOutcome(
     ["foundation would refuse:", ...problems.map(({ node, detail }) => `${node}: ${detail}`)].join("\n"),
     [...new Set(problems.map(({ fix }) => fix))].join("; "),
   );

@@ -7,7 +7,7 @@ import { parseS3Repository } from "../../../../contracts/s3-repository";
 import type { Environment } from "../../../../environments/schema";
 import { errorMessage } from "../../../command/format";
 import { gvfxInvocation } from "../../../command/invocation";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { Connection } from "../../../systems/connection";
 import { findStoredSecret } from "../../../systems/secrets";
 import { runScript, SshFailure } from "../../../systems/ssh";
@@ -45,11 +45,11 @@ export async function createBackupBucketCheckOrSkip(
 
   const node = listNodesToProbe(env).find(({ name }) => name !== env.dataPlane.node)!;
   const run: DoctorCheck["run"] = ({ sshTarget, programOptions }) =>
-    checkBucket(s3, { accessKeyId, secretAccessKey }, (script) =>
+    checkOffSiteBackupBucket(s3, { accessKeyId, secretAccessKey }, (script) =>
       runScript(sshTarget(node), script, programOptions),
     ).catch((error: unknown) => {
       if (!(error instanceof SshFailure)) throw error;
-      return inconclusive(`not checked: ${error.message}`, `Restore SSH access to ${node.name} first`);
+      return inconclusiveOutcome(`not checked: ${error.message}`, `Restore SSH access to ${node.name} first`);
     });
   const needs = [`ssh ${node.user}@${node.host}:${node.port}`];
   return { checks: [{ id: "backup.bucket", target: "Backup", title: CHECK_TITLE, needs, run }], skipped: [] };
@@ -60,7 +60,7 @@ export async function createBackupBucketCheckOrSkip(
  * tries to erase its S3 version.
  * @param onNode runs a shell script on the backup node
  */
-export async function checkBucket(
+export async function checkOffSiteBackupBucket(
   { repository, region }: S3Settings,
   key: S3AccessKey,
   onNode: (script: string) => Promise<readonly string[]>,
@@ -90,18 +90,19 @@ export async function checkBucket(
 
   const { status, code } = responseTo(failed);
   if (status === 0)
-    return fail(
+    return failedOutcome(
       `the backup node cannot reach ${endpoint}: ${code}`,
       "Correct the host in dataPlane.backup.s3.repository, or the node's egress",
     );
   if (status === 404 || code === "InvalidBucketName")
-    return fail(
+    return failedOutcome(
       `${endpoint} has no bucket ${bucket}`,
       "Create it, or correct dataPlane.backup.s3.repository: the bucket follows the host",
     );
   const detail = `the stored key cannot ${failed} ${bucket}: ${`${status} ${code}`.trim()}`;
-  if (status >= 500) return inconclusive(detail, "The S3 provider returned a server error: run gvfx doctor again");
-  return fail(
+  if (status >= 500)
+    return inconclusiveOutcome(detail, "The S3 provider returned a server error: run gvfx doctor again");
+  return failedOutcome(
     detail,
     `Check dataPlane.backup.s3.region, and that ${KEY_FIELDS.join(" and ")} may list, write and delete there`,
   );
@@ -150,8 +151,8 @@ async function checkHistory(
   const isDecided = ({ ok, status }: S3ProbeResponse): boolean => ok || status === 400 || status === 403;
   const again = responseTo("again");
   const unclear = !again.ok ? again : unmarked.status !== 403 ? unmarked : attempts.find((one) => !isDecided(one));
-  if (!unclear) return pass("and the stored key cannot delete its versions");
-  return inconclusive(
+  if (!unclear) return passedOutcome("and the stored key cannot delete its versions");
+  return inconclusiveOutcome(
     `but whether the stored key can delete versions is unknown: ${unclear.status || "no response"} ${unclear.code}`.trim(),
     "Run gvfx doctor again. If it persists, compare the key's policy with docs/guides/backup.md#protect-the-off-site-backup",
   );

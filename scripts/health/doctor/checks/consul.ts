@@ -5,11 +5,11 @@ import { hasExistingConsul, type Environment } from "../../../../environments/sc
 import { consulCurlHint, type ConsulServer } from "../../../systems/consul/client";
 import { AUTH_METHOD_DESCRIPTION } from "../../../systems/vault-ownership";
 import type { DoctorCheck } from "../check";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
 import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
-import { MAX_CONSUL_MINORS_BEHIND, MIN_TOKEN_LIFETIME, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
+import { MAX_CONSUL_MINOR_VERSION_LAG, MIN_TOKEN_LIFETIME, MAX_CONSUL_VAULT_CLOCK_SKEW } from "../thresholds";
 import { compareVersions, majorMinorVersion } from "../versions";
 
 const TOKEN_VARIABLE = "CONSUL_HTTP_TOKEN";
@@ -32,7 +32,7 @@ export function consulChecks(env: Environment): DoctorCheck[] {
     needs: [address, ...(needsToken ? [TOKEN_VARIABLE] : [])],
     run: async (context) => {
       if (needsToken && !context.credentials.consulToken)
-        return inconclusive(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX);
+        return inconclusiveOutcome(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX);
       if (id !== "answers") return checkService(describeConsulService(context), () => run(context), "consul.answers");
       const outcome = await checkService(describeConsulService(context), () => run(context));
       // If Consul is unreachable, suggest first reconfiguring the nodes' Consul agents, which by default listen only on
@@ -48,7 +48,7 @@ export function consulChecks(env: Environment): DoctorCheck[] {
     check("clock", "clock", false, async (context) =>
       checkClockOffset(
         (await context.consul.leader()).clock,
-        MAX_SERVER_CLOCK_SKEW,
+        MAX_CONSUL_VAULT_CLOCK_SKEW,
         "identities that Nomad signs would be refused",
         "On the Consul servers: timedatectl set-ntp true; on this machine too, if it is the one that is wrong",
       ),
@@ -62,7 +62,7 @@ export function consulChecks(env: Environment): DoctorCheck[] {
     check("versions", "versions", true, async (context) =>
       withServers(context, (servers) =>
         allNodes(env).every(({ name }) => hasExistingConsul(env, name))
-          ? pass(`servers ${listVersions(servers)}; foundation installs no agent`)
+          ? passedOutcome(`servers ${listVersions(servers)}; foundation installs no agent`)
           : checkConsulVersionSkew(env.versions.consul.version, servers),
       ),
     ),
@@ -82,11 +82,11 @@ export function consulChecks(env: Environment): DoctorCheck[] {
 async function checkAuthMethod({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const name = consulAuthMethod(env.nomad.namespace);
   const methods = await consul.authMethods();
-  if (!methods) return inconclusive("the token may not list auth methods", SET_TOKEN_FIX);
-  if (!methods.has(name)) return pass(`${name} is free: foundation creates it`);
+  if (!methods) return inconclusiveOutcome("the token may not list auth methods", SET_TOKEN_FIX);
+  if (!methods.has(name)) return passedOutcome(`${name} is free: foundation creates it`);
   return methods.get(name) === AUTH_METHOD_DESCRIPTION
-    ? pass(name)
-    : fail(
+    ? passedOutcome(name)
+    : failedOutcome(
         `${name} exists, and foundation did not create it`,
         `If no job logs in with it: consul acl auth-method delete -name ${name}`,
       );
@@ -100,15 +100,15 @@ async function checkAutopilot({ consul, env }: DoctorContext): Promise<CheckOutc
   const { length } = env.consul.servers;
   const removes = await consul.removesStoppedServers(length);
   if (removes === undefined)
-    return inconclusive("the token may not read the autopilot configuration (operator:read)", SET_TOKEN_FIX);
-  if (!removes) return pass("keeps a stopped server");
+    return inconclusiveOutcome("the token may not read the autopilot configuration (operator:read)", SET_TOKEN_FIX);
+  if (!removes) return passedOutcome("keeps a stopped server");
   const command = `consul operator autopilot set-config -min-quorum=${length}`;
   return allNodes(env).some(({ tailnetAddress }) => env.consul.servers.some((server) => server === tailnetAddress))
-    ? fail(
+    ? failedOutcome(
         "removes a stopped server within seconds, so restarting one node after another can cost Consul its quorum",
         `On one server, with a management token in CONSUL_HTTP_TOKEN:\n${command}`,
       )
-    : pass(`removes a stopped server; recommended: ${command}`);
+    : passedOutcome(`removes a stopped server; recommended: ${command}`);
 }
 
 const allNodes = ({ nodes, witness }: Environment): Pick<Environment["witness"], "name" | "tailnetAddress">[] => [
@@ -134,19 +134,19 @@ function describeConsulService({ env, credentials }: DoctorContext): ServiceChec
 async function checkLeader({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const { leader } = await consul.leader();
   return leader === ""
-    ? fail(
+    ? failedOutcome(
         "responds, but its servers have no leader",
         "On a Consul server: consul operator raft list-peers; journalctl -u consul -n 50",
       )
-    : pass(`${env.consul.address}, leader ${leader}`);
+    : passedOutcome(`${env.consul.address}, leader ${leader}`);
 }
 
 async function checkDatacenter({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const known = await consul.datacenters();
   const wanted = env.consul.datacenter;
   return known.includes(wanted)
-    ? pass(wanted)
-    : fail(
+    ? passedOutcome(wanted)
+    : failedOutcome(
         `there is ${known.join(", ") || "none"}, not ${wanted}`,
         "Correct consul.datacenter in the environment file: agents of another datacenter cannot join",
       );
@@ -154,8 +154,8 @@ async function checkDatacenter({ consul, env }: DoctorContext): Promise<CheckOut
 
 async function checkAclsEnabled({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   return (await consul.aclsEnabled())
-    ? pass("on")
-    : fail(
+    ? passedOutcome("on")
+    : failedOutcome(
         "off: anybody on the tailnet could start a second worker or end a trading halt",
         `${
           hasExistingConsulOnAnyNode(env)
@@ -166,38 +166,39 @@ async function checkAclsEnabled({ consul, env }: DoctorContext): Promise<CheckOu
 }
 
 async function checkDefaultDeny({ consul, env }: DoctorContext): Promise<CheckOutcome> {
-  if (!(await consul.aclsEnabled())) return fail("ACLs are off, so everything is allowed", "Fix consul.acls first");
+  if (!(await consul.aclsEnabled()))
+    return failedOutcome("ACLs are off, so everything is allowed", "Fix consul.acls first");
   const { workerLease } = kvPaths(env.nomad.namespace);
   return (await consul.anonymousMayRead(workerLease))
-    ? fail(
+    ? failedOutcome(
         `${workerLease} can be read without a token`,
         'On each Consul server set acl { default_policy = "deny" } and restart it; ' +
           "revoke the anonymous token's key permissions: consul acl token read -accessor-id 00000000-0000-0000-0000-000000000002",
       )
-    : pass(`${workerLease} is refused without a token`);
+    : passedOutcome(`${workerLease} is refused without a token`);
 }
 
 async function checkDeployToken({ consul }: DoctorContext): Promise<CheckOutcome> {
   if (!(await consul.aclsEnabled()))
-    return inconclusive("not checked: without ACLs there are no tokens", "Fix consul.acls first");
+    return inconclusiveOutcome("not checked: without ACLs there are no tokens", "Fix consul.acls first");
   const own = await consul.ownToken();
-  if (!own) return fail("Consul does not know the token", SET_TOKEN_FIX);
+  if (!own) return failedOutcome("Consul does not know the token", SET_TOKEN_FIX);
   const left = own.expires ? own.expires.getTime() - Date.now() : undefined;
   if (left !== undefined && left < MIN_TOKEN_LIFETIME.milliseconds)
-    return fail(
+    return failedOutcome(
       `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_TOKEN_LIFETIME})`,
       SET_TOKEN_FIX,
     );
   const mayWrite =
     (await consul.isAuthorized("acl", "write")) ?? (own.policies.includes("global-management") || undefined);
   if (mayWrite === undefined)
-    return inconclusive(
+    return inconclusiveOutcome(
       "the Consul token is accepted, but whether it may write ACLs could not be determined",
       `Check its permissions: consul acl token read -self; foundation needs ${REQUIRED_TOKEN_DESCRIPTION}`,
     );
   return mayWrite
-    ? pass("accepted, may write ACLs")
-    : fail(
+    ? passedOutcome("accepted, may write ACLs")
+    : failedOutcome(
         "may not write ACLs, which the foundation stack needs to create policies, roles and an auth method",
         SET_TOKEN_FIX,
       );
@@ -208,7 +209,9 @@ async function withServers(
   judge: (servers: readonly ConsulServer[]) => CheckOutcome,
 ): Promise<CheckOutcome> {
   const servers = await consul.servers();
-  return servers ? judge(servers) : inconclusive("the token may not see the servers (operator:read)", SET_TOKEN_FIX);
+  return servers
+    ? judge(servers)
+    : inconclusiveOutcome("the token may not see the servers (operator:read)", SET_TOKEN_FIX);
 }
 
 export function checkConsulServerHealth(
@@ -218,40 +221,40 @@ export function checkConsulServerHealth(
   const missing = consul.servers.filter((address) => !servers.some((server) => server.address === address));
   const unhealthy = servers.filter((server) => !server.healthy);
   if (missing.length > 0)
-    return fail(
+    return failedOutcome(
       `not among the servers: ${missing.join(", ")} (there are ${servers.map((s) => s.address).join(", ") || "none"})`,
       "Correct consul.servers in the environment file: the nodes' agents join by these addresses. If they are right, let the servers advertise them (advertise_addr)",
     );
   if (unhealthy.length > 0)
-    return fail(
+    return failedOutcome(
       `unhealthy: ${unhealthy.map((s) => `${s.name} (${s.address})`).join(", ")}`,
       "On each of them: systemctl status consul; journalctl -u consul -n 50",
     );
-  return pass(servers.map((server) => `${server.name} ${server.address}`).join(", "));
+  return passedOutcome(servers.map((server) => `${server.name} ${server.address}`).join(", "));
 }
 
 /** Checks that the agent version that foundation installs is compatible with the existing servers. */
 export function checkConsulVersionSkew(agents: string, servers: readonly ConsulServer[]): CheckOutcome {
   const seen = listVersions(servers);
   if (servers.length === 0)
-    return inconclusive("Consul lists no server", "On a Consul server: consul operator raft list-peers");
+    return inconclusiveOutcome("Consul lists no server", "On a Consul server: consul operator raft list-peers");
   const older = servers.filter(
     ({ version }) => compareVersions(version, agents) < 0 && majorMinorVersion(version) !== majorMinorVersion(agents),
   );
   if (older.length > 0)
-    return fail(
+    return failedOutcome(
       `servers ${seen} are older than the nodes' agents will be (${agents}): servers are upgraded first`,
       `Upgrade ${older.map((s) => s.name).join(", ")}, or lower versions.consul in the environment file`,
     );
   const ahead = servers.filter(
     ({ version }) =>
-      Number(version.split(".")[1]) - Number(agents.split(".")[1]) > MAX_CONSUL_MINORS_BEHIND ||
+      Number(version.split(".")[1]) - Number(agents.split(".")[1]) > MAX_CONSUL_MINOR_VERSION_LAG ||
       version.split(".")[0] !== agents.split(".")[0],
   );
   if (ahead.length > 0)
-    return fail(
-      `servers ${seen} are more than ${MAX_CONSUL_MINORS_BEHIND} minor versions ahead of the nodes' agents (${agents})`,
-      `Raise versions.consul in the environment file to within ${MAX_CONSUL_MINORS_BEHIND} of the servers`,
+    return failedOutcome(
+      `servers ${seen} are more than ${MAX_CONSUL_MINOR_VERSION_LAG} minor versions ahead of the nodes' agents (${agents})`,
+      `Raise versions.consul in the environment file to within ${MAX_CONSUL_MINOR_VERSION_LAG} of the servers`,
     );
-  return pass(`servers ${seen}, agents ${agents}`);
+  return passedOutcome(`servers ${seen}, agents ${agents}`);
 }

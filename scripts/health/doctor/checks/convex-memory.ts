@@ -1,7 +1,7 @@
 /** Checks Convex's memory limit against the minimum that its settings require. */
 import { MIN_CONVEX_MEMORY } from "../../../../contracts/convex-settings";
 import type { Environment } from "../../../../environments/schema";
-import { pass } from "../../../command/outcome";
+import { passedOutcome } from "../../../command/outcome";
 import { passWithWarning, type DoctorCheck } from "../check";
 
 /**
@@ -18,7 +18,7 @@ export function convexMemoryCheck(env: Environment): DoctorCheck {
     needs: [],
     run: async () =>
       limit.bytes >= MIN_CONVEX_MEMORY.bytes
-        ? pass(String(limit))
+        ? passedOutcome(String(limit))
         : passWithWarning(
             `Convex is limited to ${limit}, but can use ${MIN_CONVEX_MEMORY}, so it may be killed under load or in an export`,
             `set resources.convex.${memoryMax ? "memoryMax" : "memory"} to at least "${MIN_CONVEX_MEMORY}", then deploy data-plane`,

@@ -3,7 +3,7 @@ import { deviceName, legacyHasOwnHost } from "../../../../constructs/tailnet/pol
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
-import { fail, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { MIN_PERSONAL_DEVICE_KEY_LIFETIME } from "../thresholds";
 
 export interface ExpectedDevice {
@@ -65,32 +65,32 @@ export function checkDeviceAddresses(expected: ExpectedDevice, devices: readonly
   const named = expected.name === undefined ? undefined : devices.find((device) => device.name === expected.name);
   if (absent.length > 0) {
     return named
-      ? fail(
+      ? failedOutcome(
           `${expected.name} has ${named.addresses.join(" and ")}, not ${absent.join(", ")}`,
           `Correct nodes[].tailnetAddress of ${expected.title} in the environment file to ${named.addresses[0] ?? "its address"}`,
         )
-      : fail(
+      : failedOutcome(
           `no device of the tailnet has ${absent.join(", ")}`,
           "On the machine: tailscale up; tailscale ip -4. If it has another address, correct the environment file",
         );
   }
   const [{ device }] = found;
   if (expected.name !== undefined && device?.name !== expected.name)
-    return fail(
+    return failedOutcome(
       `${expected.addresses[0]} is ${device?.name}, not ${expected.name}`,
       `Correct nodes[].tailnetName or nodes[].tailnetAddress of ${expected.title} in the environment file`,
     );
   const waiting = found.filter(({ device }) => device?.authorized === false).map(({ device }) => device?.name);
   if (waiting.length > 0)
-    return fail(`${waiting.join(", ")} waits for approval`, "In the admin console (Machines) approve it");
-  return pass(found.map(({ address, device }) => `${device?.name} ${address}`).join(", "));
+    return failedOutcome(`${waiting.join(", ")} waits for approval`, "In the admin console (Machines) approve it");
+  return passedOutcome(found.map(({ address, device }) => `${device?.name} ${address}`).join(", "));
 }
 
 /**
  * Checks a device's Tailscale key expiry. When the key expires, the device drops out of the tailnet, and so out of the
  * cluster.
  */
-export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): CheckOutcome {
+export function checkTailnetDeviceKeyExpiry(expected: ExpectedDevice, devices: readonly TailnetDevice[]): CheckOutcome {
   const found = matchDevicesByAddress(expected, devices);
   const ending = found.flatMap(({ device }) =>
     device && !device.keyExpiryDisabled ? [`${device.name} at ${device.expires ?? "an unknown time"}`] : [],
@@ -99,19 +99,19 @@ export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readon
   if (device && ending.length > 0) {
     const left = Date.parse(device.expires ?? "") - Date.now();
     if (expected.managed && left > 0 && missingTags(expected, device).length > 0)
-      return pass(`expires at ${device.expires}; foundation disables that`);
+      return passedOutcome(`expires at ${device.expires}; foundation disables that`);
     if (expected.personal && left >= MIN_PERSONAL_DEVICE_KEY_LIFETIME.milliseconds)
-      return pass(`expires at ${device.expires}`);
+      return passedOutcome(`expires at ${device.expires}`);
   }
   if (ending.length > 0)
-    return fail(
+    return failedOutcome(
       `expires: ${ending.join(", ")}; the machine would then leave the tailnet`,
       "In the admin console (Machines), for each: … > Disable key expiry",
     );
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   return absent.length > 0
-    ? fail(`no device of the tailnet has ${absent.join(", ")}`, `Fix tailnet.${expected.id}.device first`)
-    : pass("does not expire");
+    ? failedOutcome(`no device of the tailnet has ${absent.join(", ")}`, `Fix tailnet.${expected.id}.device first`)
+    : passedOutcome("does not expire");
 }
 
 /**
@@ -126,26 +126,30 @@ export function checkRequiredDeviceTags(
   const found = matchDevicesByAddress(expected, devices);
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   if (absent.length > 0)
-    return fail(`no device of the tailnet has ${absent.join(", ")}`, `Fix tailnet.${expected.id}.device first`);
+    return failedOutcome(
+      `no device of the tailnet has ${absent.join(", ")}`,
+      `Fix tailnet.${expected.id}.device first`,
+    );
   if (expected.personal) {
     const tags = found[0].device?.tags ?? [];
     return tags.length === 0
-      ? pass("none: it keeps its user's identity")
-      : fail(
+      ? passedOutcome("none: it keeps its user's identity")
+      : failedOutcome(
           `has ${tags.join(", ")}, and so no user identity, but tailnet.legacyIdentity is "user"`,
           'On the legacy host: tailscale up --advertise-tags= --force-reauth; or set tailnet.legacyIdentity to "tag"',
         );
   }
   const without = found.filter(({ device }) => missingTags(expected, device).length > 0);
   const missing = [...new Set(without.flatMap(({ device }) => missingTags(expected, device)))];
-  if (missing.length === 0) return pass(expected.tags.join(", "));
-  if (expected.managed) return pass(`foundation adds ${missing.join(", ")}`);
-  if (!missing.every(defined)) return pass(`add ${missing.join(", ")} after the first deploy, which defines it`);
+  if (missing.length === 0) return passedOutcome(expected.tags.join(", "));
+  if (expected.managed) return passedOutcome(`foundation adds ${missing.join(", ")}`);
+  if (!missing.every(defined))
+    return passedOutcome(`add ${missing.join(", ")} after the first deploy, which defines it`);
   const alternative =
     { legacy: 'set tailnet.legacyIdentity to "user"', consul: "correct the tag", vault: "correct the tag" }[
       expected.id
     ] ?? "set witness.tailnetName";
-  return fail(
+  return failedOutcome(
     `${without.map(({ device }) => device?.name).join(", ")} does not carry ${missing.join(", ")}: the platform's grants refer to that tag, so the nodes would not reach it`,
     `In the admin console (Machines): … > Edit ACL tags, or ${alternative} in the environment file`,
   );

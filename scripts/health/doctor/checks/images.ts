@@ -16,11 +16,11 @@ import { parseImageLocation } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
 import { canonicalRegistryName } from "../../../systems/registry";
 import type { DoctorCheck } from "../check";
-import { fail, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { errorMessage } from "../../../command/format";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
-import { REGISTRY_CREDENTIALS_HINT, missingLoginOutcome } from "./registry";
+import { REGISTRY_CREDENTIALS_HINT, missingRegistryLoginResult } from "./registry";
 
 const BUILT_FROM_APP: readonly ImageRole[] = APP_IMAGE_ROLES;
 
@@ -36,7 +36,7 @@ export function imageChecks(env: Environment): DoctorCheck[] {
         target: "Images",
         title: "the lock file is valid",
         needs: [],
-        run: async () => fail(what, fix),
+        run: async () => failedOutcome(what, fix),
       },
     ];
   }
@@ -52,7 +52,7 @@ export function imageChecks(env: Environment): DoctorCheck[] {
       needs: [host, ...(needsLogin(env, host) ? [REGISTRY_CREDENTIALS_HINT] : [])],
       run: async (context) =>
         reference === undefined
-          ? fail("no commit of the app has been built and pinned", suggestFix(env, role, image))
+          ? failedOutcome("no commit of the app has been built and pinned", suggestFix(env, role, image))
           : checkService(
               service,
               () => checkImage(context, role, image, reference),
@@ -76,17 +76,17 @@ async function checkImage(
   const { host, repository } = parseImageLocation(image);
   const registry = context.registryAt(host);
   const fix = suggestFix(env, role, image);
-  if (needsLogin(env, host) && !(await context.hasRegistryLogin())) return missingLoginOutcome(host);
+  if (needsLogin(env, host) && !(await context.hasRegistryLogin())) return missingRegistryLoginResult(host);
   const pinned = reference.startsWith("sha256:");
   const name = `${image}${pinned ? "@" : ":"}${reference}`;
-  const denied = fail(`${image} was removed from its registry, or needs other credentials`, fix);
+  const denied = failedOutcome(`${image} was removed from its registry, or needs other credentials`, fix);
   try {
     const platforms = await registry.platforms(repository, reference);
     const wanted = nodePlatform(env);
-    if (!platforms) return fail(`${name} is not in the registry`, fix);
+    if (!platforms) return failedOutcome(`${name} is not in the registry`, fix);
     return platforms.has(wanted)
-      ? pass(pinned ? `${image}, ${wanted}` : `${name}, ${wanted}; the deploy pins it`)
-      : fail(`${name} is built for ${[...platforms.keys()].join(", ")}, and the nodes are ${wanted}`, fix);
+      ? passedOutcome(pinned ? `${image}, ${wanted}` : `${name}, ${wanted}; the deploy pins it`)
+      : failedOutcome(`${name} is built for ${[...platforms.keys()].join(", ")}, and the nodes are ${wanted}`, fix);
   } catch (error) {
     // Treat 401 and 403 as denied access. Docker Hub also responds with 401 for a repository that does not exist.
     if (error instanceof UnexpectedResponse && [401, 403].includes(error.status)) return denied;

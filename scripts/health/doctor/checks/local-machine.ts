@@ -6,7 +6,7 @@ import { run } from "../../../systems/run";
 import { terraformBinary } from "../../../systems/terraform/binary";
 import { formatBytes } from "../../../command/format";
 import type { DoctorCheck, DoctorCheckSelection } from "../check";
-import { fail, pass } from "../../../command/outcome";
+import { failedOutcome, passedOutcome } from "../../../command/outcome";
 import { compareVersions } from "../versions";
 
 export function localMachineChecks(env: Environment, { forDeploy }: DoctorCheckSelection = {}): DoctorCheck[] {
@@ -21,9 +21,9 @@ const SSH_AGENT_CHECK: DoctorCheck = {
   needs: [],
   run: ({ programOptions: { signal, variables } }) =>
     run("ssh-add", ["-l"], { env: variables, signal }).then(
-      () => pass("it offers a key"),
+      () => passedOutcome("it offers a key"),
       () =>
-        fail(
+        failedOutcome(
           "no SSH agent offers a key, and Terraform reads no key file, unlike ssh",
           'Add the key for the nodes: ssh-add. If no agent runs, first: eval "$(ssh-agent)"',
         ),
@@ -42,10 +42,10 @@ const TERRAFORM_CHECK: DoctorCheck = {
     const env = { ...variables, CHECKPOINT_DISABLE: "1" };
     const result = await run(binary, ["version", "-json"], { env, signal }).catch(() => undefined);
     const version = /"terraform_version":\s*"([^"]+)"/.exec(result?.output ?? "")?.[1];
-    if (version === undefined) return fail(`${binary} is not installed, or does not report its version`, fix);
+    if (version === undefined) return failedOutcome(`${binary} is not installed, or does not report its version`, fix);
     return compareVersions(version, least) < 0
-      ? fail(`${binary} ${version} is older than ${least}`, fix)
-      : pass(`${binary} ${version}`);
+      ? failedOutcome(`${binary} ${version} is older than ${least}`, fix)
+      : passedOutcome(`${binary} ${version}`);
   },
 };
 
@@ -65,8 +65,8 @@ function diskSpaceChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "l
         const { bavail, bsize } = await statfs(".");
         const free = `${formatBytes(bavail * bsize)} are free`;
         return bavail * bsize >= dataMove.room.bytes
-          ? pass(free)
-          : fail(
+          ? passedOutcome(free)
+          : failedOutcome(
               `${free}, and ${dataMove.room.toString()} are needed (dataMove.room)`,
               "Free up space, or use a machine that has enough; lower dataMove.room when the data is known to be smaller",
             );

@@ -1,7 +1,7 @@
 /** Compares the app's memory limits with what it needs and what the app nodes have. */
 import type { Environment } from "../../../../environments/schema";
 import { Size } from "../../../../contracts/units";
-import { inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { passWithWarning, type DoctorCheck } from "../check";
 import { planAppMemoryLimits } from "../../../systems/app/memory-limits";
 import { listNodesToProbe } from "../probe/plan";
@@ -19,7 +19,7 @@ export function memoryCheck(env: Environment): DoctorCheck {
       const totalsMib = facts.flatMap((node) => node?.memoryMib ?? []);
       return totalsMib.length === nodes.length
         ? checkMemorySufficient(env, totalsMib)
-        : inconclusive(
+        : inconclusiveOutcome(
             "not checked: an app node's memory could not be read",
             "Restore SSH access to the app nodes (see above), and check that /proc/meminfo is readable there",
           );
@@ -35,7 +35,7 @@ export function checkMemorySufficient(env: Environment, totalsMib: readonly numb
   const { limits, smallNodes } = planAppMemoryLimits(env, totalsMib);
   const low = limits.filter(({ currentMib, neededMib }) => currentMib < neededMib);
   if (low.length + smallNodes.length === 0)
-    return pass(limits.map(({ key, currentMib }) => `${key} ${Size.mebibytes(currentMib)}`).join(", "));
+    return passedOutcome(limits.map(({ key, currentMib }) => `${key} ${Size.mebibytes(currentMib)}`).join(", "));
   const findings = [
     ...low.map(
       ({ key, currentMib, neededMib }) =>

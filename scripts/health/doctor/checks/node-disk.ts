@@ -3,7 +3,7 @@ import { forecastDisk, REFERENCE_RATES, trimmedGrowthDays } from "../../../../co
 import { Size, type Duration } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { formatBytes } from "../../../command/format";
 import type { DiskFacts, DockerFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
@@ -17,7 +17,7 @@ import {
   MIN_FREE_INODE_FRACTION,
   MIN_SYNC_WRITE_SAMPLES,
   MIN_NOMAD_DISK_SPACE,
-  MAX_SYNC_LATENCY_P99,
+  MAX_DISK_SYNC_LATENCY_P99,
   VOLUME_SPACE_FACTOR,
 } from "../thresholds";
 import { GRANT_SUDO_FIX, passWithWarning } from "../check";
@@ -71,7 +71,7 @@ function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap
  * Checks free space and inodes. The requirements of paths on the same filesystem are added together. A disk that is
  * enough to start with, but smaller than the forecast, gets a warning.
  */
-export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): CheckOutcome {
+export function checkNodeDiskSpace(env: Environment, node: ProbedNode, facts: NodeFacts): CheckOutcome {
   const needed = requiredFreeSpace(env, node, facts.dockerRoot, facts.docker);
   const filesystems = new Map<string, { readonly disk: DiskFacts; readonly paths: string[]; needed: Size }>();
   for (const disk of facts.disks) {
@@ -87,7 +87,7 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
     ({ disk }) => disk.freeInodes !== undefined && disk.freeInodes < MIN_FREE_INODE_FRACTION,
   );
   if (short.length > 0) {
-    return fail(
+    return failedOutcome(
       short
         .map(
           ({ disk, paths, needed }) =>
@@ -98,7 +98,7 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
     );
   }
   if (fewInodes.length > 0)
-    return fail(
+    return failedOutcome(
       fewInodes
         .map(
           ({ disk, paths }) =>
@@ -108,7 +108,7 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
       `On ${node.name}: df -i; remove directories with many small files`,
     );
   if (unseen.length > 0)
-    return inconclusive(
+    return inconclusiveOutcome(
       `the disk of ${unseen.join(", ")} could not be measured`,
       `On ${node.name}: df -h ${unseen.join(" ")}`,
     );
@@ -126,7 +126,7 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
       outgrown.join("; "),
       `Enlarge the disk of ${node.name}, or keep less market data and fewer backups: docs/guides/maintenance.md#disk-space`,
     );
-  return pass(
+  return passedOutcome(
     measured.map(({ disk, paths }) => `${formatBytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),
   );
 }
@@ -134,9 +134,10 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
 export function checkDiskSyncWriteLatency(
   node: ProbedNode,
   { syncs }: NodeFacts,
-  limit: Duration = MAX_SYNC_LATENCY_P99,
+  limit: Duration = MAX_DISK_SYNC_LATENCY_P99,
 ): CheckOutcome {
-  if (syncs.size === 0) return inconclusive("write latency was not measured on any disk", "Run gvfx doctor again");
+  if (syncs.size === 0)
+    return inconclusiveOutcome("write latency was not measured on any disk", "Run gvfx doctor again");
   const timed = [...syncs].map(([path, { folder, seconds }]) => ({
     path,
     folder,
@@ -144,15 +145,15 @@ export function checkDiskSyncWriteLatency(
     p99: seconds.length > 0 ? percentile(seconds, 99) * 1_000 : undefined,
   }));
   const unmeasured = timed.filter(({ samples }) => samples === 0).map(({ folder }) => folder);
-  if (unmeasured.length > 0) return inconclusive(`could not write to ${unmeasured.join(", ")}`, GRANT_SUDO_FIX);
+  if (unmeasured.length > 0) return inconclusiveOutcome(`could not write to ${unmeasured.join(", ")}`, GRANT_SUDO_FIX);
   const words = timed
     .map(({ path, p99, samples }) => `${path}: 99 % of ${samples} writes within ${p99?.toFixed(1)} ms`)
     .join(", ");
   const slow = timed.filter(
     ({ p99, samples }) => samples < MIN_SYNC_WRITE_SAMPLES || (p99 ?? Infinity) > limit.milliseconds,
   );
-  if (slow.length === 0) return pass(words);
-  return fail(
+  if (slow.length === 0) return passedOutcome(words);
+  return failedOutcome(
     `${words}: more than ${limit}, so Nomad's servers would lose their leader under load`,
     `On ${node.name}: put ${slow.map(({ path }) => path).join(" and ")} on a dedicated SSD or NVMe disk; ` +
       "iostat -x 1 shows what else writes. To accept the risk, raise nomad.maxSyncLatency",
@@ -161,15 +162,15 @@ export function checkDiskSyncWriteLatency(
 
 export function checkVolumesFolder(node: ProbedNode, root: string, { files }: NodeFacts): CheckOutcome {
   const facts = files.get(root);
-  if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be inspected`, GRANT_SUDO_FIX);
+  if (!facts || facts.state === "hidden") return inconclusiveOutcome(`${root} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent")
-    return fail(
+    return failedOutcome(
       `${root} does not exist: ${node.holdsData ? "Postgres and the object store keep everything" : "backups are kept"} below it`,
       `On ${node.name}: mount the disk there (/etc/fstab), or: sudo install -d -m 0755 ${root}`,
     );
   return facts.isFolder
-    ? pass(root)
-    : fail(
+    ? passedOutcome(root)
+    : failedOutcome(
         `${root} is not a folder`,
         `On ${node.name}: ls -ld ${root}; correct nodes[].volumesRoot in the environment file`,
       );

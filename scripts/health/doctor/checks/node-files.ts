@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { FileFacts, NodeFacts } from "../probe/facts";
 import { MIN_CA_LIFETIME } from "../thresholds";
 import { GRANT_SUDO_FIX } from "../check";
@@ -21,15 +21,15 @@ export function findSecretFileProblem(
   facts: FileFacts | undefined,
   fixIfAbsent: string,
 ): CheckOutcome | undefined {
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
-  if (facts.state === "absent") return fail(`${path} does not exist`, fixIfAbsent);
-  if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${fixIfAbsent}`);
+  if (!facts || facts.state === "hidden") return inconclusiveOutcome(`${path} could not be inspected`, GRANT_SUDO_FIX);
+  if (facts.state === "absent") return failedOutcome(`${path} does not exist`, fixIfAbsent);
+  if (facts.isFolder) return failedOutcome(`${path} is a folder`, `sudo rm -r ${path}; ${fixIfAbsent}`);
   if ((facts.mode & GROUP_AND_OTHER_PERMISSIONS) !== 0)
-    return fail(`${path} has mode 0${facts.mode.toString(8)}, and holds a secret`, `sudo chmod 0600 ${path}`);
+    return failedOutcome(`${path} has mode 0${facts.mode.toString(8)}, and holds a secret`, `sudo chmod 0600 ${path}`);
   return undefined;
 }
 
-export function gossipKeyOutcome(
+export function checkGossipKeyFile(
   { consul }: Pick<Environment, "consul">,
   { files, gossipKeyBytes }: NodeFacts,
 ): CheckOutcome {
@@ -40,10 +40,10 @@ export function gossipKeyOutcome(
     `(one line, base64; the servers have it in their configuration as "encrypt")`;
   const wrong = findSecretFileProblem(path, files.get(path), fix);
   if (wrong) return wrong;
-  if (gossipKeyBytes === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO_FIX);
+  if (gossipKeyBytes === undefined) return inconclusiveOutcome(`${path} could not be read`, GRANT_SUDO_FIX);
   return GOSSIP_KEY_BYTES.includes(gossipKeyBytes)
-    ? pass(`${path}, a key of ${gossipKeyBytes * 8} bits`)
-    : fail(
+    ? passedOutcome(`${path}, a key of ${gossipKeyBytes * 8} bits`)
+    : failedOutcome(
         `${path} holds no gossip key: it decodes to ${gossipKeyBytes} bytes instead of ${GOSSIP_KEY_BYTES.join(", ")}`,
         fix,
       );
@@ -53,11 +53,11 @@ export function gossipKeyOutcome(
  * Checks that a CA certificate file exists and does not expire soon.
  * @param whose names the servers whose certificates the CA signed, for messages
  */
-export function caFileOutcome(path: string, whose: string, { files, certificates }: NodeFacts): CheckOutcome {
+export function checkNodeCaFile(path: string, whose: string, { files, certificates }: NodeFacts): CheckOutcome {
   const fix = `Copy the CA certificate (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
-  if (facts.state === "absent") return fail(`${path} does not exist`, fix);
+  if (!facts || facts.state === "hidden") return inconclusiveOutcome(`${path} could not be inspected`, GRANT_SUDO_FIX);
+  if (facts.state === "absent") return failedOutcome(`${path} does not exist`, fix);
   return checkCertificateExpiry(path, certificates.get(path) ?? [], fix);
 }
 
@@ -67,13 +67,13 @@ export function checkCertificateExpiry(
   fix: string,
   now: Date = new Date(),
 ): CheckOutcome {
-  if (certificates.length === 0) return fail(`${path} holds no certificate`, fix);
+  if (certificates.length === 0) return failedOutcome(`${path} holds no certificate`, fix);
   // The file may contain a previous CA as well as the current one, so the latest expiry counts.
   const lasts = Math.max(...certificates.map((certificate) => Date.parse(certificate.validTo)));
   const until = new Date(lasts).toISOString().slice(0, 10);
   return lasts - now.getTime() < MIN_CA_LIFETIME.milliseconds
-    ? fail(`${path} expires on ${until}`, `Renew the CA, then: ${fix}`)
-    : pass(`${path}, until ${until}`);
+    ? failedOutcome(`${path} expires on ${until}`, `Renew the CA, then: ${fix}`)
+    : passedOutcome(`${path}, until ${until}`);
 }
 
 /**
@@ -87,14 +87,14 @@ export function checkNomadAgentCertificate(
 ): CheckOutcome {
   const path = nomadPaths({ nomad }).certificate;
   const facts = files.get(path);
-  if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
-  if (facts.state === "absent") return pass("none yet: foundation creates it");
+  if (!facts || facts.state === "hidden") return inconclusiveOutcome(`${path} could not be inspected`, GRANT_SUDO_FIX);
+  if (facts.state === "absent") return passedOutcome("none yet: foundation creates it");
   const [certificate] = certificates.get(path) ?? [];
   const fix = `Deploy foundation, which renews it, one node at a time: ${gvfxInvocation(name)} deploy foundation`;
-  if (!certificate) return fail(`${path} holds no certificate, so the Nomad agent would not start again`, fix);
+  if (!certificate) return failedOutcome(`${path} holds no certificate, so the Nomad agent would not start again`, fix);
   const ends = Date.parse(certificate.validTo);
   const until = new Date(ends).toISOString().slice(0, 10);
   return ends - now.getTime() < nomad.certificateRenewal.milliseconds
-    ? fail(`expires on ${until}: without a deploy before then, the servers will reject each other`, fix)
-    : pass(`until ${until}`);
+    ? failedOutcome(`expires on ${until}: without a deploy before then, the servers will reject each other`, fix)
+    : passedOutcome(`until ${until}`);
 }

@@ -3,7 +3,7 @@
  * exit node.
  */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { GRANT_SUDO_FIX } from "../check";
 import { buildFirewallAllowCommands } from "../firewall/advice";
 import { chainAcceptsPacket, type BaseChain, type SimulatedPacket } from "../firewall/rules";
@@ -14,7 +14,7 @@ import type { ProbedNode } from "../probe/plan";
 export function checkFirewallAllowsPlatformPorts(env: Environment, node: ProbedNode, facts: NodeFacts): CheckOutcome {
   const { firewall } = facts;
   if (!firewall)
-    return inconclusive("the firewall rules could not be read", `${GRANT_SUDO_FIX}; sudo nft list ruleset`);
+    return inconclusiveOutcome("the firewall rules could not be read", `${GRANT_SUDO_FIX}; sudo nft list ruleset`);
   const packets = listPacketsFirewallMustAccept(env, node, facts);
   const origins = [...new Set(packets.map(originOf))];
   const withVerdict = (verdict: false | undefined): BlockedTraffic[] =>
@@ -31,9 +31,10 @@ export function checkFirewallAllowsPlatformPorts(env: Environment, node: ProbedN
     return [`On ${node.name}:`, ...new Set(commands)].join("\n");
   };
   const [blocked, unknown] = [withVerdict(false), withVerdict(undefined)];
-  if (blocked.length > 0) return fail(describeBlockedTraffic(blocked, "blocks"), fix([...blocked, ...unknown]));
-  if (unknown.length > 0) return inconclusive(describeBlockedTraffic(unknown, "may block"), fix(unknown));
-  return pass(`the platform's ports are open on ${origins.filter(Boolean).join(", ")}`);
+  if (blocked.length > 0)
+    return failedOutcome(describeBlockedTraffic(blocked, "blocks"), fix([...blocked, ...unknown]));
+  if (unknown.length > 0) return inconclusiveOutcome(describeBlockedTraffic(unknown, "may block"), fix(unknown));
+  return passedOutcome(`the platform's ports are open on ${origins.filter(Boolean).join(", ")}`);
 }
 
 interface BlockedTraffic {

@@ -1,47 +1,53 @@
 /** Checks a node's tailnet address and key, outbound connections, public address and DNS resolvers. */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
 import { requiredEndpoints, NONEXISTENT_DNS_NAME, type ProbedNode } from "../probe/plan";
 
 export function checkNodeTailnetAddress(node: ProbedNode, { addresses, tailscale }: NodeFacts): CheckOutcome {
   if (!addresses.includes(node.address)) {
     return addresses.length === 0
-      ? inconclusive("the node's addresses could not be determined", `On ${node.name}: apt-get install -y iproute2`)
-      : fail(
+      ? inconclusiveOutcome(
+          "the node's addresses could not be determined",
+          `On ${node.name}: apt-get install -y iproute2`,
+        )
+      : failedOutcome(
           `has ${addresses.filter((a) => !a.startsWith("127.")).join(", ")}, not ${node.address}`,
           `On ${node.name}: tailscale up; tailscale ip -4. If it has another address, correct the environment file`,
         );
   }
   const name = tailscale?.self?.name;
   if (node.tailnetName !== undefined && name !== undefined && name !== node.tailnetName)
-    return fail(
+    return failedOutcome(
       `is ${name} in the tailnet, not ${node.tailnetName}`,
       `Correct nodes[].tailnetName of ${node.name} in the environment file`,
     );
-  return pass(name === undefined ? node.address : `${name} ${node.address}`);
+  return passedOutcome(name === undefined ? node.address : `${name} ${node.address}`);
 }
 
 /** Checks tailnet key expiry as the node itself reports it, which needs no Tailscale API credentials. */
 export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }: NodeFacts): CheckOutcome {
   if (!tailscale)
-    return fail(
+    return failedOutcome(
       "Tailscale is not installed",
       `On ${node.name}: curl -fsSL https://tailscale.com/install.sh | sh; tailscale up`,
     );
   if (!tailscale.self)
-    return fail("Tailscale does not respond", `On ${node.name}: systemctl enable --now tailscaled; tailscale status`);
+    return failedOutcome(
+      "Tailscale does not respond",
+      `On ${node.name}: systemctl enable --now tailscaled; tailscale status`,
+    );
   const { keyExpiry, online } = tailscale.self;
-  if (!online) return fail("is not online in the tailnet", `On ${node.name}: tailscale status; tailscale up`);
+  if (!online) return failedOutcome("is not online in the tailnet", `On ${node.name}: tailscale status; tailscale up`);
   // An expiring Tailscale key passes before the first deploy, which disables key expiry if `tailnetName` is set.
   if (keyExpiry && !marked && node.tailnetName !== undefined)
-    return pass(`expires at ${keyExpiry.toISOString()}; foundation disables that`);
+    return passedOutcome(`expires at ${keyExpiry.toISOString()}; foundation disables that`);
   if (keyExpiry)
-    return fail(
+    return failedOutcome(
       `the node's key expires at ${keyExpiry.toISOString()}: it would drop out of the tailnet, and out of the cluster`,
       `In the admin console (Machines): ${node.name} > … > Disable key expiry`,
     );
-  return pass(`does not expire (Tailscale ${tailscale.version})`);
+  return passedOutcome(`does not expire (Tailscale ${tailscale.version})`);
 }
 
 /**
@@ -50,7 +56,7 @@ export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }:
  */
 export function checkNodeReachesEndpoints(env: Environment, node: ProbedNode, { reach }: NodeFacts): CheckOutcome {
   if (!reach)
-    return inconclusive(
+    return inconclusiveOutcome(
       "outbound connections could not be tested",
       `On ${node.name}: apt-get install -y bash coreutils`,
     );
@@ -70,15 +76,15 @@ export function checkNodeReachesEndpoints(env: Environment, node: ProbedNode, { 
   const detail = closed
     .map(({ purpose, at, state }) => `${at} (${purpose}) ${state === "open" ? "" : words[state]}`)
     .join("; ");
-  if (closed.length === 0) return pass(seen.map(({ at }) => at).join(", ") || "needs no other machine");
+  if (closed.length === 0) return passedOutcome(seen.map(({ at }) => at).join(", ") || "needs no other machine");
   const byPolicy =
     env.tailnet.enabled && closed.every(({ state, purpose }) => state === "silent" && purpose !== "the registry");
   if (byPolicy)
-    return inconclusive(
+    return inconclusiveOutcome(
       `${detail}: the tailnet's policy may block it until foundation has been deployed`,
       `If it has been: on ${node.name}, tailscale ping ${closed[0].at.split(":")[0]}; and check that the service listens on its tailnet address`,
     );
-  return fail(
+  return failedOutcome(
     detail,
     "Check that each listens on its tailnet address, that no firewall blocks it, and that the environment file has the right addresses",
   );
@@ -92,14 +98,14 @@ export function checkPublicAddressAllowlisted(
 ): CheckOutcome {
   if (publicAddress === undefined)
     return exitNodes
-      ? inconclusive(
+      ? inconclusiveOutcome(
           "no exit node responds; this is expected until the foundation stack has configured one",
           `If foundation has been deployed: on ${node.name}, journalctl -u gvfx-egress -n 20`,
         )
-      : inconclusive("no public IP lookup service responded", `On ${node.name}: curl ${addressServices[0]}`);
+      : inconclusiveOutcome("no public IP lookup service responded", `On ${node.name}: curl ${addressServices[0]}`);
   return addresses.includes(publicAddress)
-    ? pass(publicAddress)
-    : fail(
+    ? passedOutcome(publicAddress)
+    : failedOutcome(
         `is ${publicAddress}, but the exchange's API key allows only ${addresses.join(" and ")}: no worker would start here`,
         "Add it to the key's addresses at the exchange, then to egress.addresses of the environment file",
       );
@@ -111,7 +117,7 @@ const DNS_NXDOMAIN = 3;
 /** Checks that Consul's recursors (upstream DNS servers) respond. Nodes resolve all non-Consul names through them. */
 export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, queriedName: string): CheckOutcome {
   if (!recursors)
-    return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
+    return inconclusiveOutcome("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
   const wrong = [...recursors].flatMap(([address, bytes]) => {
     // A valid DNS response repeats the probe's query id (the bytes "gv"), and has the QR (response) bit set.
     if (bytes.length < 8 || bytes[0] !== 0x67 || bytes[1] !== 0x76 || (bytes[2] & 0x80) === 0)
@@ -127,9 +133,9 @@ export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, qu
     return [`${address} does not resolve ${queriedName} (code ${code}, ${answers} answers)`];
   });
   return wrong.length > 0
-    ? fail(
+    ? failedOutcome(
         wrong.join("; "),
         `On ${node.name}: resolvectl query ${queriedName}; put resolvers that the nodes can reach into consul.recursors of the environment file`,
       )
-    : pass([...recursors.keys()].join(", "));
+    : passedOutcome([...recursors.keys()].join(", "));
 }

@@ -3,7 +3,7 @@
  * to install its own.
  */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
 import { GRANT_SUDO_FIX } from "../check";
 
@@ -16,15 +16,15 @@ export function checkNoUnmanagedNomadOrConsul(
   kept: readonly string[] = [],
 ): CheckOutcome {
   if (!foreign)
-    return inconclusive(
+    return inconclusiveOutcome(
       "processes and data directories could not be listed",
       `${GRANT_SUDO_FIX}; apt-get install -y procps`,
     );
   if (foreign.length > 0)
-    return fail(
+    return failedOutcome(
       `not installed by the platform, so foundation refuses this node: ${foreign.join(", ")}`,
       FOREIGN_AGENT_FIX,
     );
-  if (marked) return pass("deployed by the platform");
-  return pass(kept.length > 0 ? `none besides ${kept.join(" and ")}` : "no agent, unit or Raft directory");
+  if (marked) return passedOutcome("deployed by the platform");
+  return passedOutcome(kept.length > 0 ? `none besides ${kept.join(" and ")}` : "no agent, unit or Raft directory");
 }

@@ -2,7 +2,7 @@
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { ListeningSocket, NodeFacts } from "../probe/facts";
 import { parseEndpoint, type ProbedNode } from "../probe/plan";
 import { GRANT_SUDO_FIX } from "../check";
@@ -83,7 +83,7 @@ export function checkRequiredPortsFree(
   { listeners, root, marked, foreign }: NodeFacts,
 ): CheckOutcome {
   if (!listeners)
-    return inconclusive("listening ports could not be listed", `On ${node.name}: apt-get install -y iproute2`);
+    return inconclusiveOutcome("listening ports could not be listed", `On ${node.name}: apt-get install -y iproute2`);
   const nomadRuns = listeners.some((l) => l.program === "nomad" && l.port === CLUSTER_PORTS.nomadHttp);
   const ours = marked && foreign?.length === 0;
   const uses = requiredPorts(env, node);
@@ -111,12 +111,12 @@ export function checkRequiredPortsFree(
     const programs = `On ${node.name}: ss -lntup 'sport = :${taken[0].use.port}', then stop and disable what listens`;
     const detail = [...new Set(seen)].join("; ");
     if (!root && taken.every(({ listener }) => listener.program === undefined))
-      return inconclusive(
+      return inconclusiveOutcome(
         `${detail}: the listening program is unknown, and may be part of the platform`,
         `${GRANT_SUDO_FIX}, then run gvfx doctor again`,
       );
-    if (foreign?.length) return fail(detail, FOREIGN_AGENT_FIX);
-    return fail(
+    if (foreign?.length) return failedOutcome(detail, FOREIGN_AGENT_FIX);
+    return failedOutcome(
       detail,
       dns
         ? `${programs}; to bind a resolver to loopback, set DNSStubListener=yes of systemd-resolved, or listen-address=127.0.0.54 and bind-interfaces of dnsmasq`
@@ -124,7 +124,7 @@ export function checkRequiredPortsFree(
     );
   }
   const free = new Set(uses.map((use) => use.port)).size - new Set(own).size;
-  return pass(
+  return passedOutcome(
     own.length === 0
       ? `all ${free} are free`
       : `${free} are free, ${[...new Set(own)].join(", ")} held by ${ours ? "the platform itself" : "the existing agents"}`,
@@ -136,7 +136,7 @@ export function checkRequiredPortsFree(
  * for a while, because the gateway first forwards traffic to legacy.
  * @returns undefined when legacy is not on this node
  */
-export function legacyPortConflictOutcome(env: Environment, node: ProbedNode): CheckOutcome | undefined {
+export function checkLegacyPortConflicts(env: Environment, node: ProbedNode): CheckOutcome | undefined {
   const { legacy } = env;
   if (legacy.host.node !== node.name || legacy.retired) return undefined;
   const convex = parseEndpoint(legacy.convexUrl);
@@ -148,8 +148,8 @@ export function legacyPortConflictOutcome(env: Environment, node: ProbedNode): C
   const both = Object.entries(held)
     .filter(([, port]) => wanted.has(port))
     .map(([name, port]) => `${port} (legacy ${name}, and the platform's ${wanted.get(port)})`);
-  if (both.length === 0) return pass(`legacy listens on ${Object.values(held).join(", ")}`);
-  return fail(
+  if (both.length === 0) return passedOutcome(`legacy listens on ${Object.values(held).join(", ")}`);
+  return failedOutcome(
     `legacy and the platform both use ${both.join(", ")}`,
     `On ${node.name} give the legacy processes other ports (PORT, RL_SERVICE_PORT and the frontend's), restart them, ` +
       `and write those into legacy.ports (and legacy.convexUrl) of the environment file`,

@@ -4,7 +4,7 @@ import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { errorMessage } from "../../../command/format";
 import { gvfxInvocation } from "../../../command/invocation";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { findPostgresServerCommand } from "../../../systems/platform-postgres";
 import { GRANT_SUDO_FIX, passWithWarning } from "../check";
 import type { NodeFacts } from "../probe/facts";
@@ -20,8 +20,8 @@ export async function checkPostgresChecksumsAndCollation(
 ): Promise<CheckOutcome> {
   const file = postgresVersionFile(env);
   const state = files.get(file)?.state;
-  if (state === "absent") return pass("no database yet; a new one has data checksums");
-  if (state !== "present") return inconclusive(`${file} could not be inspected`, GRANT_SUDO_FIX);
+  if (state === "absent") return passedOutcome("no database yet; a new one has data checksums");
+  if (state !== "present") return inconclusiveOutcome(`${file} could not be inspected`, GRANT_SUDO_FIX);
 
   const [answer = ""] = await onNode(
     `server=$(${findPostgresServerCommand(env)}) || exit
@@ -29,17 +29,17 @@ export async function checkPostgresChecksumsAndCollation(
   ).catch((error: unknown) => [errorMessage(error)]);
   const [, checksums, stale] = /^(on|off)\|(.*)$/.exec(answer) ?? [];
   if (!checksums)
-    return inconclusive(
+    return inconclusiveOutcome(
       `Postgres could not be queried: ${answer || "it is not running"}`,
       `${gvfxInvocation(env.name)} logs gvfx-postgres`,
     );
   if (stale)
-    return fail(
+    return failedOutcome(
       `the indexes of ${stale} were built with another collation version, so queries may miss rows`,
       `Follow ${REINDEX_GUIDE}`,
     );
   return checksums === "on"
-    ? pass("data checksums are on, and the collation version matches")
+    ? passedOutcome("data checksums are on, and the collation version matches")
     : passWithWarning(
         "data checksums are off, so a corrupt row is backed up and restored unnoticed",
         "Follow docs/runbooks/enable-checksums.md",

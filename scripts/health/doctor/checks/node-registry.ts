@@ -3,7 +3,7 @@
  * reading a Docker config file, which differ from Docker's own (Nomad's drivers/docker/utils.go).
  */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { DOCKER_HUB_AUTH_KEY, registryFromAuthKey } from "../../../systems/docker-config";
 import { DOCKER_HUB, canonicalRegistryName } from "../../../systems/registry";
 import { GRANT_SUDO_FIX } from "../check";
@@ -11,7 +11,7 @@ import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 import { findSecretFileProblem } from "./node-files";
 
-export function registryCredentialsOutcome(
+export function checkNodeRegistryCredentials(
   { images }: Pick<Environment, "images">,
   node: ProbedNode,
   { files, dockerConfig, credentialHelpers }: NodeFacts,
@@ -20,13 +20,13 @@ export function registryCredentialsOutcome(
   const helperOutcome = (helper: string, otherwise = ""): CheckOutcome => {
     const program = `docker-credential-${helper}`;
     const state = credentialHelpers.get(helper) ?? "absent";
-    if (state === "answers") return pass(`${program} has a login for ${host}`);
-    return fail(
+    if (state === "answers") return passedOutcome(`${program} has a login for ${host}`);
+    return failedOutcome(
       `cannot pull: ${program} ${state === "absent" ? "is not on root's PATH" : `gives root no login for ${host}`}`,
       `On ${node.name}: install ${program} into /usr/local/bin, and configure it for root${otherwise}`,
     );
   };
-  if (credentials.delivery === "none") return pass(`${host} needs none, according to the environment`);
+  if (credentials.delivery === "none") return passedOutcome(`${host} needs none, according to the environment`);
   if (credentials.delivery === "credential-helper") return helperOutcome(credentials.helper);
 
   const { path } = credentials;
@@ -36,22 +36,31 @@ export function registryCredentialsOutcome(
   const fix = `On ${node.name}, write ${path} with mode 0600: ${content}`;
   const wrong = findSecretFileProblem(path, files.get(path), fix);
   if (wrong) return wrong;
-  if (dockerConfig === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO_FIX);
+  if (dockerConfig === undefined) return inconclusiveOutcome(`${path} could not be read`, GRANT_SUDO_FIX);
   if (dockerConfig === "invalid")
-    return fail(`cannot pull: ${path} is not a Docker config file (JSON in UTF-8, without a byte order mark)`, fix);
+    return failedOutcome(
+      `cannot pull: ${path} is not a Docker config file (JSON in UTF-8, without a byte order mark)`,
+      fix,
+    );
 
   const { auths, credHelpers, credsStore } = dockerConfig;
   const entry =
     auths?.[key] ?? Object.entries(auths ?? {}).find(([k]) => !isHub && registryFromAuthKey(k) === host)?.[1];
   if (entry?.identitytoken)
-    return fail(`cannot pull: ${path} has an identity token for ${host}, and Nomad sends only a password`, fix);
-  if (entry?.auth || entry?.password) return pass(`${path}, for ${host}`);
+    return failedOutcome(
+      `cannot pull: ${path} has an identity token for ${host}, and Nomad sends only a password`,
+      fix,
+    );
+  if (entry?.auth || entry?.password) return passedOutcome(`${path}, for ${host}`);
   // An `auths` entry without a password fails the check: Nomad's Docker driver uses it anyway, instead of calling a
   // credential helper.
   if (entry)
-    return fail(`cannot pull: ${path} has no password for ${host}; docker login left it in a credential helper`, fix);
+    return failedOutcome(
+      `cannot pull: ${path} has no password for ${host}; docker login left it in a credential helper`,
+      fix,
+    );
   const helper = credHelpers?.[key] || credsStore;
   return helper
     ? helperOutcome(helper, `; or write ${path} as ${content}`)
-    : fail(`cannot pull: ${path} has no entry for ${key}`, fix);
+    : failedOutcome(`cannot pull: ${path} has no entry for ${key}`, fix);
 }

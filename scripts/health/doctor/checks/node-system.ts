@@ -1,7 +1,7 @@
 /** Checks a node's login, host key, OS and architecture, tools, Nomad and Consul versions, Docker and clock. */
 import { BlockList, isIP } from "node:net";
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
 import type { NodeFacts } from "../probe/facts";
 import { HOST_KEY_FILES, type ProbedNode } from "../probe/plan";
@@ -11,8 +11,8 @@ import { GRANT_SUDO_FIX } from "../check";
 
 export function checkLoginHasRootAccess(node: ProbedNode, { login, root }: NodeFacts): CheckOutcome {
   return root
-    ? pass(`${login}, with root privileges`)
-    : fail(
+    ? passedOutcome(`${login}, with root privileges`)
+    : failedOutcome(
         `${login} may not use sudo without a password: Nomad and Consul are installed as system services`,
         `On ${node.name}, as root: echo '${login} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx`,
       );
@@ -27,7 +27,7 @@ export function hostKeyType(hostKey: string): string {
  * Checks that the SSH host key in the environment file is the one that the node will present to Terraform. OpenSSH
  * requests the configured key type but Terraform does not, so a deploy could fail although doctor can log in.
  */
-export function hostKeyOutcome(
+export function checkPinnedSshHostKey(
   { name, hostKey, host }: Pick<ProbedNode, "name" | "hostKey" | "host">,
   { files }: NodeFacts,
 ): CheckOutcome {
@@ -35,8 +35,8 @@ export function hostKeyOutcome(
   const there = HOST_KEY_FILES.filter((path) => files.get(path)?.state === "present");
   const [first] = there;
   if (first === undefined || first.includes(`_${pinned}_`))
-    return pass(`${pinned}${there.length > 1 ? ", before the others" : ""}`);
-  return fail(
+    return passedOutcome(`${pinned}${there.length > 1 ? ", before the others" : ""}`);
+  return failedOutcome(
     `${pinned} is pinned, but the node would present ${first} to Terraform, so a deploy would fail`,
     `Pin that key in the environment file (ssh.hostKey of ${name}): ssh ${host} cat ${first}`,
   );
@@ -64,30 +64,32 @@ export function checkNodePlatformAndTools(
   { system, architecture, cpuFlags, missingTools }: NodeFacts,
 ): CheckOutcome {
   const platform = `${system.toLowerCase()}_${ARCHITECTURES[architecture] ?? architecture}`;
-  if (system !== "Linux") return fail(`is ${system || "unknown"}; nodes run Linux with systemd`, "Use a Linux machine");
+  if (system !== "Linux")
+    return failedOutcome(`is ${system || "unknown"}; nodes run Linux with systemd`, "Use a Linux machine");
   const foreign = (["nomad", "consul"] as const).filter(
     (name) =>
       /_(linux|darwin|freebsd|windows)_\w+\.zip$/.test(versions[name].url) && !versions[name].url.includes(platform),
   );
   if (foreign.length > 0)
-    return fail(
+    return failedOutcome(
       `is ${platform}, and ${foreign.map((name) => `versions.${name}.url`).join(" and ")} is for another platform`,
       `Set it, and its sha256, to the archive for ${platform}`,
     );
   if (missingTools.length > 0)
-    return fail(
+    return failedOutcome(
       `has no ${missingTools.join(", ")}, which the deploy uses`,
       "apt-get install -y curl unzip coreutils diffutils systemd",
     );
-  if (platform !== "linux_amd64" || !cpuFlags) return pass(platform);
-  if (cpuFlags.length === 0) return inconclusive("the CPU's features could not be read", "grep flags /proc/cpuinfo");
+  if (platform !== "linux_amd64" || !cpuFlags) return passedOutcome(platform);
+  if (cpuFlags.length === 0)
+    return inconclusiveOutcome("the CPU's features could not be read", "grep flags /proc/cpuinfo");
   const missing = X86_64_V2_FLAGS.filter((flag) => !cpuFlags.includes(flag));
   if (missing.length > 0)
-    return fail(
+    return failedOutcome(
       `its CPU is below x86-64-v2 (no ${missing.join(", ")}), which the object store and Bun need to start`,
       'In a virtual machine, set the CPU type to "host" instead of kvm64 or qemu64; otherwise use a newer machine',
     );
-  return pass(platform);
+  return passedOutcome(platform);
 }
 
 /**
@@ -103,13 +105,13 @@ export function checkNomadAndConsulVersions(
     (name) => programs[name] !== undefined && compareVersions(programs[name], versions[name].version) > 0,
   );
   if (newer.length > 0) {
-    return fail(
+    return failedOutcome(
       newer.map((name) => `${name} ${programs[name]} is newer than ${versions[name].version}`).join("; ") +
         ": state that a newer agent has written cannot be read by an older one",
       `Raise ${newer.map((name) => `versions.${name}`).join(" and ")} in the environment file, or remove the agent and its data if nothing uses it`,
     );
   }
-  return pass(
+  return passedOutcome(
     names
       .map((name) =>
         programs[name] === undefined
@@ -129,23 +131,23 @@ export function checkDockerDaemon(
   { docker, root }: NodeFacts,
   plainHttp: boolean,
 ): CheckOutcome {
-  if (!docker) return inconclusive("the Docker daemon was not checked", "Run gvfx doctor again");
-  if (docker.state === "absent") return fail("Docker is not installed", INSTALL_DOCKER);
+  if (!docker) return inconclusiveOutcome("the Docker daemon was not checked", "Run gvfx doctor again");
+  if (docker.state === "absent") return failedOutcome("Docker is not installed", INSTALL_DOCKER);
   if (docker.state === "silent") {
     return root
-      ? fail(
+      ? failedOutcome(
           `the Docker daemon does not respond: ${docker.complaint}`,
           "systemctl enable --now docker; journalctl -u docker -n 50",
         )
-      : inconclusive("only root can access the Docker daemon", GRANT_SUDO_FIX);
+      : inconclusiveOutcome("only root can access the Docker daemon", GRANT_SUDO_FIX);
   }
   if (docker.isSnap)
-    return fail(
+    return failedOutcome(
       `Docker ${docker.version} is a snap, whose confinement cannot mount Nomad's task folders or the volumes`,
       `Save what its containers and volumes hold, then: snap remove docker; ${INSTALL_DOCKER}`,
     );
   if (compareVersions(docker.version, MIN_DOCKER_VERSION) < 0)
-    return fail(`Docker ${docker.version} is older than ${MIN_DOCKER_VERSION}`, INSTALL_DOCKER);
+    return failedOutcome(`Docker ${docker.version} is older than ${MIN_DOCKER_VERSION}`, INSTALL_DOCKER);
   const { host } = images.registry;
   // A loopback registry need not be listed in `insecure-registries`, because Docker allows plain HTTP to it by default.
   if (
@@ -153,12 +155,12 @@ export function checkDockerDaemon(
     !/^(127\.|localhost)/.test(host) &&
     !docker.insecureRegistries.some((known) => known === host || cidrContainsRegistry(known, host))
   ) {
-    return fail(
+    return failedOutcome(
       `Docker ${docker.version} would not pull from ${host}, which uses plain HTTP`,
       `Add "insecure-registries": ["${host}"] to /etc/docker/daemon.json; systemctl restart docker`,
     );
   }
-  return pass(`Docker ${docker.version}`);
+  return passedOutcome(`Docker ${docker.version}`);
 }
 
 /** Returns whether a CIDR range contains the registry's address. */
@@ -172,11 +174,11 @@ function cidrContainsRegistry(range: string, registry: string): boolean {
   return list.check(address, family);
 }
 
-export function nodeClockOutcome(node: ProbedNode, { clock, synchronized }: NodeFacts): CheckOutcome {
+export function checkNodeClockSync(node: ProbedNode, { clock, synchronized }: NodeFacts): CheckOutcome {
   const fix = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); first check that this machine's clock is right`;
   const outcome = checkClockOffset(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", fix);
   if (outcome.verdict !== "pass" || synchronized !== false) return outcome;
-  return fail(
+  return failedOutcome(
     `${outcome.detail}, but no time service synchronizes the clock: it will drift`,
     `On ${node.name}: apt-get install -y systemd-timesyncd; timedatectl set-ntp true`,
   );

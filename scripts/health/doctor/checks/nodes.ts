@@ -2,22 +2,22 @@
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { runScript, SshFailure } from "../../../systems/ssh";
 import { GRANT_SUDO_FIX, type DoctorCheck } from "../check";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import type { ConsulAgentInspectionResult } from "../existing-consul/agent";
 import type { NodeFacts } from "../probe/facts";
 import { IncompleteProbeOutput } from "../probe/lines";
 import {
   consulUsesTls,
-  needsConsulFiles,
+  needsConsulGossipKeyAndCa,
   listNodesToProbe,
   buildProbePlan,
   volumesRoot,
   type ProbedNode,
 } from "../probe/plan";
-import { consulDnsOutcome, consulSettingsOutcome, consulTokensOutcome } from "./node-consul";
-import { diskSpaceOutcome, checkDiskSyncWriteLatency, checkVolumesFolder } from "./node-disk";
-import { checkNomadAgentCertificate, caFileOutcome, gossipKeyOutcome } from "./node-files";
+import { checkConsulAgentDns, checkConsulAgentSettings, checkConsulAgentTokens } from "./node-consul";
+import { checkNodeDiskSpace, checkDiskSyncWriteLatency, checkVolumesFolder } from "./node-disk";
+import { checkNomadAgentCertificate, checkNodeCaFile, checkGossipKeyFile } from "./node-files";
 import { checkFirewallAllowsPlatformPorts } from "./node-firewall";
 import {
   checkNodeTailnetAddress,
@@ -27,13 +27,13 @@ import {
   checkDnsRecursors,
 } from "./node-network";
 import { checkNoUnmanagedNomadOrConsul } from "./node-ownership";
-import { legacyPortConflictOutcome, checkRequiredPortsFree } from "./node-ports";
+import { checkLegacyPortConflicts, checkRequiredPortsFree } from "./node-ports";
 import { checkPostgresChecksumsAndCollation } from "./node-postgres";
-import { registryCredentialsOutcome } from "./node-registry";
+import { checkNodeRegistryCredentials } from "./node-registry";
 import {
-  nodeClockOutcome,
+  checkNodeClockSync,
   checkDockerDaemon,
-  hostKeyOutcome,
+  checkPinnedSshHostKey,
   hostKeyType,
   checkLoginHasRootAccess,
   checkNodePlatformAndTools,
@@ -63,16 +63,16 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
     check(id, title, async ({ root, listeners }, context) =>
       root && listeners
         ? judge(await context.consulAgent(node))
-        : inconclusive(
+        : inconclusiveOutcome(
             "not checked: the Consul agent's sockets could not be listed",
             `${GRANT_SUDO_FIX}; apt-get install -y iproute2`,
           ),
     );
   const existingConsul = hasExistingConsul(env, node.name);
-  const consulFiles = needsConsulFiles(env, node);
+  const consulFiles = needsConsulGossipKeyAndCa(env, node);
   const app = node.role === "app";
   const { resolvedName } = buildProbePlan(env, node);
-  const legacy = legacyPortConflictOutcome(env, node);
+  const legacy = checkLegacyPortConflicts(env, node);
   const vaultCaFile = env.vault?.caFile;
   const volumes = volumesRoot(env, node);
   const { egress } = env;
@@ -84,7 +84,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
       run: (context) => checkNodeSshLogin(node, context),
     },
     check("login", "login", (facts) => checkLoginHasRootAccess(node, facts)),
-    check("host-key", "the host key that Terraform compares", (facts) => hostKeyOutcome(node, facts)),
+    check("host-key", "the host key that Terraform compares", (facts) => checkPinnedSshHostKey(node, facts)),
     check("platform", "platform and tools", (facts) => checkNodePlatformAndTools(env, facts)),
     check("programs", "versions of Nomad and Consul", (facts) =>
       checkNomadAndConsulVersions(env, facts, existingConsul ? ["nomad"] : ["nomad", "consul"]),
@@ -114,8 +114,8 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
           },
         ]
       : []),
-    check("clock", "clock", (facts) => nodeClockOutcome(node, facts)),
-    check("disk", "disk space", (facts) => diskSpaceOutcome(env, node, facts)),
+    check("clock", "clock", (facts) => checkNodeClockSync(node, facts)),
+    check("disk", "disk space", (facts) => checkNodeDiskSpace(env, node, facts)),
     check("fsync", "synchronous writes", (facts) => checkDiskSyncWriteLatency(node, facts, env.nomad.maxSyncLatency)),
     check("address", "tailnet address", (facts) => checkNodeTailnetAddress(node, facts)),
     ...(env.tailnet.enabled
@@ -131,21 +131,29 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
       : []),
     ...(existingConsul
       ? [
-          agentCheck("consul-settings", "Consul agent settings", (agent) => consulSettingsOutcome(env, node, agent)),
-          agentCheck("consul-tokens", "Consul agent tokens", (agent) => consulTokensOutcome(node, agent)),
-          agentCheck("consul-dns", "Consul agent DNS", (agent) => consulDnsOutcome(env, node, agent)),
+          agentCheck("consul-settings", "Consul agent settings", (agent) => checkConsulAgentSettings(env, node, agent)),
+          agentCheck("consul-tokens", "Consul agent tokens", (agent) => checkConsulAgentTokens(node, agent)),
+          agentCheck("consul-dns", "Consul agent DNS", (agent) => checkConsulAgentDns(env, node, agent)),
         ]
       : []),
-    ...(consulFiles ? [check("gossip-key", "Consul's gossip key", (facts) => gossipKeyOutcome(env, facts))] : []),
+    ...(consulFiles ? [check("gossip-key", "Consul's gossip key", (facts) => checkGossipKeyFile(env, facts))] : []),
     check("agent-certificate", "Nomad agent certificate", (facts) => checkNomadAgentCertificate(env, facts)),
     ...(consulUsesTls(env) && consulFiles
-      ? [check("consul-authority", "Consul CA", (facts) => caFileOutcome(env.consul.caFile, "Consul servers'", facts))]
+      ? [
+          check("consul-authority", "Consul CA", (facts) =>
+            checkNodeCaFile(env.consul.caFile, "Consul servers'", facts),
+          ),
+        ]
       : []),
     ...(app && vaultCaFile !== undefined
-      ? [check("vault-authority", "Vault CA", (facts) => caFileOutcome(vaultCaFile, "Vault servers'", facts))]
+      ? [check("vault-authority", "Vault CA", (facts) => checkNodeCaFile(vaultCaFile, "Vault servers'", facts))]
       : []),
     ...(app
-      ? [check("registry-credentials", "registry credentials", (facts) => registryCredentialsOutcome(env, node, facts))]
+      ? [
+          check("registry-credentials", "registry credentials", (facts) =>
+            checkNodeRegistryCredentials(env, node, facts),
+          ),
+        ]
       : []),
     ...(volumes !== undefined
       ? [check("volumes", "volumes folder", (facts) => checkVolumesFolder(node, volumes, facts))]
@@ -179,7 +187,10 @@ async function evaluateNodeFacts(
     return await judge(await context.facts(node), context);
   } catch (error) {
     if (error instanceof SshFailure || error instanceof IncompleteProbeOutput)
-      return inconclusive("not checked: SSH login failed", `Restore SSH access to ${node.name} first (see above)`);
+      return inconclusiveOutcome(
+        "not checked: SSH login failed",
+        `Restore SSH access to ${node.name} first (see above)`,
+      );
     throw error;
   }
 }
@@ -191,14 +202,14 @@ export async function checkNodeSshLogin(
   try {
     const { startupOutput } = await context.facts(node);
     return startupOutput === undefined
-      ? pass(`${node.user}@${node.host}`)
-      : fail(
+      ? passedOutcome(`${node.user}@${node.host}`)
+      : failedOutcome(
           `its login shell prints ${JSON.stringify(startupOutput.slice(0, 60))}, which breaks Terraform's uploads by scp`,
           `Let ${node.user}'s shell startup files print only at a terminal. This must print nothing: ssh -p ${node.port} ${node.user}@${node.host} true`,
         );
   } catch (error) {
     if (error instanceof IncompleteProbeOutput)
-      return inconclusive(
+      return inconclusiveOutcome(
         error.message,
         `ssh ${node.user}@${node.host} -p ${node.port} sh -c true, and check that it prints nothing and exits immediately`,
       );
@@ -211,28 +222,28 @@ export function sshFailureOutcome(node: ProbedNode, { reason, message }: SshFail
   const login = `ssh -p ${node.port} ${node.user}@${node.host}`;
   switch (reason) {
     case "host-key":
-      return fail(
+      return failedOutcome(
         `${message}: it is another machine, or was reinstalled`,
         `On ${node.name}'s own console: cat /etc/ssh/ssh_host_${hostKeyType(node.hostKey)}_key.pub. ` +
           `If you trust what you see there, set ssh.hostKey of ${node.name} in the environment file to it`,
       );
     case "denied":
-      return fail(
+      return failedOutcome(
         `rejects the login of ${node.user}: ${message}`,
         `ssh-add the key that may log in, or put it there: ssh-copy-id -p ${node.port} ${node.user}@${node.host}; then try: ${login} true`,
       );
     case "unreachable":
-      return fail(
+      return failedOutcome(
         `does not respond: ${message}`,
         `Join this machine to the tailnet (tailscale status); check that the node is up and runs an SSH server; then try: ${login} true`,
       );
     case "approval":
-      return inconclusive(message, "Approve the login, and run gvfx doctor again");
+      return inconclusiveOutcome(message, "Approve the login, and run gvfx doctor again");
     case "no-ssh":
-      return inconclusive(message, "apt-get install -y openssh-client");
+      return inconclusiveOutcome(message, "apt-get install -y openssh-client");
     case "interrupted":
-      return inconclusive(message, "Run gvfx doctor again");
+      return inconclusiveOutcome(message, "Run gvfx doctor again");
     default:
-      return fail(message, `Try: ${login} true`);
+      return failedOutcome(message, `Try: ${login} true`);
   }
 }

@@ -2,14 +2,14 @@
 import type { Environment } from "../../../../environments/schema";
 import { registryCurlHint, type PullAccessResult } from "../../../systems/registry";
 import type { DoctorCheck } from "../check";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
 
 export const REGISTRY_CREDENTIALS_HINT = "docker login, or REGISTRY_USERNAME and REGISTRY_PASSWORD";
 
-export function missingLoginOutcome(host: string): CheckOutcome {
-  return inconclusive(
+export function missingRegistryLoginResult(host: string): CheckOutcome {
+  return inconclusiveOutcome(
     `not checked: this machine has no login for ${host}`,
     `docker login ${host}, or export REGISTRY_USERNAME=NAME REGISTRY_PASSWORD=PASSWORD`,
   );
@@ -62,7 +62,7 @@ async function checkRegistryReachable({
   const { host, credentials } = env.images.registry;
   const { scheme, open } = await registry.state();
   if (scheme === "http" && credentials.delivery !== "none")
-    return fail(
+    return failedOutcome(
       "uses plain HTTP: the nodes would send it their password in the clear",
       `Enable TLS on the registry, or allow anonymous pulls (images.registry.credentials.delivery "none")`,
     );
@@ -71,14 +71,14 @@ async function checkRegistryReachable({
       ? ""
       : ` (each node's Docker daemon needs the same CA in /etc/docker/certs.d/${host}/ca.crt)`;
   const way = scheme === "http" ? "plain HTTP (each node's Docker daemon must allow it)" : `TLS${ca}`;
-  return pass(`${host}, ${way}, ${open ? "open" : "requires credentials"}`);
+  return passedOutcome(`${host}, ${way}, ${open ? "open" : "requires credentials"}`);
 }
 
 async function checkPullAccess({ env, registry, hasRegistryLogin }: DoctorContext): Promise<CheckOutcome> {
   const { host, credentials: delivery } = env.images.registry;
   const repositories = appRepositories(env);
-  if (repositories.length === 0) return pass(`none of the app's images is on ${host}`);
-  if (delivery.delivery !== "none" && !(await hasRegistryLogin())) return missingLoginOutcome(host);
+  if (repositories.length === 0) return passedOutcome(`none of the app's images is on ${host}`);
+  if (delivery.delivery !== "none" && !(await hasRegistryLogin())) return missingRegistryLoginResult(host);
   const verdicts = await Promise.all(
     repositories.map(async (repository) => ({ repository, verdict: await registry.checkPullAccess(repository) })),
   );
@@ -97,16 +97,17 @@ export function checkImagePullAccess(
       .join(", ");
   const refused = of("refused");
   if (refused && open)
-    return fail(
+    return failedOutcome(
       `${host} requires credentials to pull ${refused}, but the environment file configures anonymous pulls`,
       'Set images.registry.credentials in the environment file to how the nodes get them ("node-file" or "credential-helper")',
     );
   if (refused)
-    return fail(
+    return failedOutcome(
       `${host} does not let these credentials pull ${refused}`,
       `docker login ${host}; give the account pull access`,
     );
   const absent = of("no-such-repository");
-  if (absent) return inconclusive(`${host} has no ${absent} yet`, "Build and push the app's images: images/README.md");
-  return pass(verdicts.map((v) => v.repository).join(", "));
+  if (absent)
+    return inconclusiveOutcome(`${host} has no ${absent} yet`, "Build and push the app's images: images/README.md");
+  return passedOutcome(verdicts.map((v) => v.repository).join(", "));
 }

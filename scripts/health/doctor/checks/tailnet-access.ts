@@ -6,7 +6,7 @@ import { z } from "zod";
 import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredScopes, requiredTags, type DeviceTagging } from "../../../../constructs/tailnet/requirements";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { TailnetDevice, TailscaleClient } from "../../../systems/tailscale";
 
 const CREATE_OAUTH_CLIENT_FIX = "In the admin console (Settings, Trust credentials), create an OAuth client";
@@ -18,8 +18,10 @@ export async function checkOAuthScopes(env: TailnetEnvironment, tailscale: Tails
   const needed = requiredScopes(env);
   const missing = granted.includes("all") ? [] : needed.filter((scope) => !granted.includes(scope));
   const fix = `${CREATE_OAUTH_CLIENT_FIX} with write access to ${needed.join(", ")}`;
-  if (granted.length === 0) return inconclusive("the OAuth service did not list the client's scopes", fix);
-  return missing.length === 0 ? pass(needed.join(", ")) : fail(`the OAuth client lacks ${missing.join(", ")}`, fix);
+  if (granted.length === 0) return inconclusiveOutcome("the OAuth service did not list the client's scopes", fix);
+  return missing.length === 0
+    ? passedOutcome(needed.join(", "))
+    : failedOutcome(`the OAuth client lacks ${missing.join(", ")}`, fix);
 }
 
 /**
@@ -34,12 +36,12 @@ export async function checkOAuthClientCanTag(
   if (!granted) return checkApiKey(tailscale);
   const { oauthClientTag: tag } = env.tailnet;
   if (tag === undefined)
-    return fail(
+    return failedOutcome(
       "tailnet.oauthClientTag is not set, so the OAuth client could not tag the nodes",
       "Set tailnet.oauthClientTag in the environment file to the client's tag",
     );
   if (!(await tailscale.hasTag(tag)))
-    return fail(
+    return failedOutcome(
       `the OAuth client does not have ${tag}`,
       `${CREATE_OAUTH_CLIENT_FIX} with that tag, or correct tailnet.oauthClientTag in the environment file`,
     );
@@ -49,8 +51,8 @@ export async function checkOAuthClientCanTag(
   const present = taggedByFoundation(env).flatMap((tagging) => currentDeviceTags(tagging, devices));
   const unowned = [...new Set(present)].filter((other) => other !== tag && !owners[other]?.includes(tag));
   return unowned.length === 0
-    ? pass(tag)
-    : fail(
+    ? passedOutcome(tag)
+    : failedOutcome(
         `${tag} does not own ${unowned.join(", ")}, which the nodes already have and keep`,
         `In the tailnet's policy, add "${tag}" to the tagOwners of ${unowned.join(", ")}`,
       );
@@ -58,7 +60,7 @@ export async function checkOAuthClientCanTag(
 
 async function checkApiKey(tailscale: TailscaleClient): Promise<CheckOutcome> {
   await tailscale.policy();
-  return pass(API_KEY_PASS_DETAIL);
+  return passedOutcome(API_KEY_PASS_DETAIL);
 }
 
 /**
@@ -66,7 +68,7 @@ async function checkApiKey(tailscale: TailscaleClient): Promise<CheckOutcome> {
  * a tag.
  * @param servingSsh names of the nodes that the operator reaches through Tailscale SSH
  */
-export function sshLockoutOutcome(
+export function checkTailscaleSshLockout(
   env: TailnetEnvironment,
   servingSsh: readonly string[],
   devices: readonly TailnetDevice[],
@@ -80,8 +82,8 @@ export function sshLockoutOutcome(
       ![...tagging.tags, "autogroup:tagged"].some((tag) => targets.includes(tag)),
   );
   if (locked.length === 0)
-    return pass(servingSsh.length === 0 ? "no node uses Tailscale SSH" : "its rules still apply");
-  return fail(
+    return passedOutcome(servingSsh.length === 0 ? "no node uses Tailscale SSH" : "its rules still apply");
+  return failedOutcome(
     `Tailscale SSH has no rule for the tags that ${locked.map(({ name }) => name).join(", ")} will get: the deploy would lock you out`,
     `Add an ssh rule with "dst": ["${locked[0].tags[0]}"] to the tailnet's policy; or start sshd on each node, then: sudo tailscale set --ssh=false`,
   );

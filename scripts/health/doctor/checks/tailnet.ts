@@ -7,18 +7,18 @@ import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { TailscaleDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
 import type { DoctorCheck, DoctorCheckSelection } from "../check";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { listNodesToProbe } from "../probe/plan";
 import {
   listExpectedTailnetDevices,
   checkDeviceAddresses,
-  deviceKeyExpiryOutcome,
+  checkTailnetDeviceKeyExpiry,
   checkRequiredDeviceTags,
   type ExpectedDevice,
 } from "./devices";
-import { checkOAuthClientCanTag, hasAllowAllRule, sshLockoutOutcome, checkOAuthScopes } from "./tailnet-access";
+import { checkOAuthClientCanTag, hasAllowAllRule, checkTailscaleSshLockout, checkOAuthScopes } from "./tailnet-access";
 
 const TAILSCALE_SERVICE = {
   public: true,
@@ -62,7 +62,7 @@ export function tailnetChecks(env: Environment, { forDeploy }: DoctorCheckSelect
       const { id, title, tags, personal } = expected;
       return [
         deviceCheck(`${id}.device`, `${title} joined`, (devices) => checkDeviceAddresses(expected, devices)),
-        deviceCheck(`${id}.key`, `${title} key expiry`, (devices) => deviceKeyExpiryOutcome(expected, devices)),
+        deviceCheck(`${id}.key`, `${title} key expiry`, (devices) => checkTailnetDeviceKeyExpiry(expected, devices)),
         ...(tags.length > 0 || personal
           ? [check(`${id}.tag`, `${title} tags`, (tailscale, context) => checkDeviceTags(expected, tailscale, context))]
           : []),
@@ -95,12 +95,12 @@ async function withCredentials(
   fix: string,
   run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<CheckOutcome>,
 ): Promise<CheckOutcome> {
-  if (!context.tailscale) return inconclusive("not checked: no tailnet API credentials are set", fix);
+  if (!context.tailscale) return inconclusiveOutcome("not checked: no tailnet API credentials are set", fix);
   try {
     return await run(context.tailscale, context);
   } catch (error) {
     if (!(error instanceof TailscaleDenied)) throw error;
-    return inconclusive(
+    return inconclusiveOutcome(
       `${error.message}: the credentials have expired, lack a scope, or belong to another tailnet`,
       `${fix}; tailnet.name in the environment file must be this tailnet's`,
     );
@@ -128,9 +128,10 @@ async function checkSshAfterTagging(
 ): Promise<CheckOutcome> {
   const nodes = listNodesToProbe(env).filter(({ port }) => port === CLUSTER_PORTS.ssh);
   const facts = await Promise.all(nodes.map((node) => context.facts(node))).catch(() => undefined);
-  if (!facts) return inconclusive("not checked: SSH login to a node failed", "Restore SSH access to every node first");
+  if (!facts)
+    return inconclusiveOutcome("not checked: SSH login to a node failed", "Restore SSH access to every node first");
   const serving = nodes.filter((_, i) => facts[i].tailscale?.ssh).map(({ name }) => name);
-  return sshLockoutOutcome(env, serving, await context.devices(tailscale), await tailscale.policy());
+  return checkTailscaleSshLockout(env, serving, await context.devices(tailscale), await tailscale.policy());
 }
 
 /**
@@ -141,15 +142,15 @@ function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]):
   const found = devices.filter(
     ({ hostname }) => hostname === name || (hostname.startsWith(`${name}-`) && /-\d{14}$/.test(hostname)),
   );
-  if (found.length === 0) return pass("not created yet");
+  if (found.length === 0) return passedOutcome("not created yet");
   const seen = found.map((device) => `${device.name} (${device.addresses[0] ?? "no address"})`).join(", ");
   const ending = found.find((device) => !device.keyExpiryDisabled);
   if (ending)
-    return fail(
+    return failedOutcome(
       `${ending.name} exists, and its key expires at ${ending.expires ?? "an unknown time"}: foundation creates the witness without key expiry`,
       "In the admin console (Machines) disable its key expiry, or remove it if it is not the witness",
     );
-  return pass(
+  return passedOutcome(
     found.length === 1 ? `${seen} has joined` : `${seen} have joined; stale ones can be removed in the admin console`,
   );
 }
@@ -157,20 +158,21 @@ function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]):
 async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<CheckOutcome> {
   const live = await tailscale.policy();
   if (allowsAllImplicitly(live))
-    return fail(
+    return failedOutcome(
       'has neither "grants" nor "acls", so every device reaches every other; adding the platform\'s grants would block all other traffic',
       'In the admin console (Access controls) add grants for what other devices need; if they need nothing, add "grants": []',
     );
   if (hasAllowAllRule(live))
-    return fail(
+    return failedOutcome(
       "has a rule that lets every device reach every other, and so the platform's databases; foundation refuses that",
       'Replace the rule from "*" to "*" with what your devices need, such as {"src": ["autogroup:member"], "dst": ["autogroup:member"], "ip": ["*"]} (docs/guides/network.md#the-tailnet)',
     );
-  if (env.tailnet.controlServer) return pass("has no allow-all rule; headscale validates the rest at the deploy");
+  if (env.tailnet.controlServer)
+    return passedOutcome("has no allow-all rule; headscale validates the rest at the deploy");
   const faults = await tailscale.validatePolicy(candidatePolicy(env, live));
   return faults.length === 0
-    ? pass("Tailscale accepts it, and all its tests pass")
-    : fail(
+    ? passedOutcome("Tailscale accepts it, and all its tests pass")
+    : failedOutcome(
         `Tailscale rejects the policy with the platform's rules added: ${faults.join("; ")}`,
         "In the admin console (Access controls) narrow rules that open the platform's tags, " +
           "and define the tags and groups that the environment names (tailnet.consulTag, vaultTag, exitNodeTag, userGroup)",
@@ -183,10 +185,10 @@ function splitDnsOutcome(
   domains: Readonly<Record<string, readonly string[]>>,
 ): CheckOutcome {
   const now = domains[consul.domain] ?? [];
-  if (now.length === 0) return pass("free: foundation sets it");
+  if (now.length === 0) return passedOutcome("free: foundation sets it");
   const ours = nodes.map((node): string => node.tailnetAddress);
-  if (now.every((resolver) => ours.includes(resolver))) return pass(now.join(", "));
-  return fail(
+  if (now.every((resolver) => ours.includes(resolver))) return passedOutcome(now.join(", "));
+  return failedOutcome(
     `is resolved by ${now.join(", ")} now, and the deploy would change it to ${ours.join(", ")}`,
     `In the admin console (DNS) remove the resolvers of ${consul.domain} if nobody needs them, or give this environment a Consul domain of its own (consul.domain)`,
   );

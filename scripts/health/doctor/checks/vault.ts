@@ -5,11 +5,11 @@ import type { Environment } from "../../../../environments/schema";
 import { vaultCurlHint, type VaultHealth, type VaultMount } from "../../../systems/vault";
 import { findAuthMethodConflict, findKvMountConflict } from "../../../systems/vault-ownership";
 import type { DoctorCheck } from "../check";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
 import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
-import { MIN_TOKEN_LIFETIME, MIN_VAULT_VERSION, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
+import { MIN_TOKEN_LIFETIME, MIN_VAULT_VERSION, MAX_CONSUL_VAULT_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
 
 const TOKEN_VARIABLE = "VAULT_TOKEN";
@@ -41,7 +41,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): DoctorChec
     needs,
     run: (context) => {
       if (needs.includes(TOKEN_VARIABLE) && !context.credentials.vaultToken)
-        return Promise.resolve(inconclusive(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX));
+        return Promise.resolve(inconclusiveOutcome(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX));
       return checkService(
         describeVaultService(settings, context, server),
         () => (needs.includes(TOKEN_VARIABLE) ? runIfUnsealed(settings, context, run) : run(context)),
@@ -52,7 +52,9 @@ export function vaultChecks({ vault: settings, nomad }: Environment): DoctorChec
   const ofServer = (server: string): CheckOptions => ({ needs: [server], server, after: `vault.${server}.unsealed` });
   const withToken = { needs: [address, TOKEN_VARIABLE] };
   return [
-    check("answers", "reachable", async ({ vault }) => pass(`${address}, version ${(await vault().health()).version}`)),
+    check("answers", "reachable", async ({ vault }) =>
+      passedOutcome(`${address}, version ${(await vault().health()).version}`),
+    ),
     ...servers.flatMap((server) => [
       check(
         `${server}.unsealed`,
@@ -72,7 +74,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): DoctorChec
         async ({ vault }) =>
           checkClockOffset(
             (await vault(server).health()).clock,
-            MAX_SERVER_CLOCK_SKEW,
+            MAX_CONSUL_VAULT_CLOCK_SKEW,
             "identities that Nomad signs would be refused",
             `On ${server}: timedatectl set-ntp true; on this machine too, if it is the one that is wrong`,
           ),
@@ -108,7 +110,7 @@ async function runIfUnsealed(
 ): Promise<CheckOutcome> {
   const { sealed, initialized } = await context.vault().health();
   return sealed || !initialized
-    ? inconclusive("not checked: Vault is sealed", `Fix vault.${servers[0]}.unsealed first`)
+    ? inconclusiveOutcome("not checked: Vault is sealed", `Fix vault.${servers[0]}.unsealed first`)
     : run(context);
 }
 
@@ -135,21 +137,21 @@ export function checkVaultUnsealed(
   { initialized, sealed, standby, isolationReason: apart }: VaultHealth,
 ): CheckOutcome {
   if (!initialized)
-    return fail(
+    return failedOutcome(
       "is not initialized",
       `VAULT_ADDR=${address} vault operator init, once; keep the unseal keys apart from each other`,
     );
   if (sealed)
-    return fail(
+    return failedOutcome(
       "is sealed: no task would get its secrets",
       `VAULT_ADDR=${address} vault operator unseal, until the threshold is reached`,
     );
   if (apart !== undefined)
-    return fail(
+    return failedOutcome(
       `is unsealed, and ${apart}: this server responds only to health requests`,
       `VAULT_ADDR=${address} vault status; then its log, and port 8201 between Vault's servers`,
     );
-  return pass(standby ? "unsealed, standby" : "unsealed, active");
+  return passedOutcome(standby ? "unsealed, standby" : "unsealed, active");
 }
 
 /**
@@ -158,11 +160,11 @@ export function checkVaultUnsealed(
  */
 export function checkVaultVersion(server: string, { version }: VaultHealth): CheckOutcome {
   return compareVersions(version, MIN_VAULT_VERSION) < 0
-    ? fail(
+    ? failedOutcome(
         `${version} is older than ${MIN_VAULT_VERSION}, the first version that accepts Nomad's workload identities`,
         `Upgrade Vault on ${server} to ${MIN_VAULT_VERSION} or later`,
       )
-    : pass(version);
+    : passedOutcome(version);
 }
 
 /** Returns the Vault paths that the foundation stack writes, each with the capabilities that its token needs there. */
@@ -179,18 +181,18 @@ function requiredCapabilities(vault: Vault, namespace: string): CapabilitiesByPa
 async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorContext): Promise<CheckOutcome> {
   const own = await vault().ownToken();
   if (!own)
-    return fail(
+    return failedOutcome(
       "the token has expired, was revoked, or belongs to another Vault or namespace",
       `vault login, or ${SET_TOKEN_FIX}`,
     );
   if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_TOKEN_LIFETIME.seconds)
-    return fail(
+    return failedOutcome(
       `expires in ${own.ttlSeconds} s, too soon for a first deploy (${MIN_TOKEN_LIFETIME})`,
       `vault token renew -increment=${MIN_TOKEN_LIFETIME}, or log in again`,
     );
   const has = await vault().capabilities(Object.keys(needed));
   if (!has)
-    return inconclusive(
+    return inconclusiveOutcome(
       "the Vault token is accepted, but its permissions could not be determined",
       `Check that it can write: vault token capabilities ${Object.keys(needed)[0]}`,
     );
@@ -198,15 +200,15 @@ async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorCon
     .filter(([path, rights]) => !has[path].includes("root") && !rights.some((right) => has[path].includes(right)))
     .map(([path]) => path);
   return lacking.length > 0
-    ? fail(
+    ? failedOutcome(
         `may not write ${lacking.join(", ")}, which the foundation stack needs to write`,
         `${SET_TOKEN_FIX}; a policy needs create, update, and sudo for sys/auth/*`,
       )
-    : pass("accepted, may write what foundation writes");
+    : passedOutcome("accepted, may write what foundation writes");
 }
 
 const listingDeniedOutcome = (what: string): CheckOutcome =>
-  inconclusive(`the token may not list ${what}`, SET_TOKEN_FIX);
+  inconclusiveOutcome(`the token may not list ${what}`, SET_TOKEN_FIX);
 
 export function checkVaultSecretsMount(
   vault: Vault,
@@ -214,8 +216,8 @@ export function checkVaultSecretsMount(
 ): CheckOutcome {
   if (!mounts) return listingDeniedOutcome("mounts");
   const conflict = findKvMountConflict(vault, mounts);
-  if (conflict) return fail(conflict.problem, conflict.fix);
-  return pass(mounts.has(vault.kvMount) ? "exists, KV version 2" : "free: foundation creates it");
+  if (conflict) return failedOutcome(conflict.problem, conflict.fix);
+  return passedOutcome(mounts.has(vault.kvMount) ? "exists, KV version 2" : "free: foundation creates it");
 }
 
 export function checkVaultAuthMethodConflict(
@@ -224,6 +226,6 @@ export function checkVaultAuthMethodConflict(
 ): CheckOutcome {
   if (!methods) return listingDeniedOutcome("auth methods");
   const conflict = findAuthMethodConflict(vault, methods);
-  if (conflict) return fail(conflict.problem, conflict.fix);
-  return pass(methods.has(vault.authPath) ? "exists, of type jwt" : "free: foundation creates it");
+  if (conflict) return failedOutcome(conflict.problem, conflict.fix);
+  return passedOutcome(methods.has(vault.authPath) ? "exists, of type jwt" : "free: foundation creates it");
 }

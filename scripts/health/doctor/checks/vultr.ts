@@ -1,7 +1,7 @@
 /** Checks the Vultr plan, operating system and API key for the VM of the witness (the third Nomad server). */
 import type { Environment } from "../../../../environments/schema";
 import type { DoctorCheck } from "../check";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { VULTR_API, VULTR_CURL_HINTS } from "../../../systems/vultr";
@@ -41,14 +41,14 @@ export function vultrChecks({ vultr }: Environment): DoctorCheck[] {
 async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vultr"]): Promise<CheckOutcome> {
   const regions = await api.regions();
   if (!regions.includes(region))
-    return fail(
+    return failedOutcome(
       `there is no region ${region}`,
       `Correct vultr.region in the environment file (${regions.sort().join(", ")})`,
     );
   const plans = await api.availablePlans(region);
   return plans.includes(plan)
-    ? pass("can be ordered")
-    : fail(
+    ? passedOutcome("can be ordered")
+    : failedOutcome(
         `${plan} cannot be ordered in ${region} now`,
         `Choose another vultr.plan or vultr.region: ${VULTR_CURL_HINTS.plans(region)}`,
       );
@@ -57,9 +57,9 @@ async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vult
 /** Checks that Vultr offers exactly one operating system with the configured name, which Terraform looks up. */
 export function checkOperatingSystemOffered(wanted: string, offered: readonly string[]): CheckOutcome {
   const found = offered.filter((name) => name === wanted).length;
-  if (found === 1) return pass(wanted);
+  if (found === 1) return passedOutcome(wanted);
   const similar = [...new Set(offered.filter((name) => name.split(" ")[0] === wanted.split(" ")[0]))].join(", ");
-  return fail(
+  return failedOutcome(
     `${found === 0 ? "no operating system" : `${found} operating systems`} with the name "${wanted}"`,
     `Set vultr.os in the environment file to a name that Vultr lists once: ${similar || VULTR_CURL_HINTS.operatingSystems}`,
   );
@@ -67,13 +67,13 @@ export function checkOperatingSystemOffered(wanted: string, offered: readonly st
 
 async function checkApiKey({ vultr, credentials }: DoctorContext): Promise<CheckOutcome> {
   if (!credentials.vultrKey)
-    return inconclusive(
+    return inconclusiveOutcome(
       `not checked: ${API_KEY_VARIABLE} is not set`,
       `export ${API_KEY_VARIABLE}=KEY_OF_THE_PAYING_ACCOUNT`,
     );
   return (await vultr.keyAccepted())
-    ? pass("accepted")
-    : fail(
+    ? passedOutcome("accepted")
+    : failedOutcome(
         "refused: the key is wrong, lacks rights, or is not allowed from this machine's address",
         "In Vultr's console (Account, API): check the key's permissions, and allow this machine's address under Access Control",
       );

@@ -7,7 +7,7 @@ import {
   negateMatcher,
   ruleForDockerChain,
   TAILSCALE_FORWARD_MARK,
-  UNKNOWN_MATCH,
+  UNSUPPORTED_CONDITION_MATCHER,
   type FirewallAction,
   type BaseChain,
   type PacketMatcher,
@@ -80,15 +80,17 @@ function parseMatch(option: string, value: string): PacketMatcher {
     case "--sports":
       // Clients use ephemeral source ports (32768 and above), so a source port condition on lower ports never matches.
       // For higher ports the result is unknown.
-      return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNKNOWN_MATCH;
+      return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNSUPPORTED_CONDITION_MATCHER;
     case "--state":
     case "--ctstate":
       return (packet) => conntrackStatesOf(packet).some((state) => values.includes(state));
     case "--mark":
-      return Number(value.split("/")[0]) === TAILSCALE_FORWARD_MARK ? hasTailscaleForwardMark : UNKNOWN_MATCH;
+      return Number(value.split("/")[0]) === TAILSCALE_FORWARD_MARK
+        ? hasTailscaleForwardMark
+        : UNSUPPORTED_CONDITION_MATCHER;
     case "--dst-type":
       return ({ outInterface }) => values.includes(outInterface === undefined ? "local" : "unicast");
     default:
-      return UNKNOWN_MATCH;
+      return UNSUPPORTED_CONDITION_MATCHER;
   }
 }

@@ -9,7 +9,7 @@ import {
   negateMatcher,
   ruleForDockerChain,
   TAILSCALE_FORWARD_MARK,
-  UNKNOWN_MATCH,
+  UNSUPPORTED_CONDITION_MATCHER,
   type FirewallAction,
   type BaseChain,
   type PacketMatcher,
@@ -92,10 +92,14 @@ function parseRule(statements: readonly Record<string, unknown>[], elements: Set
     if (isRecord(match)) {
       const equal = matchAnyOf(match.left, elements(match.right));
       matches.push(
-        match.op === "!=" ? negateMatcher(equal) : match.op === "==" || match.op === "in" ? equal : UNKNOWN_MATCH,
+        match.op === "!="
+          ? negateMatcher(equal)
+          : match.op === "==" || match.op === "in"
+            ? equal
+            : UNSUPPORTED_CONDITION_MATCHER,
       );
     } else if (isRecord(limit)) matches.push(() => limit.inv !== true);
-    else if (!IGNORED_STATEMENTS.some((name) => name in statement)) matches.push(UNKNOWN_MATCH);
+    else if (!IGNORED_STATEMENTS.some((name) => name in statement)) matches.push(UNSUPPORTED_CONDITION_MATCHER);
   }
   return [];
 }

@@ -81,7 +81,7 @@ function possibleVerdicts(
   return ends.add("return");
 }
 
-export const UNKNOWN_MATCH: PacketMatcher = () => undefined;
+export const UNSUPPORTED_CONDITION_MATCHER: PacketMatcher = () => undefined;
 
 export function negateMatcher(match: PacketMatcher): PacketMatcher {
   return (packet) => {

@@ -118,7 +118,7 @@ export function consulUsesTls(env: Environment): boolean {
  * Returns whether the node needs Consul's gossip key and CA files: either for a Consul agent that the platform installs
  * there, or to be copied from there to a newly created witness server.
  */
-export function needsConsulFiles(env: Environment, node: ProbedNode): boolean {
+export function needsConsulGossipKeyAndCa(env: Environment, node: ProbedNode): boolean {
   const onlySource = env.vultr.enabled && env.nodes.every(({ name }) => hasExistingConsul(env, name));
   return !hasExistingConsul(env, node.name) || (onlySource && node.name === env.nodes[0].name);
 }
@@ -173,7 +173,7 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
   const volumes = volumesRoot(env, node);
   const { registry } = env.images;
   const installsConsul = !hasExistingConsul(env, node.name);
-  const consulFiles = needsConsulFiles(env, node);
+  const consulFiles = needsConsulGossipKeyAndCa(env, node);
   const caFiles = [
     ...(consulFiles && consulUsesTls(env) ? [env.consul.caFile] : []),
     ...(isApp && env.vault?.caFile ? [env.vault.caFile] : []),

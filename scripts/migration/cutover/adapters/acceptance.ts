@@ -20,7 +20,7 @@ const POLL_INTERVAL_MS = 5_000;
  * Repeats the smoke checks while only the data freshness check fails. A worker that the data move or a rollback has
  * just started writes trades and open interest only in its first poll.
  */
-export async function waitForPolledFeeds(
+export async function retrySmokeChecksWhileFeedsStale(
   runOnce: () => Promise<CheckResult[]>,
   say: (line: string) => void,
   polling: Pick<PollOptions, "signal" | "clock">,
@@ -37,7 +37,7 @@ export async function waitForPolledFeeds(
   });
 }
 
-export function createAcceptanceGates(
+export function createSmokeAndSectionChecks(
   connection: Connection,
   { commands }: CutoverSettings,
   say: (line: string) => void,
@@ -46,7 +46,7 @@ export function createAcceptanceGates(
     async smoke(side, signal) {
       const checks = smokeChecks(await resolveSmokeOptions(connection, side, signal));
       return combineCheckResults(
-        await waitForPolledFeeds(() => runAcceptanceChecks(checks, signal), say, { signal }),
+        await retrySmokeChecksWhileFeedsStale(() => runAcceptanceChecks(checks, signal), say, { signal }),
         `${commands.smoke}${side === "nomad" ? "" : ` --side ${side}`}`,
       );
     },

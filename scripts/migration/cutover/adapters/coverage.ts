@@ -4,12 +4,12 @@
  * else before it.
  */
 import { FEED_RECORDS } from "../../../../contracts/markets";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { worstVerdict } from "../../../command/verdict";
 import { computeCoverageWindow, type CoverageSettings } from "../../../data/backfill/assess";
 import type { MarketDataReader } from "../../../data/backfill/market-data";
 import type { CoverageReport, PairFeedCoverage } from "../../../data/backfill/report";
-import { coversWindowStart } from "../../../data/backfill/series";
+import { candlesCoverWindowStart } from "../../../data/backfill/series";
 import { describeExchangeCandleGaps } from "../../../data/backfill/format-coverage";
 import { formatTruncatedList } from "../../../health/acceptance/result";
 import type { CandleAndFundingCoverage } from "../clients";
@@ -23,7 +23,7 @@ interface CoverageCommands {
  * Checks market data coverage before the worker moves to Nomad: the feeds that cannot be backfilled from the exchange
  * must pass, and the candles must reach back as far as `coverage.history`.
  */
-export async function judgeFeedsBeforeHandover(
+export async function checkCoverageBeforeWorkerHandover(
   report: CoverageReport,
   data: Pick<MarketDataReader, "edges">,
   settings: CoverageSettings,
@@ -40,7 +40,7 @@ export async function judgeFeedsBeforeHandover(
     for (const { interval, rows, missing } of cell.series) {
       if (interval === undefined || missing === 0) continue;
       const { from } = computeCoverageWindow("candles", settings, Date.parse(report.at), interval);
-      if (rows === 0 || !coversWindowStart(interval, (await data.edges(cell.pair, interval)).oldest, from))
+      if (rows === 0 || !candlesCoverWindowStart(interval, (await data.edges(cell.pair, interval)).oldest, from))
         reasons.push(`${interval}: the candles do not span coverage.history`);
     }
     if (reasons.length === 0) deferred += 1;
@@ -73,15 +73,15 @@ function judgeCells(
   { coverage: again, backfill }: CoverageCommands,
 ): CheckOutcome {
   const verdict = worstVerdict(cells.map((cell) => cell.verdict));
-  if (verdict === "pass") return pass(passed);
+  if (verdict === "pass") return passedOutcome(passed);
   const bad = cells.filter((cell) => cell.verdict === verdict);
   const detail = formatTruncatedList(bad.map(({ pair, feed, reasons }) => `${pair} ${feed}: ${reasons.join(", ")}`));
   return verdict === "fail"
-    ? fail(
+    ? failedOutcome(
         `${bad.length} of ${cells.length} pairs and feeds lack data: ${detail}`,
         `if the history starts late: ${backfill}; full report and advice: ${again}`,
       )
-    : inconclusive(
+    : inconclusiveOutcome(
         `${bad.length} of ${cells.length} pairs and feeds are inconclusive: ${detail}`,
         `full report: ${again}`,
       );

@@ -1,16 +1,16 @@
 /** The cutover's access to the data move: reads its verdict, verifies its snapshot, and undoes it during a rollback. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fail, pass } from "../../../command/outcome";
+import { failedOutcome, passedOutcome } from "../../../command/outcome";
 import { UserError } from "../../../command/errors";
 import { findLastMove, type StoredMove } from "../../data-move/stored-moves";
 import { undoMove, type MoveRunOptions } from "../../data-move/procedure";
 import { isMoveHalfDone, replayJournal } from "../../data-move/state";
 import { parseMoveId } from "../../data-move/evidence-record";
 import { findWritersWithWrongConvexUrl } from "../../data-move/steps/safety-checks";
-import type { DataMoveVerdictAndRecord } from "../../data-move/clients";
+import type { DataMoveVerdictAndReport } from "../../data-move/clients";
 import type { SnapshotValidator } from "../../data-move/adapters/snapshot-validator";
-import { markOutcomeUnchanged, type StepOutcome } from "../step";
+import { markStepAsHavingChangedNothing, type StepOutcome } from "../step";
 
 /** File name of the snapshot that `gvfx data move` writes to each move's folder. */
 const SNAPSHOT_FILE = "legacy.zip";
@@ -27,7 +27,7 @@ interface DataMoveStatus {
  * Returns the data move's verdict and snapshot path, given the verdict and record that the move stored in Consul.
  * @param folder the local folder that stores data moves
  */
-export function toDataMoveStatus({ verdict, record }: DataMoveVerdictAndRecord, folder: string): DataMoveStatus {
+export function toDataMoveStatus({ verdict, record }: DataMoveVerdictAndReport, folder: string): DataMoveStatus {
   const move = parseMoveId(record);
   return { verdict, snapshot: move === undefined ? undefined : join(folder, move, SNAPSHOT_FILE) };
 }
@@ -41,7 +41,7 @@ interface UndoDataMoveOptions {
   /** The local folder that stores data moves. Used only in messages. */
   readonly folder: string;
   readonly storedMoves: readonly StoredMove[];
-  readonly evidence: () => Promise<DataMoveVerdictAndRecord>;
+  readonly evidence: () => Promise<DataMoveVerdictAndReport>;
   readonly openMove: (move: StoredMove) => Promise<MoveRunOptions>;
   /** Command lines for the operator to inspect the move and to undo it. */
   readonly commands: { readonly status: string; readonly undo: string };
@@ -63,15 +63,15 @@ export async function undoDataMove({
   const recordedMoveId = verdict === "pass" ? parseMoveId(record) : undefined;
   const last = recordedMoveId === undefined ? findLastMove(kept) : kept.find(({ id }) => id === recordedMoveId);
   if (recordedMoveId !== undefined && !last)
-    return markOutcomeUnchanged(
-      fail(
+    return markStepAsHavingChangedNothing(
+      failedOutcome(
         `the data move ${recordedMoveId} ran on another machine: it is not in ${folder}`,
         "roll back on the machine that has the move's folder, or copy that folder here",
       ),
     );
   if (!last)
-    return markOutcomeUnchanged(
-      fail(
+    return markStepAsHavingChangedNothing(
+      failedOutcome(
         `no data move was started on this machine (${folder}), so there is nothing to undo`,
         `roll back on the machine that has the move's folder; see: ${commands.status}`,
       ),
@@ -83,13 +83,13 @@ export async function undoDataMove({
     if (!isUndone) await undoMove(options, true);
   } catch (error) {
     if (!(error instanceof UserError)) throw error;
-    const refused = fail(error.message, commands.undo);
-    return isMoveHalfDone(journal.entries()) ? refused : markOutcomeUnchanged(refused);
+    const refused = failedOutcome(error.message, commands.undo);
+    return isMoveHalfDone(journal.entries()) ? refused : markStepAsHavingChangedNothing(refused);
   }
   const writerProblems = await findWritersWithWrongConvexUrl(options);
-  if (writerProblems.length > 0) return fail(writerProblems.join("; "), commands.undo);
+  if (writerProblems.length > 0) return failedOutcome(writerProblems.join("; "), commands.undo);
   const isHalted = replayJournal(journal.entries()).rewindHalt && (!isUndone || (await options.clients.keys.halt()));
-  const outcome = pass(
+  const outcome = passedOutcome(
     isUndone
       ? `the data move ${id} is undone, and legacy writes to its own Convex`
       : `legacy writes to its own Convex again, which matches the move's snapshot; writes since the move ${id} are saved in ${last.folder}`,

@@ -2,7 +2,7 @@
  * Controls the processes on the real legacy host: the worker and the API through their pid files, and the frontend
  * through the environment's commands.
  */
-import { LEASE_PROGRAM_NAME } from "../../../systems/legacy/connect";
+import { WORKER_LEASE_WRAPPER_NAME } from "../../../systems/legacy/connect";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../systems/legacy/host";
 import { buildCheckUrlScript, buildStartProcessScript } from "../../../systems/legacy/scripts";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
@@ -77,7 +77,7 @@ export function createLegacyProcessControl({
       return {
         running: running && describeProcess(running),
         ours,
-        underLease: running?.args.includes(LEASE_PROGRAM_NAME) === true,
+        underLease: running?.args.includes(WORKER_LEASE_WRAPPER_NAME) === true,
         foreign: foreign.map(describeProcess),
       };
     },

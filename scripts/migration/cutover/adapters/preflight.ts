@@ -3,7 +3,7 @@
  * later steps and a rollback can succeed.
  */
 import type { NomadApi } from "../../../systems/nomad/api";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { CheckResult } from "../../../health/acceptance/result";
 import type { SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
@@ -53,7 +53,7 @@ export async function runPreflightChecks({
   seeLegacy,
 }: PreflightOptions): Promise<CheckResult[]> {
   const judgeOrInconclusive = async (judge: () => Promise<CheckOutcome>, fix: string): Promise<CheckOutcome> =>
-    judge().catch((error: unknown) => inconclusive((error as Error).message, fix));
+    judge().catch((error: unknown) => inconclusiveOutcome((error as Error).message, fix));
   return [
     {
       id: "nomad-quorum",
@@ -76,7 +76,9 @@ export async function runPreflightChecks({
       title: "legacy: its host is reachable",
       outcome: await judgeOrInconclusive(async () => {
         const { running, foreign } = await legacy.worker();
-        return pass(`${running ?? "no worker runs"}${foreign.length > 0 ? `; also ${foreign.join(", ")}` : ""}`);
+        return passedOutcome(
+          `${running ?? "no worker runs"}${foreign.length > 0 ? `; also ${foreign.join(", ")}` : ""}`,
+        );
       }, `see: ${seeLegacy}`),
     },
     {
@@ -85,8 +87,8 @@ export async function runPreflightChecks({
       outcome: await judgeOrInconclusive(async () => {
         const problems = await legacy.checkReadiness();
         return problems.length === 0
-          ? pass("the login shell finds the programs of legacy.commands")
-          : fail(problems.join("; "), "fix these on the legacy host: a rollback needs them");
+          ? passedOutcome("the login shell finds the programs of legacy.commands")
+          : failedOutcome(problems.join("; "), "fix these on the legacy host: a rollback needs them");
       }, `see: ${seeLegacy}`),
     },
     {
@@ -108,8 +110,8 @@ export async function runPreflightChecks({
       outcome: await judgeOrInconclusive(async () => {
         const keys = await unwritableKeys();
         return keys.length === 0
-          ? pass("worker owner, traffic, sections and evidence")
-          : fail(`the token may not write ${keys.join(", ")}`, "set CONSUL_HTTP_TOKEN to a token that may");
+          ? passedOutcome("worker owner, traffic, sections and evidence")
+          : failedOutcome(`the token may not write ${keys.join(", ")}`, "set CONSUL_HTTP_TOKEN to a token that may");
       }, "check CONSUL_HTTP_TOKEN, and that Consul has a leader"),
     },
     ...(readApp
@@ -127,7 +129,7 @@ export async function runPreflightChecks({
             id: "foreign-app",
             title: "Nomad: the app does not run as foreign jobs",
             outcome: await judgeOrInconclusive(
-              () => requireNoForeignApp().then(() => pass("no such job")),
+              () => requireNoForeignApp().then(() => passedOutcome("no such job")),
               "see: nomad job status -namespace '*'",
             ),
           },
@@ -149,9 +151,9 @@ export async function runPreflightChecks({
 }
 
 function judgeSettings(differences: readonly SettingDifference[]): CheckOutcome {
-  if (differences.length === 0) return pass("every setting is equal, or its difference is accepted");
+  if (differences.length === 0) return passedOutcome("every setting is equal, or its difference is accepted");
   const keys = new Set(differences.map(({ key }) => key));
-  return fail(
+  return failedOutcome(
     `differences in ${[...keys].join(", ")}`,
     ["remove or accept each difference.", ...formatDifferences(differences)].join("\n"),
   );
@@ -166,16 +168,16 @@ function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): CheckOutcome 
     .filter(({ exchangeSockets }) => exchangeSockets === undefined)
     .map(({ where }) => where);
   if (hidden.length > 0)
-    return inconclusive(
+    return inconclusiveOutcome(
       `not every machine could be inspected: ${hidden.join("; ")}`,
       "fix SSH access to those machines",
     );
   if (withoutSocketCount.length > 0)
-    return inconclusive(
+    return inconclusiveOutcome(
       `the worker's connections to the exchange cannot be listed: ${withoutSocketCount.join("; ")}`,
       "make that machine resolve the exchange's names; on macOS, make `lsof -i` work in an SSH session",
     );
-  return pass(seen.map(({ where }) => where).join("; ") || "no worker runs");
+  return passedOutcome(seen.map(({ where }) => where).join("; ") || "no worker runs");
 }
 
 /**
@@ -184,20 +186,20 @@ function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): CheckOutcome 
  */
 function judgeLegacyAddress(addresses: readonly string[], legacy: string | undefined): CheckOutcome {
   if (!legacy)
-    return inconclusive("legacy's public address is not known", "compare egress.addresses with the exchange");
+    return inconclusiveOutcome("legacy's public address is not known", "compare egress.addresses with the exchange");
   return addresses.includes(legacy)
-    ? pass(`${legacy} is one of ${addresses.length}`)
-    : fail(
+    ? passedOutcome(`${legacy} is one of ${addresses.length}`)
+    : failedOutcome(
         `legacy trades from ${legacy}, which is not in egress.addresses: the exchange may refuse the first order`,
         "at the exchange, add egress.addresses and legacy's address to the API key's allowlist; then add legacy's to the environment file",
       );
 }
 
 function judgeQuorum(leader: string, peers: readonly string[], servers: number): CheckOutcome {
-  if (leader === "") return fail("there is no leader", "see docs/runbooks/quorum-loss.md");
+  if (leader === "") return failedOutcome("there is no leader", "see docs/runbooks/quorum-loss.md");
   return peers.length >= servers
-    ? pass(`${peers.length} servers, leader ${leader}`)
-    : fail(
+    ? passedOutcome(`${peers.length} servers, leader ${leader}`)
+    : failedOutcome(
         `${peers.length} of ${servers} servers are voters: one more failure loses the quorum`,
         "start the missing server; see docs/runbooks/node-loss.md",
       );
@@ -212,8 +214,8 @@ function judgeAppNodes(all: readonly ClientNode[], wanted: readonly string[]): C
       : [`${name} is ${node.Status}, ${node.SchedulingEligibility}`];
   });
   return problems.length === 0
-    ? pass(wanted.join(", "))
-    : fail(
+    ? passedOutcome(wanted.join(", "))
+    : failedOutcome(
         problems.join("; "),
         "see docs/runbooks/node-loss.md; make a drained node eligible again: nomad node eligibility -enable NODE",
       );

@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { quoted } from "../../../../contracts/shell";
-import { LEASE_PROGRAM_NAME } from "../../../systems/legacy/connect";
+import { WORKER_LEASE_WRAPPER_NAME } from "../../../systems/legacy/connect";
 import { PROCESS_SHELL_FUNCTIONS, isDescendant, parseParentPids } from "../../../systems/legacy/processes";
 import { DATABASE_WRITER_ENTRY_FILES } from "../../../systems/legacy/types";
 import type { WorkerProcess } from "../clients";
@@ -18,7 +18,7 @@ export function buildListWorkersScript(exchange: readonly string[]): string {
   const script = loadShellScript("scripts/migration/cutover/adapters/list-workers.sh", {
     PRINT_EXCHANGE_ADDRESSES: [...lookups, ":"].join("; "),
     WORKER_PROGRAM: DATABASE_WRITER_ENTRY_FILES.worker,
-    LEASE_PROGRAM: LEASE_PROGRAM_NAME,
+    LEASE_PROGRAM: WORKER_LEASE_WRAPPER_NAME,
   });
   return `${PROCESS_SHELL_FUNCTIONS}\n${script.trimEnd()}`;
 }

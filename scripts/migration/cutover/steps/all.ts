@@ -1,5 +1,5 @@
 /** Collects the forward and rollback steps of the cutover. */
-import type { StepOrder } from "../planner";
+import type { CutoverAndRollbackStepOrder } from "../planner";
 import type { CutoverSettings } from "../settings";
 import type { CutoverStepDefinition } from "../step";
 import type { CutoverClients } from "../clients";
@@ -7,7 +7,7 @@ import { forwardSteps } from "./forward";
 import { rollBackSteps } from "./roll-back";
 
 export interface CutoverSteps {
-  readonly order: StepOrder;
+  readonly order: CutoverAndRollbackStepOrder;
   readonly all: readonly CutoverStepDefinition<CutoverClients>[];
 }
 

@@ -11,7 +11,7 @@ import type { CutoverClients } from "../clients";
 export const BACKFILL_STALL_TIMEOUT = Duration.minutes(10);
 const POLL_INTERVAL = Duration.seconds(15);
 
-export async function waitForCoverage({
+export async function waitForMarketDataBackfill({
   clients,
   signal,
   say,

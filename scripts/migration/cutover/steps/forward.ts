@@ -1,12 +1,12 @@
 /** The steps of the cutover from legacy to Nomad, in execution order. */
 import { STACK_IDS } from "../../../../contracts/stacks";
-import { fail, inconclusive } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome } from "../../../command/outcome";
 import { pollUntil } from "../../../command/poll";
 import type { CutoverSettings } from "../settings";
-import { markOutcomeUnchanged, type CutoverStepDefinition, type CutoverStepContext } from "../step";
+import { markStepAsHavingChangedNothing, type CutoverStepDefinition, type CutoverStepContext } from "../step";
 import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
 import type { CutoverClients } from "../clients";
-import { BACKFILL_STALL_TIMEOUT, waitForCoverage } from "./coverage";
+import { BACKFILL_STALL_TIMEOUT, waitForMarketDataBackfill } from "./coverage";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
 import { checkWorkerAndFreshData, checkWorkerMarketDataReport, watchPlatformHealth } from "./watch";
 
@@ -44,12 +44,12 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
             .map(([stack]) => stack);
         const [pending, unknown] = [stacksWith("changes"), stacksWith("problem")];
         if (pending.length > 0)
-          return fail(
+          return failedOutcome(
             `pending changes in ${pending.join(", ")}`,
             pending.map((stack) => commands.deploy(stack)).join("; "),
           );
         if (unknown.length > 0)
-          return inconclusive(
+          return inconclusiveOutcome(
             `could not plan ${unknown.map((stack) => `${stack} (${(plans.get(stack) as { problem: string }).problem})`).join(", ")}`,
             unknown.map((stack) => commands.diff(stack)).join("; "),
           );
@@ -133,7 +133,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       checkCommands: [commands.coverage],
       otherwise: ["Follow the advice below the coverage report.", commands.run, orRollBack],
       acceptable: true,
-      perform: waitForCoverage,
+      perform: waitForMarketDataBackfill,
     },
     {
       id: "switch-traffic",
@@ -228,30 +228,30 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
 async function checkDataMoved({ clients }: Context, { commands }: CutoverSettings) {
   const { verdict, snapshot } = await clients.dataMove();
   if (verdict !== "pass")
-    return fail(
+    return failedOutcome(
       `the gate data-move has ${verdict === undefined ? "no verdict" : `the verdict ${verdict}`}`,
       commands.move,
     );
   const urls = await clients.legacy.convexUrls();
   if (urls.size === 0)
-    return inconclusive(
+    return inconclusiveOutcome(
       "no legacy process is running, so legacy's CONVEX_URL cannot be checked",
       "start the legacy API and worker, or correct their pid files",
     );
   const others = [...urls].filter(([, url]) => url !== "unknown" && url !== clients.convexUrl);
   if (others.length > 0)
-    return fail(
+    return failedOutcome(
       `legacy does not use the platform's Convex (${clients.convexUrl}): ${others.map(([process, url]) => `${process} has ${url}`).join(", ")}`,
       `restart those processes with the env files that the move wrote; see: ${commands.moveStatus}`,
     );
   const hidden = [...urls].filter(([, url]) => url === "unknown").map(([process]) => process);
   if (hidden.length > 0)
-    return inconclusive(
+    return inconclusiveOutcome(
       `the legacy host does not show which Convex ${hidden.join(", ")} uses`,
       "connect over SSH as the user that owns the processes",
     );
   if (snapshot === undefined || !(await clients.isSnapshotIntact(snapshot)))
-    return fail(
+    return failedOutcome(
       `the move's snapshot${snapshot === undefined ? "" : ` ${snapshot}`} is missing or corrupt, and a data rollback needs it`,
       `locate the move: ${commands.moveStatus}; or create a new snapshot: gvfx data export --from legacy`,
     );
@@ -265,19 +265,19 @@ async function checkDataMoved({ clients }: Context, { commands }: CutoverSetting
 async function stopLegacyWorker({ clients, say }: Context, { commands }: CutoverSettings) {
   const before = await clients.legacy.worker().catch((error: Error) => error);
   if (before instanceof Error)
-    return markOutcomeUnchanged(
-      inconclusive(`the legacy worker could not be checked: ${before.message}`, commands.seeLegacyWorker),
+    return markStepAsHavingChangedNothing(
+      inconclusiveOutcome(`the legacy worker could not be checked: ${before.message}`, commands.seeLegacyWorker),
     );
   if (before.foreign.length > 0)
-    return markOutcomeUnchanged(
-      fail(
+    return markStepAsHavingChangedNothing(
+      failedOutcome(
         `workers without a pid file are running from the legacy checkout: ${before.foreign.join("; ")}`,
         "identify them, and stop them manually",
       ),
     );
   if (before.running !== undefined && !before.ours)
-    return markOutcomeUnchanged(
-      fail(
+    return markStepAsHavingChangedNothing(
+      failedOutcome(
         `the worker's pid file names ${before.running}, which is not the worker: nothing was stopped`,
         `check which worker runs: ${commands.seeLegacyWorker}; if none does, remove the pid file`,
       ),
@@ -288,7 +288,7 @@ async function stopLegacyWorker({ clients, say }: Context, { commands }: Cutover
   }
   const after = await clients.legacy.worker();
   if (after.running !== undefined || after.foreign.length > 0)
-    return fail(
+    return failedOutcome(
       `a legacy worker is still running, or was restarted: ${[after.running, ...after.foreign].filter(Boolean).join("; ")}`,
       "disable the supervisor or cron job that restarts it",
     );
@@ -322,12 +322,15 @@ export async function checkTrafficSwitchTookEffect(
   );
   const facts = { requests, failed, landed: bySide[side] };
   if (failed > 0)
-    return { ...fail(`${failed} of ${requests} requests failed`, `check the gateway: ${commands.smoke}`), facts };
-  if (requests === 0) return { ...inconclusive("no request was sent", "run the same command again"), facts };
+    return {
+      ...failedOutcome(`${failed} of ${requests} requests failed`, `check the gateway: ${commands.smoke}`),
+      facts,
+    };
+  if (requests === 0) return { ...inconclusiveOutcome("no request was sent", "run the same command again"), facts };
   if (bySide[side] === requests)
     return { verdict: "pass" as const, detail: `all ${requests} requests were served by ${side}`, facts };
   return {
-    ...fail(
+    ...failedOutcome(
       `${requests - bySide[side]} of ${requests} requests were not served by ${side}, ${SWITCH_TIMEOUT_MS / 1_000} s after the switch`,
       "a gateway has not applied the switch: check the job gvfx-gateway on both nodes",
     ),

@@ -1,5 +1,5 @@
 /** Pass/fail checks of the worker that several cutover steps share. */
-import { fail, inconclusive, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { HandoverResult } from "../../../worker/handover";
 import { formatDuration } from "../../../command/format";
 import type { CutoverSettings } from "../settings";
@@ -16,17 +16,18 @@ export function judgeWorkerHandover(result: HandoverResult, { commands }: Cutove
     case "already":
       return { verdict: "pass", detail: result.status.runs };
     case "refused":
-      if (result.why === "no-key") return fail("the worker-owner key does not exist", commands.deploy("cutover"));
+      if (result.why === "no-key")
+        return failedOutcome("the worker-owner key does not exist", commands.deploy("cutover"));
       if (result.why === "legacy-runs")
-        return fail(`the legacy worker still runs: ${result.workers.join(", ")}`, commands.seeLegacyWorker);
-      return fail(
+        return failedOutcome(`the legacy worker still runs: ${result.workers.join(", ")}`, commands.seeLegacyWorker);
+      return failedOutcome(
         result.why === "legacy-unproven"
           ? `could not verify that the legacy worker is stopped (owner: ${result.found})`
           : `another client gave the worker to ${result.found ?? "nobody"} at the same moment`,
         `check the owner: ${commands.lease}`,
       );
     case "not-taken":
-      return fail(
+      return failedOutcome(
         (
           `the owner is set, but no worker acquired the lease within ${(result.waitedMs / 1_000).toFixed(0)} s: no worker runs. ` +
           `${result.status?.runs ?? ""}${result.lastError ? ` (${result.lastError.message})` : ""}`
@@ -34,12 +35,12 @@ export function judgeWorkerHandover(result: HandoverResult, { commands }: Cutove
         `find the cause: ${commands.why}; or roll back: ${commands.rollBack}`,
       );
     case "taken-back":
-      return fail(
+      return failedOutcome(
         `during the wait, another client gave the worker to ${result.found ?? "nobody"}`,
         `check the owner: ${commands.lease}`,
       );
     case "interrupted":
-      return inconclusive("interrupted", `run the same command again: ${commands.run}`);
+      return inconclusiveOutcome("interrupted", `run the same command again: ${commands.run}`);
   }
 }
 
@@ -63,10 +64,10 @@ export function judgeSingleWorker(
   const wrong = seen.filter((writer) => writer.side !== side);
   const stop = `stop the extra worker (legacy's by its pid file; ${commands.seeLegacyWorker}), then check: ${commands.lease}; or roll back: ${commands.rollBack}`;
   if (seen.length > 1 || wrong.length > 0)
-    return { ...fail(`${seen.length} workers run, expected exactly one on ${side}: ${where}`, stop), facts };
+    return { ...failedOutcome(`${seen.length} workers run, expected exactly one on ${side}: ${where}`, stop), facts };
   if (hidden.length > 0)
     return {
-      ...inconclusive(
+      ...inconclusiveOutcome(
         `not every machine could be checked: ${hidden.join("; ")}`,
         "restore SSH access, and run the same command again",
       ),
@@ -74,7 +75,7 @@ export function judgeSingleWorker(
     };
   if (seen.length === 0 || holder !== side)
     return {
-      ...fail(
+      ...failedOutcome(
         `${seen.length === 0 ? "no worker runs" : `the lease is held by ${holder ?? "nobody"}`}; expected one worker on ${side} that holds the lease`,
         `find the cause: ${commands.why}; ${commands.lease}`,
       ),

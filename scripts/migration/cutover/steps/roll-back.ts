@@ -3,10 +3,10 @@
  * optionally undo the data move. Each step inspects the current state, so a rollback works wherever the cutover
  * stopped.
  */
-import { fail, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { UNDO_DATA_MOVE_STEP } from "../planner";
 import type { CutoverSettings } from "../settings";
-import { markOutcomeUnchanged, type CutoverStepDefinition } from "../step";
+import { markStepAsHavingChangedNothing, type CutoverStepDefinition } from "../step";
 import type { CutoverClients } from "../clients";
 import { checkTrafficSwitchTookEffect } from "./forward";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
@@ -26,7 +26,9 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
         // If legacy already owns the worker, keep that owner: clearing it would stop the only worker.
         if ((await clients.switches()).owner === "legacy") {
           const stopped = await checkNomadStopped(clients, settings);
-          return markOutcomeUnchanged(stopped.verdict === "pass" ? pass("the owner is already legacy") : stopped);
+          return markStepAsHavingChangedNothing(
+            stopped.verdict === "pass" ? passedOutcome("the owner is already legacy") : stopped,
+          );
         }
         await claim?.beginDowntime("take-worker", settings.handoverDowntime);
         await clients.lease.giveToNobody(signal);
@@ -61,7 +63,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
               verdict: "pass",
               detail: `${running} runs, without the lease; the owner is legacy, so Nomad's does not`,
             }
-          : fail("the legacy worker was started, but is not running", "check its log on the legacy host");
+          : failedOutcome("the legacy worker was started, but is not running", "check its log on the legacy host");
       },
     },
     {
@@ -144,13 +146,13 @@ async function checkNomadStopped(clients: CutoverClients, { commands }: CutoverS
   const { seen, hidden } = await clients.workers();
   const nomads = seen.filter(({ side }) => side === "nomad");
   if (nomads.length > 0)
-    return fail(
+    return failedOutcome(
       `Nomad's worker is still running: ${nomads.map(({ where }) => where).join("; ")}`,
       `find the cause: ${commands.why}`,
     );
   if ((await clients.lease.holder()) === "nomad")
-    return fail("Nomad's worker still holds the lease", `wait until it is released: ${commands.lease}`);
-  return pass(
+    return failedOutcome("Nomad's worker still holds the lease", `wait until it is released: ${commands.lease}`);
+  return passedOutcome(
     hidden.length > 0
       ? `nobody holds the lease (not checked: ${hidden.join("; ")})`
       : "nobody holds the lease, and no allocation's worker runs",

@@ -4,9 +4,9 @@
  * its market data matches the exchange's.
  */
 import { Duration } from "../../../../contracts/units";
-import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import {
-  createMissingAppExportsFailure,
+  failCheckForMissingAppExports,
   checkMarketDataMatchesExchange,
 } from "../../../health/acceptance/market-data-report";
 import { computeGuardianStatus } from "../guardian";
@@ -15,8 +15,8 @@ import type { CutoverStepContext, StepOutcome } from "../step";
 import {
   WORKER_DOWNTIME_BUDGET_TEXT,
   WORKER_DOWNTIME_BUDGET,
-  computeHealthWatchProgress,
-  type HealthWatchProgress,
+  computePostCutoverHealthProgress,
+  type PostCutoverHealthProgress,
 } from "../watch-progress";
 import type { CutoverClients, GuardianStatus } from "../clients";
 import { judgeSingleWorker } from "./outcomes";
@@ -42,7 +42,7 @@ export const MARKET_DATA_COMPARISON_TIMEOUT = Duration.minutes(10);
 export async function checkWorkerMarketDataReport({ clients, signal }: Context): Promise<CheckOutcome> {
   const report = await clients.workerReport(signal);
   if (report && !(report instanceof Error) && report.missing.length > 0)
-    return createMissingAppExportsFailure(report.missing);
+    return failCheckForMissingAppExports(report.missing);
   return checkMarketDataMatchesExchange(report, clients.clock.now().getTime());
 }
 
@@ -55,7 +55,7 @@ export async function checkWorkerAndFreshData(
   const data = await clients.freshData(signal);
   const worker = judgeSingleWorker(await clients.workers(), "nomad", await clients.lease.holder(), settings);
   if (worker.verdict !== "pass") return worker;
-  return data.verdict === "pass" ? pass("Nomad's worker runs and its data is fresh") : data;
+  return data.verdict === "pass" ? passedOutcome("Nomad's worker runs and its data is fresh") : data;
 }
 
 export async function watchPlatformHealth(context: Context, settings: CutoverSettings): Promise<StepOutcome> {
@@ -63,7 +63,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
   const { commands, triggers, guardianSilentAfter: silentAfter } = settings;
   const since = fact("switch-traffic")?.switchedAt;
   if (typeof since !== "string")
-    return inconclusive(
+    return inconclusiveOutcome(
       "the ledger does not record when traffic was switched, so the monitoring period has no start time",
       commands.status,
     );
@@ -83,7 +83,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
     // Count healthy time only since a rollback trigger last detected a problem, or since the last gap in the guardian's
     // entries.
     const from = Math.max(Date.parse(since), Date.parse(healthySince));
-    const progress = computeHealthWatchProgress(entries, { from, to: now }, triggers);
+    const progress = computePostCutoverHealthProgress(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
     const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
     if (stop) return stop;
@@ -100,7 +100,9 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
       const trading = await checkWorkerAndFreshData(context, settings);
       if (trading.verdict === "pass")
         return {
-          ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}; ${compared.detail}`),
+          ...passedOutcome(
+            `ingestion and every trigger passed for ${settings.watch}; ${trading.detail}; ${compared.detail}`,
+          ),
           facts: { since, wellSince: healthySince },
         };
       // A worker failover may have begun since the guardian's last check, so retry until the tolerated downtime
@@ -125,11 +127,11 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
 
 function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): CheckOutcome {
   if (failing.length > 0)
-    return fail(
+    return failedOutcome(
       `the guardian reports a failing rollback trigger: ${failing.join("; ")}`,
       `roll back: ${commands.rollBack}; or, once the cause is found and resolved, restart the watch: ${commands.run}`,
     );
-  return inconclusive(
+  return inconclusiveOutcome(
     `the guardian wrote nothing${Number.isFinite(silentFor) ? ` for ${Math.round(silentFor)} s` : ""}, so that time is unmonitored`,
     `check the job gvfx-guardian, and restart the watch: ${commands.run}`,
   );
@@ -137,24 +139,24 @@ function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { comm
 
 /** Returns the outcome that ends the post-cutover monitoring early, or undefined if it can continue. */
 function findStopOutcome(
-  { breach, pending, outdatedGuardian }: HealthWatchProgress,
+  { breach, pending, outdatedGuardian }: PostCutoverHealthProgress,
   { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
   { commands, triggerVerdictTimeout: triggersJudgedWithin }: CutoverSettings,
 ): CheckOutcome | undefined {
   if (outdatedGuardian)
-    return inconclusive(
+    return inconclusiveOutcome(
       "the guardian is from an older release and does not record whether the worker runs, so the time watched so far does not count",
       `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
     );
   // Stop monitoring if worker downtime exceeded `WORKER_DOWNTIME_BUDGET` during this run. If it did so before this run,
   // give the worker that long again to recover.
   if (breach && (breach.at >= began || (!breach.recovered && now - began > WORKER_DOWNTIME_BUDGET.milliseconds)))
-    return (breach.verdict === "fail" ? fail : inconclusive)(
+    return (breach.verdict === "fail" ? failedOutcome : inconclusiveOutcome)(
       `no running worker with fresh data for more than the failover budget (${WORKER_DOWNTIME_BUDGET_TEXT}): ${breach.reason}`,
       `find the cause: ${commands.why}; ${commands.lease}. The watch restarts from the worker's recovery`,
     );
   if (now - pendingSince > triggersJudgedWithin.milliseconds)
-    return inconclusive(
+    return inconclusiveOutcome(
       `the guardian has had no passing verdict for ${triggersJudgedWithin}: ${pending.join("; ")}`,
       `check the services that it reads: ${commands.smoke}`,
     );

@@ -12,7 +12,7 @@ import {
 import { ConsulKeyAccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-permissions";
-import type { DataMoveVerdictAndRecord, MoveConsulKeys } from "../clients";
+import type { DataMoveVerdictAndReport, MoveConsulKeys } from "../clients";
 
 /** Name under which the data move's verdict is stored in Consul. Must match constructs/cutover/evidence.ts. */
 const DATA_MOVE_GATE = "data-move";
@@ -55,7 +55,7 @@ export function createMoveConsulKeys(
       };
       return store().catch(ignoreDenial);
     },
-    async evidence(): Promise<DataMoveVerdictAndRecord> {
+    async evidence(): Promise<DataMoveVerdictAndReport> {
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };
     },

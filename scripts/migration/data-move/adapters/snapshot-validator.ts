@@ -15,7 +15,7 @@ export type SnapshotValidator = (
  * Returns a snapshot validator that caches successful results.
  * @param check the underlying validator
  */
-export function createCachingValidator(
+export function createCachingSnapshotValidator(
   options: ValidateOptions,
   check: typeof validateSnapshot = validateSnapshot,
 ): SnapshotValidator {

@@ -12,7 +12,7 @@ interface TimescaleDependentObjects {
 /**
  * Extended regular expression that matches pg_dump's statements for the triggers that Timescale adds to a hypertable.
  */
-export const EXTENSION_TRIGGER_PATTERN = "^CREATE TRIGGER .* EXECUTE FUNCTION _timescaledb_(internal|functions)\\.";
+export const TIMESCALE_TRIGGER_DDL_PATTERN = "^CREATE TRIGGER .* EXECUTE FUNCTION _timescaledb_(internal|functions)\\.";
 
 export const quoteSqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 

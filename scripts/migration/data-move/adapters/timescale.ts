@@ -14,7 +14,7 @@ import {
   buildPsqlScript,
   libpqVariables,
 } from "../../../systems/legacy/psql";
-import { EXTENSION_TRIGGER_PATTERN, quoteSqlLiteral, readTimescaleDependentObjects } from "./timescale-extension";
+import { TIMESCALE_TRIGGER_DDL_PATTERN, quoteSqlLiteral, readTimescaleDependentObjects } from "./timescale-extension";
 
 type TimescaleSettings = NonNullable<Environment["dataMove"]["timescale"]>;
 const REQUIRED_PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
@@ -103,7 +103,7 @@ ${libpqExportCommand(from)}
 ${print(`BEGIN; SET client_min_messages = error; SET lock_timeout = '${LOCK_TIMEOUT}';\n${clearTarget}`)}
 ${dump} --section=pre-data
 ${mode === "copy" ? rows.join("\n") : ""}
-${dump} --section=post-data | LC_ALL=C grep -avE ${quoted(EXTENSION_TRIGGER_PATTERN)}
+${dump} --section=post-data | LC_ALL=C grep -avE ${quoted(TIMESCALE_TRIGGER_DDL_PATTERN)}
 ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
 ) </dev/null | (${libpqExportCommand(to)}; exec ${PSQL_COMMAND} >/dev/null)`);
   };

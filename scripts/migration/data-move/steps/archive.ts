@@ -3,7 +3,7 @@
  * snapshot on the app nodes.
  */
 import { isDeepStrictEqual } from "node:util";
-import { ARCHIVED_TABLES } from "../estimate";
+import { ARCHIVED_MARKET_DATA_TABLES } from "../estimate";
 import type { ExportedSnapshot } from "../facts";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 
@@ -20,9 +20,11 @@ export async function createSnapshotWithoutMarketData(
   complete: ExportedSnapshot,
 ): Promise<ExportedSnapshot> {
   const path = file("reduced-legacy.zip");
-  await clients.snapshots.reduce(complete.file, path, ARCHIVED_TABLES);
+  await clients.snapshots.reduce(complete.file, path, ARCHIVED_MARKET_DATA_TABLES);
   const { problems, bytes, sha256, tables, files = null } = await clients.snapshots.validate(path);
-  const expected = complete.tables.filter(({ name, documents }) => documents > 0 && !ARCHIVED_TABLES.includes(name));
+  const expected = complete.tables.filter(
+    ({ name, documents }) => documents > 0 && !ARCHIVED_MARKET_DATA_TABLES.includes(name),
+  );
   const found = tables.filter(({ documents }) => documents > 0);
   if (problems.length > 0 || !isDeepStrictEqual([found, files], [expected, complete.files]))
     throw createMoveRefusalError([

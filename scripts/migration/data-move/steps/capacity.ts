@@ -17,7 +17,7 @@ export async function measureDataSize(
 }
 
 /** Repeats the preflight's disk space check just before trading is halted, with the trial export's exact size. */
-export const checkCapacityStep: DataMoveStep<"capacity"> = {
+export const checkNodeDiskSpaceStep: DataMoveStep<"capacity"> = {
   id: "capacity",
   title: "Check the nodes' disk space",
   phase: "prepare",

@@ -7,10 +7,10 @@ import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } f
 import type { ConvexAdminClient, TimescaleMover } from "../clients";
 import { createSnapshotWithoutMarketData, selectImportedSnapshot } from "./archive";
 import { undoImport } from "./erase";
-import { requireNoWritesSinceFreeze } from "./write-activity";
+import { requireNoWritesSinceLegacyStopped } from "./write-activity";
 import {
   requireUnchangedSincePreflight,
-  findTargetDatabaseUsers,
+  findLegacyUsesOfPlatformPostgres,
   requireHostReachesTargetConvex,
 } from "./safety-checks";
 
@@ -50,7 +50,7 @@ export const exportStep: DataMoveStep<"export"> = {
           ),
         ),
       );
-    await requireNoWritesSinceFreeze(context);
+    await requireNoWritesSinceLegacyStopped(context);
     const complete = {
       file: path,
       bytes: report.bytes,
@@ -70,7 +70,7 @@ export const importStep: DataMoveStep<"import"> = {
   phase: "freeze",
   undoAfterRestart: true,
   async run(context) {
-    await requireNoWritesSinceFreeze(context);
+    await requireNoWritesSinceLegacyStopped(context);
     await requireUnchangedSincePreflight(context);
     if (context.attempts("import") > 1) await requireKnownTargetCounts(context);
     const { storage, target } = context.clients;
@@ -248,7 +248,7 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
       settings,
     } = context;
     if (!maybe("preflight")?.timescale || left() || !timescale) return;
-    const inUse = await findTargetDatabaseUsers(context, await timescale.targetUrl());
+    const inUse = await findLegacyUsesOfPlatformPostgres(context, await timescale.targetUrl());
     if (inUse.length > 0)
       throw createMoveRefusalError(
         inUse,
@@ -300,7 +300,7 @@ export async function requireUnchangedSinceExport(
   database = context.fact("preflight").timescale,
 ): Promise<void> {
   const { clients, fact, say } = context;
-  await requireNoWritesSinceFreeze(context);
+  await requireNoWritesSinceLegacyStopped(context);
   const { legacyMarker } = fact("compare");
   const written = legacyMarker && (await clients.source.writtenSince(legacyMarker));
   if (legacyMarker && !written) say("the change log of legacy's Convex cannot be read, so it is exported again");
@@ -318,7 +318,7 @@ export async function requireUnchangedSinceExport(
  * @param counts rows per table, counted before the export
  * @throws UserError if a table that had rows has none in the export
  */
-export function requireExportedRows(
+export function requireExportHasAllNonEmptyTables(
   path: string,
   tables: readonly SnapshotTableSummary[],
   counts: ReadonlyMap<string, number>,

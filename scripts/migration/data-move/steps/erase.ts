@@ -44,7 +44,7 @@ export function planTargetConvexErasure(
   };
 }
 
-export const NOT_ERASED_NOTICE =
+export const CONVEX_NOT_ERASED_NOTICE =
   "The platform's Convex is not erased, because its variables differ from legacy's or an earlier move has completed. The replaced data will still use disk space.";
 
 export const eraseTargetConvexStep: DataMoveStep<"erase"> = {
@@ -152,7 +152,7 @@ async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {
   const [source, target] = await Promise.all([clients.source.environment(), clients.target.environment()]);
   const restorable = fact("preflight").erasure?.variables ?? [];
   if ([...target].some(([name, value]) => !restorable.includes(name) || source.get(name) !== value)) {
-    say(NOT_ERASED_NOTICE);
+    say(CONVEX_NOT_ERASED_NOTICE);
     return false;
   }
   await requireUnusedAndBackedUp(context);

@@ -1,14 +1,14 @@
 /** The steps that halt trading with the app's kill switch, and restore the switch afterwards. */
 import { formatKillSwitchReason, parseKillSwitchReason } from "../../../../runtime/guardian/halt-record";
 import {
-  TRADING_STORE_VARIABLE,
-  TIMESCALE_STORE_FLAGS,
+  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  POSTGRES_STORAGE_ENV_FLAGS,
   readEffectiveEnvValues,
 } from "../../../systems/legacy/variables";
 import { UserError } from "../../../command/errors";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { findEnabledTimescaleFlags } from "./safety-checks";
-import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
+import { TradingDatabaseUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
 import { waitForHealthyApi } from "./stop-writers";
 import { settleOrders } from "./open-orders";
 import { enablePostUndoKillSwitch, formatDataMoveHaltReason } from "./rewind-halt";
@@ -27,14 +27,14 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
       const [agents, killSwitch] = await Promise.all([api.agents(), api.killSwitch()]);
       return { agents, killSwitch, impossible: null };
     } catch (error) {
-      if (!(error instanceof TradingStoreUnavailable)) throw error;
+      if (!(error instanceof TradingDatabaseUnavailable)) throw error;
       if (!options.appCannotTrade) throw createMoveRefusalError([describeUnreadableKillSwitch(error)]);
       const [values, host] = await Promise.all([
-        readEffectiveEnvValues(clients.host, settings, TIMESCALE_STORE_FLAGS),
+        readEffectiveEnvValues(clients.host, settings, POSTGRES_STORAGE_ENV_FLAGS),
         clients.host.inspect(),
       ]);
-      if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === TRADING_STORE_VARIABLE))
-        throw createMoveRefusalError([APP_CAN_TRADE_PROBLEM]);
+      if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === TRADING_IN_POSTGRES_ENV_VARIABLE))
+        throw createMoveRefusalError([APP_CANNOT_TRADE_FLAG_ERROR]);
       say(`there is no kill switch to enable: ${error.message}`);
       return { agents: [], killSwitch: null, impossible: error.message };
     }
@@ -42,15 +42,15 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
 };
 
 /** Error message for when `--app-cannot-trade` contradicts the legacy host's settings. */
-export const APP_CAN_TRADE_PROBLEM =
-  `--app-cannot-trade states that this app keeps no agents, but ${TRADING_STORE_VARIABLE} is on at the legacy host, ` +
+export const APP_CANNOT_TRADE_FLAG_ERROR =
+  `--app-cannot-trade states that this app keeps no agents, but ${TRADING_IN_POSTGRES_ENV_VARIABLE} is on at the legacy host, ` +
   `in an env file or in the environment of a running process. ` +
   `Such an app keeps agents, and would keep trading during the move. ` +
   `Fix: omit the option and repair the API's store (see backend-api.log there). ` +
-  `If the app should not trade, switch ${TRADING_STORE_VARIABLE} off and restart worker and API`;
+  `If the app should not trade, switch ${TRADING_IN_POSTGRES_ENV_VARIABLE} off and restart worker and API`;
 
 /** Returns the error message, with its fix, for a kill switch that cannot be read. */
-export function describeUnreadableKillSwitch({ message }: TradingStoreUnavailable): string {
+export function describeUnreadableKillSwitch({ message }: TradingDatabaseUnavailable): string {
   return (
     `the app's kill switch cannot be read (${message}), so trading cannot be halted. ` +
     `Fix: check backend-api.log on the legacy host, and repair the API's store. ` +

@@ -2,7 +2,7 @@
 import {
   CONVEX_URL_VARIABLE,
   TIMESCALE_URL_VARIABLE,
-  TIMESCALE_STORE_FLAGS,
+  POSTGRES_STORAGE_ENV_FLAGS,
   readEffectiveEnvValues,
 } from "../../../systems/legacy/variables";
 import { hasAssignment } from "../env-file";
@@ -26,7 +26,7 @@ export async function inspectEnvFiles(clients: DataMoveClients, settings: MoveSe
     readEffectiveEnvValues(clients.host, settings, [
       CONVEX_URL_VARIABLE,
       TIMESCALE_URL_VARIABLE,
-      ...TIMESCALE_STORE_FLAGS,
+      ...POSTGRES_STORAGE_ENV_FLAGS,
     ]),
     ...settings.envFiles.map(async (path) => ({ path, text: (await clients.host.readFile(path))?.text ?? "" })),
   ]);
@@ -71,7 +71,7 @@ export function timescaleFlagProblems(
   legacy: readonly EnabledTimescaleFlag[],
   { switchesOn: platform }: MoveSettings,
 ): string[] {
-  return TIMESCALE_STORE_FLAGS.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
+  return POSTGRES_STORAGE_ENV_FLAGS.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
     (key) =>
       platform.includes(key)
         ? `${key} is off at the legacy host but on in the environment: the platform's app would query Postgres for data that the move imports into Convex. ` +

@@ -2,7 +2,7 @@
 import { STORE_SWITCHES } from "../../../../contracts/app-store";
 import { describeSqliteExport, type SqliteExportPlan } from "../../../data/convex/sqlite-export";
 import { formatDuration } from "../../../command/format";
-import { ARCHIVED_TABLES, estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
+import { ARCHIVED_MARKET_DATA_TABLES, estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-format";
 import {
   assessHaltRisk,
@@ -58,7 +58,7 @@ export async function forecastTradingHalt(
   const findings = { sqlite, unreadRows, risk: await assessHaltRisk(clients.api, options.appCannotTrade) };
   if (!settings.archiveMarketData && !unreadRows[STORE_SWITCHES.marketData]) return { ...findings, estimate: full };
   const imported = await clients.source.size(
-    new Map([...counts].filter(([table]) => !ARCHIVED_TABLES.includes(table))),
+    new Map([...counts].filter(([table]) => !ARCHIVED_MARKET_DATA_TABLES.includes(table))),
   );
   const archive = estimateTradingHalt({ ...size, imported }, settings.quietFor, measurements);
   return {

@@ -9,15 +9,19 @@ import {
   type ImportCapacity,
 } from "../../../data/convex/capacity";
 import { findSqliteExportProblems } from "../../../data/convex/sqlite-export";
-import { CONVEX_URL_VARIABLE, TRADING_STORE_VARIABLE, TIMESCALE_URL_VARIABLE } from "../../../systems/legacy/variables";
+import {
+  CONVEX_URL_VARIABLE,
+  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  TIMESCALE_URL_VARIABLE,
+} from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import { formatBytes } from "../../../command/format";
 import { readLegacySettings } from "../../legacy-settings";
 import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
-import { NOT_ERASED_NOTICE, planTargetConvexErasure } from "./erase";
-import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./kill-switch";
+import { CONVEX_NOT_ERASED_NOTICE, planTargetConvexErasure } from "./erase";
+import { APP_CANNOT_TRADE_FLAG_ERROR, describeUnreadableKillSwitch } from "./kill-switch";
 import { findStuckOrderProblems } from "./open-orders";
 import { envFileProblems, inspectEnvFiles, timescaleFlagProblems, timescaleProblems } from "./preflight-env";
 import { forecastTradingHalt, describeHaltEstimate, type TradingHaltForecast } from "./preflight-halt";
@@ -28,7 +32,7 @@ import {
   findEnabledTimescaleFlags,
 } from "./safety-checks";
 import type { DataMoveClients } from "../clients";
-import { TradingStoreUnavailable } from "../../../systems/app/trading";
+import { TradingDatabaseUnavailable } from "../../../systems/app/trading";
 import { buildProcessSearchCommand } from "../../../systems/legacy/processes";
 import {
   DATABASE_WRITER_ENTRY_FILES,
@@ -49,7 +53,7 @@ export const preflightStep: DataMoveStep<"preflight"> = {
     if (problems.length > 0 || !facts) throw createMoveRefusalError(problems);
     for (const what of facts.leftBehind ?? []) context.say(describeSkippedTimescaleObject(what));
     for (const line of describeHaltEstimate(findings, context.settings)) context.say(line);
-    for (const line of describeCapacity(findings)) context.say(line);
+    for (const line of describeDiskCapacityForImport(findings)) context.say(line);
     return facts;
   },
 };
@@ -64,9 +68,9 @@ interface PreflightFindings extends TradingHaltForecast, SettingFindings {
   readonly capacity?: ImportCapacity;
 }
 
-export function describeCapacity({ capacity, facts }: PreflightFindings): string[] {
+export function describeDiskCapacityForImport({ capacity, facts }: PreflightFindings): string[] {
   if (!capacity) return [];
-  return [...formatCapacity(capacity), ...(facts && !facts.erasure ? [NOT_ERASED_NOTICE] : [])];
+  return [...formatCapacity(capacity), ...(facts && !facts.erasure ? [CONVEX_NOT_ERASED_NOTICE] : [])];
 }
 
 /**
@@ -113,7 +117,7 @@ export async function runPreflight({
         () => undefined,
         (error: unknown) => error,
       );
-      if (unread instanceof TradingStoreUnavailable) {
+      if (unread instanceof TradingDatabaseUnavailable) {
         if (!options.appCannotTrade) problems.push(describeUnreadableKillSwitch(unread));
       } else if (unread !== undefined) throw unread;
     }),
@@ -170,8 +174,8 @@ export async function runPreflight({
   }
   if (host && files)
     problems.push(...((await tryCheck("legacy's pending orders", () => findStuckOrderProblems(clients))) ?? []));
-  if (options.appCannotTrade && timescale.some(({ key }) => key === TRADING_STORE_VARIABLE))
-    problems.push(APP_CAN_TRADE_PROBLEM);
+  if (options.appCannotTrade && timescale.some(({ key }) => key === TRADING_IN_POSTGRES_ENV_VARIABLE))
+    problems.push(APP_CANNOT_TRADE_FLAG_ERROR);
   if (source && totalRows(source.counts) === 0)
     problems.push(
       `legacy's Convex (${clients.source.address}) has no rows: it is the wrong instance, or was emptied. Fix: correct legacy.convexUrl`,

@@ -5,7 +5,7 @@ import { estimateTradingHalt, refineDataSize } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
 import { assessHaltRisk, describeHaltRisk } from "../risk";
 import { createMoveRefusalError, type DataMoveStep } from "../step";
-import { truncateProblems, requireExportedRows } from "./data";
+import { truncateProblems, requireExportHasAllNonEmptyTables } from "./data";
 import { deployFunctions } from "./erase";
 import { findStuckOrderProblems } from "./open-orders";
 
@@ -69,7 +69,7 @@ export const backUpTargetDatabasesStep: DataMoveStep<"keep-target"> = {
           `${problems[0].what}${problems.length > 1 ? `, and ${problems.length - 1} more` : ""}; ` +
           `export it again by repeating the command`,
       ]);
-    requireExportedRows(path, tables, counts);
+    requireExportHasAllNonEmptyTables(path, tables, counts);
     return {
       ...(hasTables ? { database } : {}),
       file: path,

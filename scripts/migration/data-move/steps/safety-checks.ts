@@ -2,8 +2,12 @@
 import { existsSync } from "node:fs";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
-import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../systems/legacy/variables";
-import type { WorkerAndTrafficOwners, DataMoveClients } from "../clients";
+import {
+  CONVEX_URL_VARIABLE,
+  TIMESCALE_URL_VARIABLE,
+  POSTGRES_STORAGE_ENV_FLAGS,
+} from "../../../systems/legacy/variables";
+import type { WorkerAndTrafficAssignment, DataMoveClients } from "../clients";
 import {
   DATABASE_WRITER_PROCESSES,
   describeUnreadableConvexUrl,
@@ -41,7 +45,7 @@ export function findEnabledTimescaleFlags(
   values: Readonly<Record<string, string>>,
   host: HostStatus | undefined,
 ): EnabledTimescaleFlag[] {
-  return TIMESCALE_STORE_FLAGS.flatMap((key) => {
+  return POSTGRES_STORAGE_ENV_FLAGS.flatMap((key) => {
     const running = DATABASE_WRITER_PROCESSES.filter((writer) => isOn(host?.writers[writer].variables[key]));
     if (isOn(values[key])) return [{ key, onlyOf: [] }];
     return running.length > 0 ? [{ key, onlyOf: running }] : [];
@@ -88,7 +92,7 @@ export async function requireHostReachesTargetConvex(
 }
 
 /** Returns a problem, with its fix, for each of Nomad's worker and API that is writing to the platform's Convex. */
-export function findNomadWriterProblems(owners: WorkerAndTrafficOwners, { commands }: MoveSettings): string[] {
+export function findNomadWriterProblems(owners: WorkerAndTrafficAssignment, { commands }: MoveSettings): string[] {
   return [
     ...(owners.worker === "nomad"
       ? [
@@ -236,7 +240,7 @@ export async function findWritersWithWrongConvexUrl({
  * Returns a problem for each env file and running process whose TIMESCALE_URL still points at the platform's database.
  * The messages omit the URL, which contains a password.
  */
-export async function findTargetDatabaseUsers(
+export async function findLegacyUsesOfPlatformPostgres(
   { clients, settings }: DataMoveStepContext,
   target: string,
 ): Promise<string[]> {

@@ -5,12 +5,12 @@
 import { pollUntil } from "../../../command/poll";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../../systems/legacy/variables";
 import { restoreAssignments, replaceEnvValues } from "../env-file";
-import { buildMoveEvidenceRecord, parseMoveId } from "../evidence-record";
+import { buildDataMoveReportJson, parseMoveId } from "../evidence-record";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { DATABASE_WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../systems/legacy/types";
-import { requireExportedRows, requireUnchangedSinceExport } from "./data";
+import { requireExportHasAllNonEmptyTables, requireUnchangedSinceExport } from "./data";
 import { waitForHealthyApi } from "./stop-writers";
-import { requireNoWritesSinceFreeze } from "./write-activity";
+import { requireNoWritesSinceLegacyStopped } from "./write-activity";
 import { restoreKillSwitch } from "./kill-switch";
 import { requireHostReachesTargetConvex, requireLegacyWritersRunning, startLegacyWriters } from "./safety-checks";
 
@@ -28,7 +28,7 @@ export const recordMoveVerdictStep: DataMoveStep<"evidence"> = {
   phase: "freeze",
   async run(context) {
     await requireUnchangedSinceExport(context);
-    await context.clients.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
+    await context.clients.keys.setEvidence({ verdict: "pass", record: buildDataMoveReportJson(context) });
     return {};
   },
   async undo({ clients, optionalFact: maybe }) {
@@ -64,7 +64,7 @@ async function requireCurrentEvidence(context: DataMoveStepContext): Promise<voi
     // Reading legacy Convex's change log is cheap, so check it again for writes since the last comparison.
     return fact("compare").legacyMarker
       ? requireUnchangedSinceExport(context, false)
-      : requireNoWritesSinceFreeze(context);
+      : requireNoWritesSinceLegacyStopped(context);
   // Compare legacy's Postgres with its copy only on the first attempt: an interrupted attempt may already have pointed
   // TIMESCALE_URL at the copy.
   const database = fact("preflight").timescale && attempts("switch") === 1;
@@ -247,7 +247,7 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
       ]);
-    requireExportedRows(path, tables, counts);
+    requireExportHasAllNonEmptyTables(path, tables, counts);
     say(`the platform's Convex data, including all writes since the thaw, is saved in ${path}`);
     if (!maybe("preflight")?.timescale) return undefined;
     if (!clients.timescale)
@@ -267,7 +267,7 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
   },
 };
 
-export const verifyWritesStep: DataMoveStep<"writing"> = {
+export const verifyWorkerWritesToNewConvexStep: DataMoveStep<"writing"> = {
   id: "writing",
   title: "Verify that the worker writes to the platform's Convex",
   phase: "thaw",
@@ -311,12 +311,12 @@ export const resumeTradingStep: DataMoveStep<"resume-trading"> = {
 };
 
 /** Rewrites the move's JSON report in Consul, now that the trading halt has ended and its duration is known. */
-export const finalizeEvidenceRecordStep: DataMoveStep<"record"> = {
+export const finalizeDataMoveReportStep: DataMoveStep<"record"> = {
   id: "record",
   title: "Complete the record",
   phase: "thaw",
   async run(context) {
-    await context.clients.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
+    await context.clients.keys.setEvidence({ verdict: "pass", record: buildDataMoveReportJson(context) });
     return {};
   },
 };

@@ -3,7 +3,7 @@ import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } f
 import type { DataMoveClients } from "../clients";
 import { requireLegacyWritersStopped } from "./stop-writers";
 
-export const verifyNoWritesStep: DataMoveStep<"quiet"> = {
+export const verifyLegacyConvexIdleStep: DataMoveStep<"quiet"> = {
   id: "quiet",
   title: "Verify that writes have stopped",
   phase: "freeze",
@@ -55,7 +55,11 @@ function describeActivityChanges(before: WriteActivity, after: WriteActivity): s
  * unchanged.
  * @throws UserError if the copy may be out of date
  */
-export async function requireNoWritesSinceFreeze({ clients, fact, settings }: DataMoveStepContext): Promise<void> {
+export async function requireNoWritesSinceLegacyStopped({
+  clients,
+  fact,
+  settings,
+}: DataMoveStepContext): Promise<void> {
   const startOverCommands = `${settings.commands.undo}; then ${settings.commands.move}`;
   await requireLegacyWritersStopped(
     clients,
