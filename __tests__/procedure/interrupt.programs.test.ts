@@ -36,7 +36,7 @@ import { claimsIn, MemoryKv } from "./support/memory-kv";
 jest.mock("../../scripts/procedure/open-claims", () => ({
   ...jest.requireActual<object>("../../scripts/procedure/open-claims"),
   takeClaimOrConfirmSkip: jest.fn(),
-  claimForDeploy: jest.fn(),
+  acquireDeployClaim: jest.fn(),
 }));
 jest.mock("../../scripts/systems/ssh", () => ({
   ...jest.requireActual<object>("../../scripts/systems/ssh"),

@@ -94,3 +94,5 @@ function toWholeHours(duration: Duration): number {
 
 /** @deprecated Use {@link Ca}. */
 export type Authority = Ca;
+/** @deprecated Use {@link CaProps}. */
+export type AuthorityProps = CaProps;

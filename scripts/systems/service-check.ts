@@ -53,7 +53,7 @@ function explainError(service: ServiceCheckTarget, error: unknown): CheckOutcome
   switch (error.reason) {
     case "interrupted":
       return inconclusiveOutcome(
-        "the service had not responded when gvfx doctor stopped waiting",
+        "the service had not responded when the check stopped waiting",
         "Run gvfx doctor again",
       );
     case "untrusted":
