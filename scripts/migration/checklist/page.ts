@@ -6,15 +6,16 @@ import { CHECKLIST, MIGRATION_PHASE_TITLES, type ChecklistStep } from "./steps";
 const INTRODUCTION = `# Migrate
 
 Follow these steps in order, in a clone of this repository after \`npm ci\`. *Legacy* is your current, hand-started app.
-\`npm run gvfx -- status\` names your next step. A command that stops prints its fix.
+\`npm run gvfx -- status\` (\`gvfx status\` for short) names your next step. A failed command prints its fix.
 
 You need:
 
 - [three Linux machines](guides/deploy.md#prerequisites) on a tailnet, with Consul, and their key and legacy's in your SSH agent;
 - Terraform, Docker, and \`docker login\` to a registry;
-- \`CONSUL_HTTP_TOKEN\` and \`TAILSCALE_API_KEY\` exported;
+- Consul's management token in \`CONSUL_HTTP_TOKEN\`, and \`TAILSCALE_API_KEY\`;
 - the app's checkout in \`../tv-goldviewfx\`;
 - [an S3 bucket](guides/backup.md#protect-the-off-site-backup) and its key;
+- if your BingX key has an IP allowlist, an [egress](guides/network.md#egress-to-the-exchange) address on it;
 - [a webhook for alerts](guides/alerts.md#set-up), and a dead man's switch such as Healthchecks.
 
 Before you trade live, read [what keeps the agent from trading](reference/app-faults.md), and try an order on BingX's demo account.`;

@@ -57,11 +57,11 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 0,
     title: "Describe your machines",
     instructions:
-      "Replace S3_URL with an address such as `https://s3.example.com/BUCKET/production`, and REGION with its region.",
+      "Replace S3_URL with an address such as `https://s3.example.com/BUCKET/production`, and REGION with its region. Keep DEAD_MAN_URL: it names a secret.",
     commands: commands(
       "init --set dataPlane.backup.s3.repository=s3:S3_URL --set dataPlane.backup.s3.region=REGION --set alerts.deadManUrl.secret=DEAD_MAN_URL",
     ),
-    expected: "it prompts for the machines, and writes `gvfx.production.ts`",
+    expected: "it prompts for the machines, writes `gvfx.production.ts`, and notes what you must add",
     undo: "delete that file",
   },
   {
@@ -76,7 +76,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "doctor",
     phase: 2,
     title: "Check the machines",
-    instructions: "Apply each fix that it prints, and repeat.",
+    instructions: "Apply the fix of each failed check, and repeat. Warnings do not block the deploy.",
     commands: [{ line: "doctor", passes: [0, 3] }],
     expected: "no check fails. Some stay inconclusive until the deploy",
     supersededBy: "deployed",
@@ -86,10 +86,11 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 2,
     title: "Deploy the four stacks",
     instructions:
-      "It prompts for the secrets that the file lacks, and before each plan. Afterwards, commit the new files.",
+      "Read [the cautions](guides/deploy.md#before-the-first-deploy) first: it tags the machines, and an existing Nomad restarts with TLS and tokens.\n" +
+      "It prompts for missing secrets, and before each plan. Afterwards, commit the new files.",
     commands: commands(`deploy --dotenv ${APP}/backend/.env`),
     expected: "a healthy platform beside legacy",
-    undo: "no command; legacy is unaffected, but [tags and an adoption](guides/deploy.md#before-the-first-deploy) stay",
+    undo: "no command; legacy does not depend on it yet",
     provenBy: "deployed",
   },
   {
@@ -113,7 +114,9 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "move",
     phase: 3,
     title: "Move the data",
-    instructions: "The dry run estimates the halt. Close your positions first, because nothing manages them meanwhile.",
+    instructions:
+      "Do the dry run days before: it estimates the halt, and checks the commands that stop and start legacy.\n" +
+      "Close your positions before the move. Nothing manages them during it, and its streamed market data is lost.",
     commands: commands(`data move --app-source ${APP} --dry-run`, `data move --app-source ${APP}`),
     expected: "legacy runs on the platform's databases",
     downtime: "stops, for over an hour with several GB",
@@ -133,13 +136,14 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 3,
     title: "Verify the off-site backup",
     commands: [{ line: "data backups --from s3", counts: ({ from }) => from === "s3" }],
-    expected: "a recoverable range, within ten minutes",
+    expected: "a recoverable range; if there is none yet, repeat in ten minutes",
   },
   {
     id: "kit",
     phase: 4,
     title: "Create a recovery kit",
-    instructions: "Store it away from this machine and from its passphrase. No backup can be read without it.",
+    instructions:
+      "It prompts for a passphrase. Store the two apart, and off this machine: no backup can be read without them.",
     commands: commands("secrets check", "kit create ~/gvfx-before-cutover.age"),
     expected: "no required secret is missing, and the kit is verified",
     provenBy: "kit",
@@ -171,6 +175,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "drills",
     phase: 6,
     title: "Rehearse failures",
+    instructions: "These drain each app node, and restart the databases.",
     commands: commands("drill failover --confirm production", "drill data-plane --confirm production"),
     expected: "both pass, and revert their changes",
     downtime: "stops for seconds while the databases restart",
@@ -181,7 +186,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 7,
     title: "Retire legacy",
     instructions:
-      "Until now, step 11 can be undone. Once you no longer need that, add `retired: true` to `legacy` in `gvfx.production.ts`.",
+      "Step 11 can be undone until you retire legacy. To retire it, add `retired: true` to `legacy` in `gvfx.production.ts`.",
     commands: commands("deploy", "kit create ~/gvfx-migrated.age", "status"),
     expected: "`Healthy.`, without a next step",
     downtime: "continues",

@@ -217,7 +217,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
               ...outcome,
               detail:
                 `${outcome.detail}. Rollback is still possible: ${commands.rollBack}. ` +
-                `Once you no longer need it, set legacy.retired = true in the environment file, then run: ${commands.deploy("cutover")}`,
+                "Keep it until the acceptance has passed. Then retire legacy: docs/migrate.md#14-retire-legacy",
             }
           : outcome;
       },
