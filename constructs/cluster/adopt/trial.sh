@@ -26,7 +26,13 @@ END
 validate_config() {
   cp "$(staged "$nomad_config")" "$work/agent.json"
   checker=$programs/nomad
-  [ ! -f "$work/nomad" ] || checker=$work/nomad
+  if [ -f "$work/nomad" ]; then
+    # Beside the installed program, because the temporary directory may be mounted noexec.
+    checker=$programs/.nomad.new
+    (umask 022 && mkdir -p "$programs")
+    cp "$work/nomad" "$checker"
+    chmod 0755 "$checker"
+  fi
   set -- "$work/agent.json"
   [ "$adopt" = no ] || [ ! -d "$adopted_config" ] || set -- "$adopted_config" "$@"
   verdict=$("$checker" config validate "$@" 2>&1)
