@@ -355,7 +355,7 @@ describeUnless(labMissing(), "existing machines", () => {
   step("a cutover that a recent failure blocks passes after the time that it names", 35, async () => {
     const step = findStep("cutover run");
     const output = await run(step, { accept: [0, 1] });
-    const minutes = /wait (\d+)m/.exec(output)?.[1];
+    const minutes = /wait (\d+)m for the failure/.exec(output)?.[1];
     if (minutes) await pause(Number(minutes) * 60_000).then(() => run(step));
     expect(await readCutoverState()).toBe("done");
     await expectOneWorker("nomad");
