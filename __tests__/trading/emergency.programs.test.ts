@@ -102,9 +102,9 @@ describe("a saved copy of the trading CLI", () => {
     [
       "scripts/trading/halt-store.ts",
       "calls a missing function",
-      (text) => text.replace("await askAny(", "await ask2("),
+      (text) => text.replace("await queryAnyServer(", "await ask2("),
     ],
-    ["constructs/gateway/gateway.sh", "is deleted", undefined],
+    ["constructs/cluster/adopt/survey.sh", "is deleted", undefined],
     ["package.json", "has a conflict", conflict],
     ["node_modules", "is deleted", undefined],
   ])("lets halt and status work if %s %s", async (file, _, change) => {

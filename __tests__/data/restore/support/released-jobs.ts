@@ -18,9 +18,11 @@ export const CHECKOUT = join(__dirname, "../../../..");
 export const BACKUP_PASSWORD = "backup-secret";
 
 const PRINT_TASKS = `
-const { environment, pinned } = require("./__tests__/jobs/worked-example");
+const { existsSync } = require("node:fs");
+const example = existsSync("__tests__/jobs/support") ? "support/example-environment" : "worked-example";
+const { environment, pinned } = require("./__tests__/jobs/" + example);
 const jobs = [require("./constructs/jobs/backup").backupJob];
-if (require("node:fs").existsSync("constructs/jobs/backup-stream.ts"))
+if (existsSync("constructs/jobs/backup-stream.ts"))
   jobs.push(require("./constructs/jobs/backup-stream").backupStreamJob);
 console.log(JSON.stringify(jobs.flatMap((job) => job(environment, pinned).group.tasks)));`;
 
