@@ -54,7 +54,7 @@ export async function armKillTimerFence(program: string, descriptor: string) {
   const options = (process.env.BUN_OPTIONS ?? "").replace(bunPreloadOption(program), "").trim();
   if (options) process.env.BUN_OPTIONS = options;
   else delete process.env.BUN_OPTIONS;
-  // Start the fence's thread with inline code that calls `runKillTimerUpdateLoop`. Loading this file must not call it, because
+  // Start the fence's thread with inline code that calls `watchDeadlines`. Loading this file must not call it, because
   // the worker's own threads also load the file.
   const thread = new Worker(`import(${JSON.stringify(program)}).then(({ watchDeadlines }) => watchDeadlines(${fd}))`, {
     eval: true,
@@ -72,7 +72,7 @@ export async function armKillTimerFence(program: string, descriptor: string) {
 /**
  * Runs in the fence's thread: sets a kernel SIGKILL timer to each deadline from `fd`, until the lease program exits.
  */
-export async function runKillTimerUpdateLoop(fd: number) {
+export async function watchDeadlines(fd: number) {
   // The module name is a variable so that bundlers do not try to resolve it. Only Bun has this module.
   const name = "bun:ffi";
   const { dlopen, ptr }: BunFfi = await import(name);

@@ -8,7 +8,7 @@ import { FENCE_ENV_VARIABLE } from "./fence";
 import { armKillTimerFence } from "./fence-worker";
 import { runLeaseProgram } from "./main";
 
-export { runKillTimerUpdateLoop } from "./fence-worker";
+export { watchDeadlines } from "./fence-worker";
 
 // Bun also preloads the bundle into the worker's own threads, where it must do nothing.
 if (isMainThread) {

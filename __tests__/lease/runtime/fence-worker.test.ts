@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { register } from "node:module";
 import threads from "node:worker_threads";
 import { install, type Clock } from "@sinonjs/fake-timers";
-import { armKillTimerFence, runKillTimerUpdateLoop } from "../../../runtime/worker-lease/fence-worker";
+import { armKillTimerFence, watchDeadlines } from "../../../runtime/worker-lease/fence-worker";
 import { replace } from "../../support/replace-export";
 
 const CHANNEL = 9_999;
@@ -114,7 +114,7 @@ describe("the worker's thread that maintains the kill timer (fence)", () => {
     "sets a kernel timer that sends SIGKILL at the deadline, as absolute time since boot, using the timer functions of %s",
     async (timersIn) => {
       const { calls } = createLibc(["12345\n"], { timersIn });
-      await runKillTimerUpdateLoop(CHANNEL);
+      await watchDeadlines(CHANNEL);
       expect(calls).toEqual([`fcntl ${CHANNEL} 2 1`, "timer_create 7 9", "timer_settime 77 1 0,0,12,345000000"]);
     },
   );
@@ -122,7 +122,7 @@ describe("the worker's thread that maintains the kill timer (fence)", () => {
   test("sets the timer to the newest fully received deadline, and sends the armed confirmation only for the first deadline", async () => {
     const incoming: Parameters<typeof createLibc>[0] = ["10"];
     const { calls, confirmations } = createLibc(incoming);
-    await runKillTimerUpdateLoop(CHANNEL);
+    await watchDeadlines(CHANNEL);
     clock.tick(5);
     expect(confirmations).toEqual([]);
     incoming.push("00\n", { code: "EAGAIN" }, "2000\n3000\n4", { code: "EINTR" }, "000\n");
@@ -136,7 +136,7 @@ describe("the worker's thread that maintains the kill timer (fence)", () => {
     "stops reading deadlines when the socket to the lease program closes (read result %j), and leaves the timer set",
     async (end) => {
       const { calls } = createLibc(["1000\n", end]);
-      await runKillTimerUpdateLoop(CHANNEL);
+      await watchDeadlines(CHANNEL);
       clock.tick(250);
       expect([clock.countTimers(), calls.length]).toEqual([0, 3]);
     },
@@ -146,7 +146,7 @@ describe("the worker's thread that maintains the kill timer (fence)", () => {
     "throws without confirming that the timer is armed when a system call fails (%s)",
     async (failing) => {
       const { confirmations } = createLibc([failing === "EBADF" ? { code: failing } : "1000\n"], { failing });
-      await expect(runKillTimerUpdateLoop(CHANNEL)).rejects.toThrow(failing);
+      await expect(watchDeadlines(CHANNEL)).rejects.toThrow(failing);
       expect(confirmations).toEqual([]);
     },
   );
