@@ -158,7 +158,7 @@ export interface LivePosition {
  * configured.
  */
 export class TradingDatabaseUnavailable extends Error {
-  override readonly name = "TradingStoreUnavailable";
+  override readonly name = "TradingDatabaseUnavailable";
 }
 
 /** The app's API on the legacy host. */
