@@ -62,8 +62,8 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
           `If ${dataPlane.node} is permanently lost, [restore its data](data-node-lost.md) first.`,
           `Power the old machine off. Remove an app node from Nomad, so that no job waits for it: ${PURGE_NODE_INSTRUCTION}`,
           `Prepare a machine with Docker, your SSH key, and the old one's tailnet name and address. Copy ${files.join(", ")} to it from another node. ` +
-            "A witness that foundation created at Vultr needs neither: delete its instance, and the deploy recreates it.",
-          "If the node ran [your own Consul](../guides/adopt.md#consul-on-the-same-machines) server or agent, remove the old member with `consul force-leave -prune NAME`, which needs `operator:write`. " +
+            "A witness that foundation created at Vultr needs neither: delete its instance, and the deploy recreates it.\n\n   " +
+            "If the node ran [your own Consul](../guides/adopt.md#consul-on-the-same-machines) server or agent, remove the old member with `consul force-leave -prune NAME`, which needs `operator:write`. " +
             "Then install Consul on the new machine under the old node name. If it is a server, wait until it is a voter.",
           "In the environment file, set `ssh.hostKey` to the new machine's key. " +
             "**Do not reuse the old host key:** foundation recognizes a new machine by it. " +
