@@ -74,7 +74,7 @@ test("a run without checks does not pass", async () => {
 });
 
 test("the text result shows a measurement beside its limit, and the HTML report escapes text, draws timelines and has no external URL", () => {
-  const checks: CheckResult[] = [{ id: "a", title: "<b>checked</b>", outcome: failedOutcome("it & that", "mend") }];
+  const checks: CheckResult[] = [{ id: "a", title: "<b>checked</b>", outcome: failedOutcome("it & that", "retry") }];
   const result: AcceptanceResult = {
     version: 1,
     name: "drill failover",

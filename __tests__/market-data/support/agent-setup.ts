@@ -1,4 +1,4 @@
-/** What the operator does in the app before its agent can trade, as scripts for a simulation. */
+/** Scripts that prepare the app so that its trading agent can trade in a simulation. */
 import { serviceUrl } from "../../../constructs/jobs/app-environment";
 import { createFakeModelArtifact } from "../../../lab/doubles/rl-service/model";
 import { TRADING_AGENT_API_PATH } from "../../../runtime/guardian/agent-runs";

@@ -107,7 +107,7 @@ describe("a gate that does not pass stops the cutover", () => {
   });
 
   test("an operator cannot override a failed check, or an inconclusive one-writer check, with --accept", async () => {
-    clients.outcomes.set("smoke", { verdict: "fail", detail: "500", fix: "mend" });
+    clients.outcomes.set("smoke", { verdict: "fail", detail: "500", fix: "retry" });
     expect(await run(ledger, clients, { accept: { smoke: "never mind" } })).toMatchObject({
       outcome: "stopped",
       step: "smoke",
