@@ -29,8 +29,8 @@ export const inPostgres = (tuning: Readonly<Record<string, string>>, key: StoreS
   isOn(tuning[key] ?? "true");
 
 /**
- * The Convex tables that the app stops reading when each of STORE_SWITCHES is on. The migration from the legacy host
- * (`gvfx data move`) does not copy their rows to Postgres.
+ * For each environment variable in STORE_SWITCHES, the Convex tables that the app stops reading when that variable is
+ * true. The migration from the legacy host (`gvfx data move`) does not copy their rows to Postgres.
  */
 export const TABLES_REPLACED_BY: Readonly<Record<StoreSwitch, readonly string[]>> = {
   [STORE_SWITCHES.marketData]: Object.values(FEEDS),

@@ -5,14 +5,14 @@
 
 export const REHEARSAL_JOB = "gvfx-backup-rehearsal";
 
-/** The repositories that are rehearsed: the backup node's, and the off-site copy. */
+/** The restic repositories that get restore tests (rehearsals): the one on the backup node, and the off-site copy. */
 export const REHEARSED_REPOSITORIES = ["local", "s3"] as const;
 export type RehearsedRepository = (typeof REHEARSED_REPOSITORIES)[number];
 
 /** Nomad variable that holds the RehearsalStatus. */
 export const REHEARSAL_STATUS_VARIABLE = "gvfx/backup/rehearsal";
 
-/** Outcome of one repository's rehearsals. Times are ISO 8601. */
+/** Results of the restore tests (rehearsals) of one restic repository. Times are ISO 8601. */
 interface RehearsalResults {
   /** End time of the latest successful rehearsal. */
   readonly LastSuccess: string;
@@ -36,10 +36,13 @@ export type RehearsalStatus = { readonly [Item in `${RehearsedRepository}${keyof
 export const VERIFIED_FILE_PREFIX = "verified-";
 
 /**
- * Prefix of the files `rehearsed-local` and `rehearsed-s3` on the backup volume, which schedule the next rehearsal. Each
- * holds the latest one's start in Unix seconds, its base backup's run id, and `started`, `passed`, `failed` or `empty`.
+ * Prefix of the files `rehearsed-local` and `rehearsed-s3` on the backup volume, which determine when the next restore
+ * test is due. Each holds the latest test's start in Unix seconds, its base backup's run id, and `started`, `passed`,
+ * `failed` or `empty`.
  */
 export const REHEARSED_FILE_PREFIX = "rehearsed-";
 
-/** File on the backup volume with which the operator requests a rehearsal of both repositories. */
+/**
+ * File on the backup volume with which the operator requests a restore test of the local and the off-site repository.
+ */
 export const REHEARSAL_DUE_FILE = "rehearsal-due";

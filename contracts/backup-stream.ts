@@ -31,7 +31,7 @@ export const STREAM_FILES = {
    * Every object written before that time is in `objects`.
    */
   objectsUntil: "objects-until",
-  /** File with the StreamMark (the newest recovery point), written by the WAL receiver. */
+  /** File with the stream's newest recovery point (StreamMark), written by the WAL receiver. */
   mark: "mark.json",
   /** File with the run id of the base backup from which the stream continues without a gap. Written by gvfx-backup. */
   base: "base",
@@ -64,8 +64,8 @@ export const streamMarkSchema = z.object({
   /** The Postgres server's WAL position shortly after `time`. The received WAL reaches at least this position. */
   lsn,
   /**
-   * `<lsn>@<time>` of the first recovery point after the data node's clock last stepped back, if it ever has. WAL and
-   * objects from before that recovery point may have later timestamps than it.
+   * The first recovery point after the data node's clock last jumped backwards, as `<lsn>@<time>`. Absent if it never
+   * has. Older WAL and objects may have later timestamps than this recovery point.
    */
   step: z.templateLiteral([lsn, "@", time]).optional(),
 });
@@ -112,8 +112,9 @@ export const TAG_PREFIXES = {
   /** Tag prefix for a stream snapshot's newest recovery point. */
   until: "until:",
   /**
-   * Tag prefix for the data node's latest backward clock step (`StreamMark.step`), on base backups and stream
-   * snapshots. Within a stream, the snapshot whose tag has the higher LSN is newer, whatever their timestamps.
+   * Tag prefix that records the latest backward jump of the data node's clock (`StreamMark.step`), on base backups and
+   * stream snapshots. Of two snapshots of one stream, the one with the higher LSN in this tag is newer, regardless of
+   * their timestamps.
    */
   step: "step:",
 } as const;
@@ -138,8 +139,8 @@ export interface StreamStatus {
   readonly brokenAt?: string;
   readonly broken?: string;
   /**
-   * Alert text that the guardian sends. Set if the backup stream lags beyond its limit, unless the cause is a Convex
-   * import or a stopped data plane.
+   * Text of the alert that the backup stream lags beyond its limit, which the guardian (monitoring service) sends. Not
+   * set if the cause is a Convex import or a stopped data plane.
    */
   readonly late?: string;
 }

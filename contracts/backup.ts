@@ -38,7 +38,10 @@ export const RETENTION_TAG_PREFIXES = {
   verifiedLocal: "verified-local:",
   /** Tag prefix for the run id of the last base backup that passed a test restore from the off-site repository. */
   verifiedS3: "verified-s3:",
-  /** Name of the data node, if the base backup was stored on it because the backup node was down. */
+  /**
+   * Tag prefix for the data node's name. The tag is set if the base backup was stored on the data node because the
+   * backup node was down.
+   */
   fallback: "fallback:",
 } as const;
 
@@ -50,7 +53,7 @@ export const RUN_FOLDER = "/alloc/data";
 
 /**
  * Folder in which the tasks of a backup run record their results for each other. It is not included in snapshots.
- * @deprecated Kept only because it was released.
+ * @deprecated Kept only for backward compatibility.
  */
 export const STEPS_FOLDER = `${RUN_FOLDER}/steps`;
 
@@ -82,7 +85,7 @@ export function objectPath(bucket: string, key: string): string {
 
 /**
  * Returns the path of the Nomad, Consul or Vault snapshot inside a restic snapshot.
- * @deprecated Kept only because it was released.
+ * @deprecated Kept only for backward compatibility.
  */
 export function clusterSnapshotPath(of: ClusterSnapshot): string {
   return `${BACKUP_PATHS.cluster}/${of}.snap`;
@@ -203,8 +206,8 @@ export interface BackupStatus {
   /** Id of the restic repository that the latest successful run wrote to. */
   readonly repository?: string;
   /**
-   * Name of the data node at the time of the latest successful backup run. If the data node has changed since, backups
-   * have moved to another node's volume too.
+   * Name of the data node during the latest successful backup run. Backups are stored on the other app node, so a
+   * different data node means that their location has changed too.
    */
   readonly dataNode?: string;
   /** Node whose volume holds the restic repository. It is the data node only while the other app node is down. */
@@ -217,14 +220,17 @@ export interface BackupStatus {
   readonly recoverableFrom?: string;
   /** Id of the continuous backup stream whose recovery window starts at `recoverableFrom`. */
   readonly stream?: string;
-  /** Time of the last successful restic integrity check while no damage was known, locally or in S3. */
+  /**
+   * Time of the latest restic integrity check that passed while neither the local nor the S3 repository was known to be
+   * damaged.
+   */
   readonly checked?: string;
   /**
-   * Time of the first successful backup run, or of the first since an upgrade added this field. A rehearsal of the
-   * local repository is expected from then on.
+   * Time of the first successful backup run that recorded this field. Restore tests of the local repository are
+   * expected from then on.
    */
   readonly firstSuccess?: string;
-  /** Time of the first recorded copy to S3. A rehearsal of the off-site repository is expected from then on. */
+  /** Time of the first recorded copy to S3. Restore tests of the off-site repository are expected from then on. */
   readonly firstCopy?: string;
   /** Estimate of the bytes that an unfinished off-site copy has yet to upload. */
   readonly backlogBytes?: string;

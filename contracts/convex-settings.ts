@@ -16,7 +16,8 @@ export const MIN_CONVEX_MEMORY = Size.mebibytes(1_536);
 
 /**
  * Bytes of documents and index entries that Convex may commit per second. Above this limit, an import waits, but the
- * app's mutations fail. It allows about four import batches of 8 MiB; Convex's default allows half of one.
+ * app's mutations fail. The limit allows about four 8 MiB import batches per second; Convex's default allows half a
+ * batch.
  */
 const WRITE_LIMIT = Size.mebibytes(32);
 
@@ -70,7 +71,8 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
   const limitGib = limit / Size.gibibytes(1).bytes;
   const caches = Object.entries(CACHE_SHARES).map(([name, share]) => [name, Math.floor(limit * share)] as const);
   const cacheBytes = caches.reduce((sum, [, bytes]) => sum + bytes, 0);
-  // Size the export's upload buffers without rounding, so that a higher memory limit never yields fewer V8 isolates.
+  // Do not round the memory reserved for an export's upload buffers. With rounding, a higher memory limit could leave
+  // room for fewer V8 isolates.
   const exportBytes = BUFFERED_PARTS * PART_SIZE_PER_GIB.bytes * limitGib;
   const isolates = Math.floor((limit - FIXED_MEMORY.bytes - cacheBytes - exportBytes) / ISOLATE_MEMORY.bytes);
   const settings = {

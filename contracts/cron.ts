@@ -51,7 +51,9 @@ export function parseCron(expression: string): number[][] {
   const values = FIELDS.map((field, index) => words[index].split(",").flatMap((item) => parseItem(item, field)));
   const [, , days, months] = values;
   if (days.length > 0 && months.every((month) => Math.min(...days) > DAYS_IN_MONTH[month - 1]))
-    throw new RangeError("names a day that none of its months has; use L for the last day");
+    throw new RangeError(
+      "has a day of the month that does not exist in any of the selected months; use L for the month's last day",
+    );
   return values;
 }
 
@@ -92,7 +94,10 @@ export function isTimeZone(name: string): boolean {
   }
 }
 
-/** Returns the hours of a schedule that a change of the clocks skips or repeats. An hourly schedule has none. */
+/**
+ * Returns the hours of a cron schedule that a daylight saving change skips or repeats. Returns none for an hourly
+ * schedule.
+ */
 export function findShiftedHours(expression: string, timeZone: string, from = Date.now()): number[] {
   const [, hours] = parseCron(expression);
   if (hours.length === 24) return [];

@@ -57,7 +57,7 @@ export interface CurrentState {
 export interface Dashboard {
   readonly environment: string;
   readonly state: CurrentState;
-  /** PromQL query for the alerts that the guardian has paged for and that are still open. */
+  /** PromQL query for the open alerts that the guardian (monitoring service) has sent to the operator. */
   readonly pages: string;
   readonly sections: readonly Section[];
   readonly marks: readonly Mark[];

@@ -1,4 +1,7 @@
-/** Exit statuses by which the runner of `app.jobs` (runtime/job-runner) tells the guardian why a run failed. */
+/**
+ * Exit statuses with which runtime/job-runner, the wrapper of the jobs in `app.jobs`, tells the guardian (monitoring
+ * service) why a run failed.
+ */
 
 export const RUNNER_FAILURES = {
   legacyOwnsWorker: { status: 120, cause: "did not start, because legacy owns the worker" },

@@ -18,8 +18,8 @@ export const REFERENCE_RATES: WriteRates = {
 };
 
 /**
- * Peak size of market data with a retention of 30 days, in days of growth. It exceeds 30, because indexes are slow to
- * reuse freed space.
+ * Peak size of market data with a 30-day retention, as a multiple of its daily growth. It exceeds 30, because indexes
+ * are slow to reuse freed space.
  */
 export const TRIMMED_GROWTH_DAYS = 40;
 /**
@@ -75,8 +75,8 @@ export function forecastDisk(
   const walOf = (days: number): number =>
     walPerDay.bytes * days + Math.ceil(days / 7) * 7 * growthPerDay.bytes * TRIM_WAL_RATIO;
 
-  // Each older base backup adds the Postgres pages that changed before the next one. A page changes twice: when its
-  // rows are written, and when they are trimmed.
+  // Each older base backup adds the Postgres pages that changed before the next backup. A page changes twice: when its
+  // rows are written, and when retention deletes them.
   let [bases, coveredDays] = [data, 0];
   for (const [everyDays, untilDays] of [
     [baseDays, streams * baseDays],
@@ -108,6 +108,6 @@ function withTotal<Parts extends Record<string, number>>(parts: Parts): Parts & 
   return { ...parts, total: Math.ceil(Object.values(parts).reduce((sum, bytes) => sum + bytes)) };
 }
 
-/** Returns the size at which market data levels off under `retention`, in days of growth. */
+/** Returns the size at which market data levels off under `retention`, as a multiple of its daily growth. */
 export const trimmedGrowthDays = (retention: Duration = Duration.days(30)): number =>
   TRIMMED_GROWTH_DAYS - 30 + retention.seconds / DAY_SECONDS;

@@ -20,7 +20,10 @@ export interface DiskUsage extends DiskSpace {
   readonly node: string;
   /** Time of the measurement, in ISO 8601 format. */
   readonly measuredAt: string;
-  /** Highest disk use in each backup cycle (`baseEvery`, at least a day), oldest first. The last is unfinished. */
+  /**
+   * Highest disk use in each base backup interval (`baseEvery`, at least a day), oldest first. The last interval is
+   * still in progress.
+   */
   readonly peaks: readonly (readonly [cycleStartMs: number, usedBytes: number])[];
   /** Highest disk use in each recent hour, oldest first. Absent in the records of earlier releases. */
   readonly hourlyPeaks?: DiskUsage["peaks"];

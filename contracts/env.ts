@@ -82,7 +82,10 @@ export const REFUSED_IN_PRODUCTION: readonly string[] = [
 ];
 const FALSE_VALUES = new Set(["", "0", "false", "no", "off"]);
 
-/** Returns why a setting that works on a single host cannot work in a job, or undefined if it can. */
+/**
+ * Returns why the Nomad jobs cannot support this value of an environment variable, although it works on a single host.
+ * Returns undefined if it is supported.
+ */
 export function findUnsupportedReason(key: string, value: string): string | undefined {
   return key === "DATA_LAKE_RAW_ENABLED" && !FALSE_VALUES.has(value)
     ? "the app would write its raw data into the container, which no backup covers and each restart erases"

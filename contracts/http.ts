@@ -22,20 +22,23 @@ export const LONGEST_CALL = Duration.minutes(20);
 export const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"] as const;
 
 /**
- * Path of the backfill route, the only state-changing route for which a request header may choose whether the gateway
- * sends it to the legacy host or to Nomad. It loads market data and affects no orders.
+ * Path of the backfill route, which loads market data and affects no orders. It is the only state-changing route for
+ * which a request header may tell the gateway to route to the legacy host or to Nomad.
  */
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 
 /** Path prefix under which the frontend forwards requests to the API. */
 export const FRONTEND_PROXY_PREFIX = "/api/backend";
 
-/** Request header that disables the gateway's retries. A release's probes send it, because retries hide failures. */
+/**
+ * Request header that disables the gateway's retries. The health checks during a release send it, because retries would
+ * hide failures.
+ */
 export const NO_RETRY_HEADER = "x-gvfx-no-retry";
 
 /**
- * The state-changing routes of each service. Routes with `long` get the long timeout. The frontend has none: its proxy
- * (/api/backend/) ends every call after 45 s, and its other routes only read.
+ * The state-changing routes of each service. Routes with `long` get the long gateway timeout. The frontend lists no
+ * routes: its proxy (/api/backend/) ends every call after 45 s, and its other routes only read.
  */
 export const WRITES: Readonly<Record<GatewayService, readonly Write[]>> = {
   frontend: FRONTEND_WRITES,

@@ -8,10 +8,10 @@ export const METRICS_IMAGES = {
 } as const;
 const METRICS_ROLES = Object.keys(METRICS_IMAGES) as (keyof typeof METRICS_IMAGES)[];
 
-/** The image in which the guardian and the backup's programs run. They need only Bun. */
+/** The image that runs the guardian (monitoring service) and the backup's programs, which need only Bun. */
 export const RUNTIME_IMAGE = { image: "oven/bun", tag: "1-debian" } as const;
 
-/** The images that are built from a commit of the app. A release changes these, and no other. */
+/** The images that are built from a commit of the app. A release of the app changes only these images. */
 export const APP_IMAGE_ROLES = ["backend", "frontend", "rlService"] as const;
 export type AppImageRole = (typeof APP_IMAGE_ROLES)[number];
 
@@ -34,12 +34,18 @@ export interface LockedImage {
   readonly digest: string | null;
   /** The git revision or upstream version from which the digest was resolved. */
   readonly source: string | null;
-  /** Set only for the `runtime` role, if its digest is that of a backend image. @default the role's own repository */
+  /**
+   * Set to "backend" if the `runtime` entry reuses the backend image, so that its digest belongs to the backend's
+   * repository.
+   * @default the entry's own repository
+   */
   readonly from?: "backend";
 }
 export type ImageLock = Readonly<Record<ImageRole, LockedImage>>;
 
-/** The Terraform output that maps the digests in a stack's jobs to their `source`. */
+/**
+ * Name of the Terraform output that maps each image digest in a stack's jobs to its git revision or upstream version.
+ */
 export const IMAGE_VERSIONS_OUTPUT = "image-versions";
 
 /**
@@ -59,8 +65,8 @@ export function imageRolesOf(environment: { readonly metrics?: object }): readon
 }
 
 /**
- * Default entries for the roles that the lock file may omit, so that a service can be declared before its image is
- * pinned.
+ * Unpinned defaults for the entries that images.lock.json may omit, so that a service can be declared before its image
+ * is pinned.
  */
 const OPTIONAL_LOCK_ENTRIES = Object.fromEntries(
   ["runtime", ...METRICS_ROLES, ...CONTAINER_KEYS].map((role) => [role, { digest: null, source: null }]),
@@ -145,8 +151,8 @@ const MINIO_TAGS: ReadonlyMap<string | null, string> = new Map([
 ]);
 
 /**
- * Returns the image repository that a pinned digest belongs to. This is `repository`, except for a MinIO digest in an
- * older lock file: it keeps MinIO's repository instead of that of the Silo fork, because the nodes still have the MinIO
+ * Returns the image repository that a pinned digest belongs to, normally `repository`. A MinIO digest from an older
+ * lock file belongs to MinIO's repository instead of that of its fork, Silo, because the nodes still have the MinIO
  * image.
  */
 export function pinnedRepository(repository: string, { digest, source }: LockedImage): string {

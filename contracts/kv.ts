@@ -19,9 +19,9 @@ export interface KvPaths {
   /** Consul key of the data migration's result. It is "pass" while the platform's database holds the app's data. */
   readonly dataMove: string;
   /**
-   * Consul key of the locks (claims) with which running procedures block conflicting commands
-   * (docs/decisions/0016-claims.md). The key keeps its name from a release in which only `gvfx data move` took a lock,
-   * so that current locks also block that release's commands.
+   * Consul key of the locks (claims) with which a running gvfx command blocks conflicting commands
+   * (docs/decisions/0016-claims.md). It is named after `gvfx data move`, because an earlier release locks the same key
+   * for that command, and the two releases must block each other.
    */
   readonly claims: string;
   /**

@@ -3,8 +3,9 @@
 /** Environment variable that, when "off", disables the market data corrections of runtime/app-preload. */
 export const CORRECTIONS_VARIABLE = "GVFX_MARKET_CORRECTIONS";
 /**
- * Environment variable that passes the app's BINGX_WS_FLUSH_INTERVAL_MS to runtime/app-preload. It has its own name,
- * because only the worker's job may contain the app's variable, and other jobs embed that module too.
+ * Environment variable that passes the app's BINGX_WS_FLUSH_INTERVAL_MS to runtime/app-preload. It has a different
+ * name, because that module's source is embedded in several jobs, and the app's variable name may appear only in the
+ * worker's job.
  */
 export const FLUSH_VARIABLE = "GVFX_FLUSH_MS";
 
@@ -17,8 +18,8 @@ export interface ExchangeComparison {
   /** Number of rows that were compared. Always above 0. */
   readonly rows: number;
   /**
-   * The series that still differed after repeated repairs, such as "BTC-USDT 1h" or "BTC-USDT funding". Rows that an
-   * earlier worker left wrong are repaired first, so they are never listed.
+   * The market data series that still differed from the exchange after repeated repairs, such as "BTC-USDT 1h" or
+   * "BTC-USDT funding". Errors left by an earlier worker are repaired first, so they are never listed.
    */
   readonly differing: readonly string[];
   /** Description of one row that differs from the exchange's, with the stored value and the exchange's value. */
@@ -38,7 +39,10 @@ export interface HistoryRepairProgress {
   readonly percent: number;
   /** Rows that this worker has corrected or added. */
   readonly repairedRows: number;
-  /** Rows that may be wrong, and that the exchange no longer serves. At most one entry per series. */
+  /**
+   * Stored candles that may be wrong, but cannot be checked because the exchange no longer serves them. At most one
+   * entry per series.
+   */
   readonly unserved: readonly (CandleSpan & { readonly rows: number })[];
   /** Spans in which neither the database nor the exchange has a candle, newest first. The list's length is limited. */
   readonly holes: readonly CandleSpan[];
@@ -56,13 +60,19 @@ export interface MarketDataReport {
   /** Why the latest comparison with the exchange gave no result. */
   readonly comparisonError?: string;
   readonly repair?: HistoryRepairProgress;
-  /** Whether `marketDataRepair` is false. Rows that differ from the exchange may then date from an earlier worker. */
+  /**
+   * Whether the environment sets `marketDataRepair` to false. Rows that differ from the exchange's may then have been
+   * written by an earlier worker.
+   */
   readonly isRepairOff?: boolean;
   /** The span of the app's unresolved data gaps, for each series that has any. Gaps block the trading agent. */
   readonly openGaps?: readonly CandleSpan[];
   /** Current or recent errors that keep the worker from getting data from the exchange. */
   readonly exchangeFaults?: readonly {
-    /** "symbol": the symbol is paused or delisted. "request": the worker's request was invalid. */
+    /**
+     * Kind of exchange error. "symbol": the trading symbol is paused or delisted. "request": the worker's request was
+     * invalid.
+     */
     readonly kind: "symbol" | "ban" | "outage" | "request" | "unknown";
     readonly message: string;
     /** The exchange's name for the affected symbol, if there is only one. `pair` is the app's name for it. */

@@ -11,7 +11,10 @@ export const POSITIONS_TIMEOUT_MS = 20_000;
 export const UNSETTLED_AFTER_MS = 120_000;
 
 export interface Position {
-  /** For a position in the app's database, this is the trade's instrument, which may be an alias such as XAUTUSDT. */
+  /**
+   * Trading symbol. For a position from the app's database, it is the trade's instrument, which may be an alias such as
+   * XAUTUSDT.
+   */
   readonly symbol: string;
   readonly side: "long" | "short";
   /** Size of the position, in units of the base asset. */

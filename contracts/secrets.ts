@@ -79,8 +79,8 @@ function appSecrets(): Secret[] {
  */
 export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
 /**
- * Number of previous backup keys to keep. The S3 copy stays readable through this many key rotations while S3 is
- * unreachable.
+ * Number of previous backup encryption keys to keep. If S3 is unreachable during up to this many key rotations, the S3
+ * copy of the backups remains readable.
  */
 export const BACKUP_KEYS_KEPT = 5;
 

@@ -56,7 +56,8 @@ interface ServiceRecord {
   readonly writes: "stores" | "app-data" | "nothing";
   /**
    * How a failure of the job is handled. `critical`, `warning`: an alert of that severity. `recovery`: the guardian
-   * retries the service, and alerts if that fails. `next-run`: no alert, because the next run makes up for it.
+   * (monitoring job) tries to restart the service, and alerts if that fails. `next-run`: no alert, because the next run
+   * makes up for it.
    */
   readonly onFailure: "critical" | "warning" | "recovery" | "next-run";
   /** Environment section that must be present for the job to be deployed. */
@@ -152,8 +153,8 @@ const SERVICES = {
     reads: [],
     writes: "nothing",
     onFailure: "recovery",
-    // The gateway serves its own metrics on its listener for the RL service, the only one that the app's users cannot
-    // reach.
+    // The gateway serves its own metrics on the RL service's port, because that is the only gateway port that the app's
+    // users cannot reach.
     metrics: ["gvfx-rl-service", "/.gvfx/metrics"],
   },
   guardian: {
@@ -402,7 +403,7 @@ export const DEFAULT_PORTS = {
   objectstore: port(9000),
 } satisfies Readonly<Record<string, Port>>;
 
-/** The guardian's port inside its container; Nomad publishes it on a dynamic one. */
+/** Port of the guardian (monitoring job) inside its container. Nomad publishes it on a dynamic port. */
 export const GUARDIAN_PORT = port(9465);
 
 /** Standard ports of Nomad, Consul, Vault, DNS and SSH. */
@@ -441,7 +442,10 @@ export const EXPIRING_BUCKETS: readonly string[] = [
   CONVEX_BUCKETS.S3_STORAGE_SNAPSHOT_IMPORTS_BUCKET,
 ];
 
-/** The buckets that a backup contains, in alphabetical order. Backups of earlier releases contain all five. */
+/**
+ * The object store buckets that a backup contains, in alphabetical order. Backups of earlier releases contain all five
+ * of Convex's buckets.
+ */
 export const BACKED_UP_BUCKETS: readonly string[] = Object.values(CONVEX_BUCKETS)
   .filter((bucket) => !EXPIRING_BUCKETS.includes(bucket))
   .sort();
@@ -464,9 +468,12 @@ export const SECTION_STATES = ["closed", "open"] as const;
 
 /** Nomad node classes: `app` nodes run the jobs, and the `witness` runs none. */
 export const NODE_CLASS = { app: "app", witness: "witness" } as const;
-/** The Nomad host network on which everything is published; its CIDR is the tailnet's. */
+/** Name of the Nomad host network on which all job ports are published. Its CIDR is the tailnet's. */
 export const HOST_NETWORK = "tailnet";
-/** Docker network, and its bridge, of containers that reach the exchange through an exit node. */
+/**
+ * Name of the Docker network, and of its bridge interface, for containers that reach the exchange through a Tailscale
+ * exit node.
+ */
 export const EGRESS_NETWORK = "gvfx-exchange";
 /** Tailscale's address range, RFC 6598 shared address space. */
 export const TAILNET_CIDR = "100.64.0.0/10";

@@ -57,8 +57,8 @@ export const NOMAD_ELECTION = Duration.seconds(5);
  */
 export const WORKER_START = Duration.seconds(5);
 /**
- * Time allowed for the lease program to kill all of the worker's processes and confirm that they have exited: one 100
- * ms timer tick, plus a margin for a busy machine.
+ * Time allowed for the worker's supervisor (runtime/worker-lease) to kill all of the worker's processes and confirm
+ * that they have exited: one 100 ms timer tick, plus a margin for a busy machine.
  */
 export const KILL_AND_VERIFY = Duration.seconds(1);
 

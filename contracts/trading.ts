@@ -7,13 +7,13 @@
 export const TRADING_STATE_PATH = "/.gvfx/trading";
 
 /**
- * HTTP status of a request that a halt blocks: 423 Locked. A 5xx would count as an outage in the error ratios, and
- * invite a retry.
+ * HTTP status of a request that the gateway blocks during a trading halt: 423 Locked. A 5xx would count as an outage in
+ * the error ratios, and invite a retry.
  */
 export const HALTED_STATUS = 423;
 
 /**
- * The app's route for its trading agent's configuration. The gateway watches it during a halt, because saving the
- * configuration can clear the kill switch.
+ * The app's API route for its trading agent's configuration. The gateway watches requests to it during a trading halt,
+ * because saving the configuration can turn off the app's kill switch.
  */
 export const AGENT_CONFIG_PATH = "/agent/config";

@@ -12,10 +12,16 @@ export function tuningVariable(service: AppService): string {
 /** Path prefix of the cutover ledger (the log of cutover events), which has one Nomad variable per entry. */
 export const CUTOVER_VARIABLES = "gvfx/cutover";
 
-/** Path prefix of the Nomad variables in which the guardian writes its entries of the cutover log (ledger). */
+/**
+ * Path prefix of the Nomad variables in which the guardian (monitoring job) writes its entries of the cutover's event
+ * log.
+ */
 export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
 
-/** Path of the Nomad variable with the guardian's state: open and undelivered alerts, and when it last ran. */
+/**
+ * Path of the Nomad variable with the state of the guardian (monitoring job): open and undelivered alerts, and when it
+ * last ran.
+ */
 export const INCIDENTS_VARIABLE = "gvfx/guardian/incidents";
 
 /** Services that read the market catalog. */

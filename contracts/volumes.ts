@@ -6,16 +6,16 @@ import { Size } from "./units";
 export const STATEFUL_JOBS: readonly JobName[] = [JOBS.postgres, JOBS.objectstore];
 
 /**
- * Jobs with a host volume. Both app nodes declare all volumes, so that after a node is lost, changing `dataPlane.node`
- * moves the jobs without the foundation stack, which cannot be deployed to a lost node. A job refuses to start on an
- * empty volume (constructs/jobs/postgres.ts, objectstore.ts). Backups use the data node only while the other node is
- * down, so that losing one node cannot destroy both the data and its backups.
+ * Jobs with a host volume. Both app nodes declare all volumes, so that changing `dataPlane.node` moves the jobs off a
+ * lost node without a deploy of the foundation stack, which needs every node. A job refuses to start on an empty volume
+ * (constructs/jobs/postgres.ts, objectstore.ts). Backups are stored on the data node only while the other node is down,
+ * so that losing one node cannot destroy both the data and its backups.
  */
 export const VOLUME_JOBS: readonly JobName[] = [...STATEFUL_JOBS, JOBS.backup];
 
 /**
- * Free space that backups must leave on their disk, which a Nomad and a Consul server share. It is many times the size
- * of one day of their logs and snapshots.
+ * Free disk space that backups must leave, because a Nomad and a Consul server use the same disk. It is many times the
+ * size of one day of those servers' logs and snapshots.
  */
 export const BACKUP_DISK_RESERVE = Size.gibibytes(2);
 

@@ -1,7 +1,7 @@
 /**
- * Example with Vault, separate Consul servers and a witness that Vultr creates: two environments on one tailnet. The
- * lab, the docs and the tests build on it, so editing production.ts or staging.ts affects none of them. Its exports
- * include every default, so that other files can spread them.
+ * Two example environments on one tailnet, with Vault, separate Consul servers and a third Nomad server (witness) on
+ * Vultr. The lab, the docs and the tests build on this file, so editing production.ts or staging.ts affects none of
+ * them. Its exports include every default, so that other files can extend them with an object spread.
  */
 import type { EnvironmentInput } from "./schema";
 import { legacyCommands } from "./schema/legacy-commands";

@@ -16,13 +16,13 @@ export const labWithS3: EnvironmentInput = {
   },
 };
 
-/** The lab with S3 after its first boot. As in production, jobs refuse to start on an empty volume. */
+/** The lab with S3 backups, for deploys after the first. As in production, jobs refuse to start on an empty volume. */
 export const labRebuilt: EnvironmentInput = {
   ...labWithS3,
   dataPlane: { ...labWithS3.dataPlane, initializeEmptyVolumes: false },
 };
 
-/** The lab with S3 after losing both app nodes. Nomad is reached through the witness. */
+/** The lab with S3 backups, after losing both app nodes. Nomad is reached through its remaining server, the witness. */
 export const labWitnessLeft: EnvironmentInput = {
   ...labRebuilt,
   nomad: { ...labRebuilt.nomad, address: "https://127.0.0.1:14647" },

@@ -131,8 +131,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     rlService: production.tuning.rlService,
   },
   coverage: {
-    // 24 hours of history exercise a backfill of three funding settlements, and of three pages of candles from the
-    // exchange.
+    // With 24 hours of history, the backfill covers three funding settlements, and needs three paginated candle
+    // requests to the exchange.
     history: "24h",
     // The lab's test doubles ingest only one-minute candles.
     intervals: ["1m"],
@@ -212,8 +212,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     timescale: { host: "127.0.0.1", port: 5433, database: "legacy", schema: "public" },
     room: "1GiB",
     ordersWithin: "30s",
-    // Watching Convex for writes for 5 s is enough to detect a worker that was not stopped: its test double writes
-    // every 100 ms, and begins an ingestion run every ten seconds.
+    // The data move checks for 5 s that nothing writes to Convex. That detects a worker that is still running, because
+    // the worker's test double writes every 100 ms, and begins an ingestion run every ten seconds.
     quietFor: "5s",
     writesWithin: "60s",
     criticalTables: ["agent_configurations", "ingestion_runs"],
@@ -325,7 +325,8 @@ export const lab: EnvironmentInput = {
 };
 
 /**
- * The lab with an exchange that accepts the platform's orders only through two exit nodes: the witness and one other.
+ * Lab variant whose simulated exchange accepts the platform's orders only from two Tailscale exit nodes: the third
+ * Nomad server (witness) and a separate machine.
  */
 export const labWithEgress: EnvironmentInput = {
   ...lab,

@@ -1,7 +1,7 @@
 /**
- * Online learning with the thresholds of the app's own deployment. Off by default: an environment that wants it spreads
- * this into `tuning.worker`, which runs the schedule, and into `tuning.api`, which shows the settings and starts manual
- * runs.
+ * Settings that enable the app's online model training, with the thresholds of the app's own deployment. Training is
+ * off by default. To enable it, spread this object into `tuning.worker`, which runs the schedule, and into
+ * `tuning.api`, which shows the settings and starts manual runs.
  */
 export const ONLINE_LEARNING = {
   RL_ONLINE_LEARNING_ENABLED: "true",

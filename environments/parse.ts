@@ -38,7 +38,8 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   // Disable zod's JIT: for so few parses, compiling a parser for each object costs more than it saves.
   const result = environmentSchema.safeParse(input, { jitless: true });
   const issues = result.error?.issues ?? [];
-  // A default can be invalid only if the field that it derives from is invalid, so report only that field.
+  // Omit errors in default values: a default is invalid only if it derives from an invalid field, which has its own
+  // error.
   const own = issues.filter(
     ({ path }) =>
       valueAtFieldPath(withCurrentNames(file), path) !== undefined || valueAtFieldPath(input, path) === undefined,

@@ -23,8 +23,8 @@ const CONNECTED_SECTIONS = /^(nodes|witness|nomad|consul|vault|images)\b/;
 const exampleValues = [...collectStrings(production), ...collectStrings(staging)].map(({ value }) => value);
 const exampleKeys = new Set(exampleValues.filter((value) => PUBLIC_KEY_PREFIX.test(value)));
 /**
- * IP addresses of the example environments. The two that occur only in production.ts are repeated here rather than
- * imported, because the operator may have edited that file.
+ * IP addresses of the example environments. Two addresses from production.ts are hard-coded here rather than imported,
+ * because the operator may have edited that file.
  */
 const exampleAddresses = new Set([
   ...exampleValues.filter((value) => MACHINE_ADDRESS.test(value)),
@@ -34,8 +34,8 @@ const exampleAddresses = new Set([
 
 /**
  * Returns the values of an environment that are still placeholders. A real IP address can equal an example address by
- * chance, so it counts only if an example domain, key or checksum remains in its own section, in `nodes` or in `lease`
- * (which holds Consul's CA).
+ * chance. An address therefore counts as a placeholder only if an example domain, key or checksum remains in the same
+ * section, in `nodes` or in `lease` (which holds Consul's CA).
  */
 export function findPlaceholders(environment: object): PlaceholderValue[] {
   const all = collectStrings(environment);

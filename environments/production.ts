@@ -52,7 +52,8 @@ const environment: EnvironmentFile = {
     legacyIdentity: "user",
   },
   consul: { servers: ["100.64.0.11", "100.64.0.12", "100.64.0.13"] },
-  // If Nomad already runs on the machines, consent to adopting it: nomad: { adopt: { clients: [] } }.
+  // If Nomad already runs on the machines, let the platform take over that cluster by adding `nomad: { adopt: {
+  // clients: [] } }`.
   images: { registry: { host: "registry.example.com" } },
   metrics: {},
   dataPlane: {

@@ -62,7 +62,9 @@ export const environmentSchema = z.strictObject({
   images: imagesSchema,
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
-  /** If omitted, only the frontend's built-in origins may write. */
+  /**
+   * Browser origins from which the gateway accepts write requests. If omitted, only the frontend's built-in origins.
+   */
   gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */
   replicas: replicasSchema,
@@ -86,13 +88,13 @@ export const environmentSchema = z.strictObject({
    */
   marketDataRetention: duration("30d").optional(),
   /**
-   * Whether the platform corrects the app's faults in market data, listed in docs/reference/app-faults.md. If omitted,
-   * it does.
+   * Whether the platform works around the app's market data bugs, listed in docs/reference/app-faults.md. If omitted,
+   * true.
    */
   marketDataCorrections: withExample(z.boolean(), false).optional(),
   /**
    * Whether the worker rewrites stored market data that differs from the exchange's, and fills its gaps
-   * (docs/guides/backfill.md). The comparison runs in either case. If omitted, it does.
+   * (docs/guides/backfill.md). The data is compared with the exchange's in either case. If omitted, true.
    */
   marketDataRepair: withExample(z.boolean(), false).optional(),
   /**
@@ -101,9 +103,15 @@ export const environmentSchema = z.strictObject({
    */
   positions: z
     .strictObject({
-      /** Whether to compare them. If false, the platform never reads the account. If omitted, it compares. */
+      /**
+       * Whether to compare the app's trading positions with the exchange's. If false, the platform never reads the
+       * exchange account. If omitted, true.
+       */
       compare: withExample(z.boolean(), false).optional(),
-      /** Symbols that you trade by hand, which are neither compared nor shown. If omitted, none. */
+      /**
+       * Symbols that you trade by hand. Their positions are neither shown nor compared with the app's. If omitted,
+       * none.
+       */
       exclude: withExample(z.array(z.string().regex(/^[A-Z0-9]+-?USD[TC]$/, "must be a symbol such as ETH-USDT")), [
         "ETH-USDT",
       ]).optional(),
@@ -112,7 +120,10 @@ export const environmentSchema = z.strictObject({
   coverage: marketDataCoverageSchema,
   /** Extra environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,
-  /** Settings, secrets and jobs that the app has gained. If omitted, it has only those of the contract. */
+  /**
+   * Declares app settings, secrets and jobs beyond those that the platform already knows (contracts/env.ts). If
+   * omitted, none.
+   */
   app: appSchema.optional(),
   dataPlane: dataPlaneSchema,
   /** Enables Prometheus, the metrics page and metric alerts. If omitted, no metrics are collected. */

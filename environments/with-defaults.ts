@@ -25,7 +25,7 @@ function mergeDefaults(schema: z.ZodType, given: unknown, defaults: unknown, imp
   if (defaults === undefined) return given;
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodPrefault) {
     if (given !== undefined) return mergeDefaults(schema.unwrap() as z.ZodType, given, defaults);
-    // An optional object enables a feature, so it is never added by default.
+    // Never add an omitted optional object from the defaults, because its presence enables a feature.
     return implicit && !isNonArrayObject(defaults) ? defaults : undefined;
   }
   if (schema instanceof z.ZodDiscriminatedUnion) {

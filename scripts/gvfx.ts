@@ -12,8 +12,8 @@ import { unsetExportedNomadReaderToken } from "./systems/operator/shell-exports"
 import { addPausedTradingRunsReportHook } from "./trading/agent";
 
 /**
- * Returns whether the arguments name a subcommand of `group`. A bare `gvfx data` does not count, because its help must
- * also list the migration's subcommands, which only the full CLI registers.
+ * Returns whether the arguments name a subcommand of `group`. `gvfx data` without a subcommand does not count, because
+ * its help must also list the data migration commands, which are registered only when the full CLI is loaded.
  */
 function hasCommand(group: Command, [name, ...rest]: readonly string[]): boolean {
   const command = group.commands.find((it) => it.name() === name);

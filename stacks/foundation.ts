@@ -99,8 +99,9 @@ export class FoundationStack extends PlatformStack {
     }
 
     this.addOutput("nomad-ca", { value: pki.caCertPem, description: "Nomad's CA certificate, for NOMAD_CACERT" });
-    // Output one token per role, for the data-plane and app stacks, pull requests and operators: `terraform output -raw
-    // deployer-token`. The cutover stack writes ACL objects, so it needs the management token instead.
+    // Output one Nomad token per role, for deploying the data-plane and app stacks, for planning pull requests, and for
+    // operators. Read one with `terraform output -raw deployer-token`. The cutover stack writes ACL objects, so it
+    // needs the management token instead.
     for (const [role, token] of Object.entries(access.tokens))
       this.addTokenOutput(`${role}-token`, token.secretId, `Nomad token of the ${role}`);
     const management = this.addTokenOutput(

@@ -121,7 +121,8 @@ export class LabStack extends PlatformStack {
       },
     });
     legacyMachine(this, network, environment, { image: builtImageId("legacy"), login: ssh, nodes: machines });
-    // These machines simulate users' devices, which resolve names through the nodes as with split DNS.
+    // These machines simulate users' devices. They use the nodes as DNS servers, as real devices do through Tailscale's
+    // split DNS.
     const devices = {
       device: lab.device.tailnetAddress,
       ...(lab.tailnet ? { guest: lab.tailnet.guest } : {}),

@@ -45,14 +45,14 @@ describe("namespace and scheduler", () => {
     expect(scheduler).toMatchObject({ memory_oversubscription_enabled: true, scheduler_algorithm: "spread" });
   });
 
-  test("every Nomad resource waits until the cluster is ready", () => {
+  test("every Nomad resource in Terraform depends on the cluster being ready", () => {
     for (const type of ["nomad_namespace", "nomad_scheduler_config"])
       for (const r of all(resource, type)) expect(r.depends_on).toEqual(["terraform_data.ready"]);
     for (const policy of all(resource, "nomad_acl_policy")) expect(policy.depends_on).toHaveLength(1);
   });
 });
 
-describe("holders", () => {
+describe("Nomad ACL roles, policies and tokens", () => {
   test.each(NOMAD_ROLES)(
     "the Nomad role %s has one ACL policy, one ACL role and one client token that never expires",
     (role) => {
@@ -202,9 +202,12 @@ describe("holders", () => {
       "register-job",
     ],
     ["draining nodes", { ...guardianJobRules("gvfx"), node: { policy: "write" } }, 'policy "write"'],
-  ])("the test's search for write permissions finds one in a guardian policy that allows %s", (_, planted, finding) => {
-    expect(writes(readPolicy(nomadPolicyText(planted)))).toContain(finding);
-  });
+  ])(
+    "negative control: the check for write permissions flags a guardian policy that allows %s",
+    (_, planted, finding) => {
+      expect(writes(readPolicy(nomadPolicyText(planted)))).toContain(finding);
+    },
+  );
 
   test("the cutover operator's policy allows writing the variables under gvfx/cutover/, but not deleting them or submitting jobs", () => {
     const cutover = readPolicy(nomadPolicyText(cutoverOperatorRules("gvfx")));
@@ -213,7 +216,7 @@ describe("holders", () => {
   });
 });
 
-describe("the reader's policy", () => {
+describe("the Nomad ACL policy of the reader role", () => {
   test("grants only list, read and plan capabilities, and no write permission", () => {
     expect(capabilities("gvfx-reader")).toEqual(["list-jobs", "read-job", "plan-job"]);
     expect(writes(rules("gvfx-reader"))).toEqual([]);
@@ -237,7 +240,7 @@ describe("the reader's policy", () => {
   });
 });
 
-describe("variables of jobs", () => {
+describe("jobs' access to Nomad variables", () => {
   test.each(APP_SERVICES)(
     "the job of the service %s may read its own Nomad variables, and no other service's",
     (service) => {

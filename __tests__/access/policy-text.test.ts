@@ -4,7 +4,7 @@ import { readPolicy, type PolicyBlock } from "./support/policy-reader";
 
 const LABELLED = new Set(["namespace", "path"]);
 
-test("writes labels, nested blocks and fields as Nomad, Consul and Vault document them", () => {
+test("ACL policies are rendered with labels, nested blocks and fields in the syntax of Nomad, Consul and Vault", () => {
   const rules = {
     node: { policy: "read" },
     namespace: {
@@ -73,7 +73,7 @@ test("any generated set of ACL rules is unchanged after being rendered as policy
   );
 });
 
-test("the parser refuses unknown syntax", () => {
+test("parsing ACL policy text throws on unknown syntax", () => {
   expect(() => readPolicy('key "a" {\n  policy = "read"\n}\nacl = "write"\n')).toThrow(/acl = "write"/);
   expect(() => readPolicy('key "a" {\n  policy: "read"\n}\n')).toThrow(/not understood/);
 });

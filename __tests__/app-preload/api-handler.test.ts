@@ -61,7 +61,7 @@ test.each([
   ["/risk-limits", false],
   [RL_SERVICE_WRITES.find(({ long }) => long)!.path, false],
   ["/agents/a1/training?force=1", true],
-])("whether a POST to %s keeps the API marked as busy beyond the ordinary request timeout is %s", (path, isLong) => {
+])("a POST to %s keeps the API marked as busy beyond the ordinary request timeout: %s", (path, isLong) => {
   const { begin, isBusy } = createApi();
   begin("POST", path);
   clock.tick(ORDINARY_TIMEOUT.milliseconds - 1);

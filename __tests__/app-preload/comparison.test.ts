@@ -16,7 +16,7 @@ useFakeClock(START);
 let market: ReturnType<typeof createMarket>;
 beforeEach(() => void (market = createMarket()));
 
-describe("the comparison", () => {
+describe("the comparison of stored market data with the exchange's", () => {
   const create = (intervals: string[], pairs = PAIRS) =>
     new MarketDataSampleComparer(pairs, intervals, market.app, market.createClient(), 5_000);
   /** Lets a faulty stream write every second. */
@@ -151,7 +151,7 @@ describe("the periodic market data checks", () => {
     },
   );
 
-  test("let the repair run until shortly before the next check (one minute after a failed check), and log a repeated failure once", async () => {
+  test("end the candle repair 15 s before the next check, retry a failed check after a minute, and log its error once", async () => {
     const { state, repair, report } = start(null);
     await clock.tickAsync(MINUTE_MS);
     expect(report.comparison).toMatchObject({ at: START, validUntil: START + 15 * MINUTE_MS });
@@ -200,7 +200,7 @@ describe("the periodic market data checks", () => {
     expect([minutes, report.comparisonError]).toEqual([[0, 5, 6, 7, 12], undefined]);
   });
 
-  test("do nothing while the candles are paused, and resume at once", async () => {
+  test("do nothing while candle ingestion is paused, and restart within 15 s when it resumes", async () => {
     const { minutes, report, state, repair } = start({ enabled: false });
     await clock.tickAsync(HOUR_MS);
     expect([minutes, repair.run.mock.calls, report.isPaused, state.problem]).toEqual([[], [], true, undefined]);
@@ -212,7 +212,7 @@ describe("the periodic market data checks", () => {
   test.each([
     ["fails", () => Promise.reject(new Error("refused")), "refused"],
     ["hangs", () => new Promise<never>(() => undefined), "it has not finished"],
-  ])("alert 15 minutes after the last success, if the comparison %s", async (_, compare, reason) => {
+  ])("alert 15 minutes after the last success, if the comparison with the exchange %s", async (_, compare, reason) => {
     const { state } = start(null);
     await clock.tickAsync(MINUTE_MS);
     state.compare = compare;
@@ -224,11 +224,11 @@ describe("the periodic market data checks", () => {
   });
 });
 
-test("loadAppFunctions names a function that the app lacks", async () => {
+test("loadAppFunctions reports a required function that the app does not export, and calling that function throws", async () => {
   const load = async (_: string, name: string) => (name === "runBingxMarketDataIngest" ? undefined : () => "ok");
   const { app, missing } = await loadAppFunctions(load);
   expect(missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);
-  expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow("the app lacks runBingxMarketDataIngest");
+  expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow("lacks the function runBingxMarketDataIngest");
 });
 
 describe("the comparison of stored market data with scripted exchange responses", () => {

@@ -66,7 +66,7 @@ describe("the timestamp correction of kline (candle) WebSocket frames", () => {
     expect(await stream(parse, parse, { T: MONTH })).toEqual({ monthly: [{ T: MONTH }], minutes: [0] });
   });
 
-  test("turns itself off after a trial on the shortest interval if the app stores correct times despite its faulty parser", async () => {
+  test("turns itself off if, when tried on the shortest interval, the app stores correct times despite its faulty parser", async () => {
     expect(await stream(readAsClose, ({ T }) => T, { T: MONTH })).toEqual({ monthly: [{ T: MONTH }], minutes: [1, 0] });
   });
 
@@ -150,7 +150,7 @@ describe("the kline (candle) timestamp correction, given a single WebSocket mess
     expect([listDecisions(), clock.countTimers()]).toEqual([["off: the exchange sends close times"], 0]);
   });
 
-  test("ends its trial and turns on once two database reads show that the app stored the corrected candle at the right open time", async () => {
+  test("stays on for good once two database reads show that the app stored a corrected candle at the right open time", async () => {
     const { decide, deliver } = connect();
     const store = (time: number, source: string) =>
       market

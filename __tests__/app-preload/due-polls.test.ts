@@ -42,7 +42,7 @@ test("a paused feed does not delay the polls of the other feeds, and no poll sta
   expect(await simulate(7_200, 60, FEED_NAMES)).toEqual([]);
 });
 
-describe("a poll", () => {
+describe("a scheduled poll of the market data feeds", () => {
   type Due = Awaited<ReturnType<AppFunctions["shouldRunIngestion"]>>;
   const dueAt = (ms: number): Due => ({ allowed: false, reason: "interval", nextRunAt: toIso(ms) });
 

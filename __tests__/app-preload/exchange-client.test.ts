@@ -48,7 +48,7 @@ test.each([
     "unknown format",
   ],
   [[{ time: 1 }], "unknown format"],
-  [{}, "without a list"],
+  [{}, "is not an array"],
 ])("listClosedCandles throws if the exchange responds with the malformed candle data %j", async (data, message) => {
   const { client } = createClient({ code: 0, data });
   await expect(finish(client.listClosedCandles("BTC-USDT", "1m", 0, NOW))).rejects.toThrow(message);

@@ -117,7 +117,7 @@ test("the circuit breaker reports an outage from an endpoint's second consecutiv
   expect([counts, gate.listFaults()]).toEqual([[0, 0, 0, 1, 1], []]);
 });
 
-test("the fifth identical failure in rapid succession is rewritten to an error that ends the app's retry loop; spaced retries are not", async () => {
+test("the fifth identical exchange error in a row is rewritten to end the app's retry loop, unless retries are 4 s apart", async () => {
   const { exchange, get } = createApp();
   exchange.configure({ outage: 100500 });
   for (const [gapMs, expected] of [

@@ -116,7 +116,7 @@ test("in a process with GVFX_JOB set, the preload makes loading the worker's ent
   preload(SCRIPT, { GVFX_JOB: "report" }).bun.plugin.mock.calls[0][0].setup({ onLoad });
   const [{ filter }, load] = onLoad.mock.calls[0];
   expect([WORKER, API, `${WORKER}x`].map((path) => filter.test(path))).toEqual([true, false, false]);
-  expect(load).toThrow("a job may not start the worker");
+  expect(load).toThrow("may not start the trading worker");
 });
 
 test("the preload adds a positions route that requires the API token, and leaves a Bun.serve call without a fetch handler unchanged", async () => {
@@ -136,7 +136,7 @@ test.each([
   [WORKER, "off", 2],
   [SCRIPT, "on", 2],
 ])(
-  "the process %s, with the preload's corrections %s, sends %d of two requests for a pair that the exchange has paused",
+  "the entry point %s, with the preload's corrections %s, sends %d of two requests for a pair paused by the exchange",
   async (main, value, count) => {
     const { sent, market } = preload(main, { [CORRECTIONS_VARIABLE]: value });
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
@@ -171,7 +171,7 @@ describe("the worker's market data maintenance", () => {
     },
   );
 
-  test("reports a pair that the exchange refuses, and no repair progress while the repair is off", async () => {
+  test("reports a pair that the exchange refuses, and reports no repair progress while candle repair is disabled", async () => {
     const { market } = preload(WORKER, { ...PAIRS, [MARKET_REPAIR_ENV_VARIABLE]: "off" });
     await market.storeShifted("BTC-USDT", "1m", 3);
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
@@ -216,7 +216,7 @@ test.each<[Record<string, string>, string[], string[]]>([
   [{ TRADINGVIEW_USE_BROWSER: "true" }, ["/usr/bin/google-chrome"], []],
   [{ TRADINGVIEW_USE_BROWSER: "true", TRADINGVIEW_PLAYWRIGHT_EXECUTABLE_PATH: "/own" }, ["/own"], []],
 ])(
-  "given the app settings %j and the existing files %j, the settings reported as needing a missing file are %j",
+  "with the app settings %j and the existing files %j, these settings are reported for a missing file: %j",
   (env, files, problems) => {
     expect(Object.keys(findSettingsWithMissingFiles(env, (path) => files.includes(path)))).toEqual(problems);
   },

@@ -58,7 +58,7 @@ test.each([
   [true, "schedule"],
   [false, "manual"],
 ])(
-  "only the worker's ingestion runs keep the trigger schedule; others are sent as manual (is worker: %s, trigger sent: %s)",
+  "only the worker may start an ingestion run with the trigger 'schedule' (is worker: %s, trigger sent: %s)",
   async (isWorker, trigger) => {
     const { mutate, sent } = createTracker(isWorker);
     await mutate("create", [{ trigger: "schedule" }], undefined);
@@ -85,7 +85,7 @@ test("an ingestion is recorded as held until its last feed lock is released; rel
 });
 
 test.each([undefined, new Error("unreachable")])(
-  "a lock release that fails with %s marks that lock's ingestion as dropped, and other ingestions stay held",
+  "if releasing an ingestion lock fails with %s, that ingestion is recorded as dropped, and the others as still held",
   async (value) => {
     const { acquire, mutate, saved } = createTracker();
     for (const lock of [run("1", "candles"), run("2", "trades"), run("3", "funding", "T2")]) await acquire(lock);

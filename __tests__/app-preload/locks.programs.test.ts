@@ -175,7 +175,7 @@ describeUnless(missing, "ingest locks", () => {
   });
 
   test.each(["manual", "retry", "schedule"])(
-    "a lock with the trigger %s that no process reports as held is released, unless the legacy deployment may hold it",
+    "a lock (ingestion trigger: %s) that no process reports holding is released, unless the legacy app may hold it",
     async (trigger) => {
       await store.call("ingestion_runs:startIfIdle", { source_type: "news", trigger });
       expect(await reap()).toBe("running");
@@ -184,7 +184,7 @@ describeUnless(missing, "ingest locks", () => {
     },
   );
 
-  test("a run that the app's lock cleanup script marked as failed is changed to abandoned, and a real failure stays failed", async () => {
+  test("an ingestion run set to failed by the app's lock cleanup script becomes abandoned, and a real failure stays failed", async () => {
     for (const error_summary of [FIX_LOCKS_ERROR_SUMMARY, "write failed"])
       await store.call("ingestion_runs:create", {
         source_type: "bingx",

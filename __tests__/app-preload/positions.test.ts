@@ -27,7 +27,7 @@ test("with an empty exchange secret key, the positions reader queries neither th
   });
 });
 
-test("sizes are positive whether or not the exchange signs them, and empty positions are left out", async () => {
+test("position sizes are positive even if the exchange reports them as negative, and positions of size zero are omitted", async () => {
   const data = [
     ["LONG", "0.20"],
     ["SHORT", "-3"],
@@ -49,7 +49,7 @@ test.each([
   { code: 0, data: [{ symbol: "BTC-USDT", positionSide: "UP", positionAmt: "1" }] },
   { code: 100500, msg: "System busy", data: [] },
   new Response("<html>", { status: 502 }),
-])("the exchange's response %j is an error, not an account without positions", async (answer) => {
+])("the exchange's response %j is reported as an error, not as an account without positions", async (answer) => {
   expect(await setUp(() => answer).readExchange()).toEqual({ error: expect.any(String) });
 });
 
@@ -107,7 +107,7 @@ test.each([[null], [{ positionSide: "LONG", positionAmt: "1" }]])(
 );
 
 test("a response without a positions list and an unreachable exchange are reported as plain errors, not as rejected credentials", async () => {
-  expect(await setUp(() => ({ code: 0 })).readExchange()).toEqual({ error: expect.stringContaining("without a list") });
+  expect(await setUp(() => ({ code: 0 })).readExchange()).toEqual({ error: expect.stringContaining("contains no list") });
   const { readExchange } = setUp(() => {
     throw new Error("no timestamp");
   });
@@ -122,7 +122,7 @@ describe("the positions reader, on a fake clock", () => {
     [[long(1), short(2)], true, 2, false],
     [[long(1), short(2)], false, 2, true],
   ])(
-    "the account's position mode is requested only if the app is long and short in one symbol: %j, hedge mode %s",
+    "the account's position mode is requested only if the app is both long and short in a symbol (%j, hedge mode: %s)",
     async (positions, dualSidePosition, count, isOneWay) => {
       const answer = ({ pathname }: URL) => ({ code: 0, data: pathname.endsWith("/dual") ? { dualSidePosition } : [] });
       const { requests, readExchange } = setUp(answer, books(positions));

@@ -60,7 +60,7 @@ test("a restarted worker resumes an interrupted candle repair, and after a finis
   expect(market.requests).toHaveLength(1);
 });
 
-test("rows that the exchange no longer serves are kept and reported", async () => {
+test("stored candles that the exchange no longer serves are kept, and listed in the repair's progress report", async () => {
   const served = await market.storeShifted(BTC, "1h", 900);
   market.exchange.configure({ candlesFrom: served[600].time });
   const repair = create("1h");
@@ -140,7 +140,7 @@ test("during a ban the repair sends the exchange only one request, and afterward
   market.exchange.configure({ bannedUntil: Date.now() + 10 * MINUTE_MS });
   market.requests.length = 0;
   for (let minute = 0; minute < 10; minute += 5) {
-    await expect(run(repair)).rejects.toThrow(/2 series failed.*banned/);
+    await expect(run(repair)).rejects.toThrow(/2 market data series.*banned/);
     clock.tick(5 * MINUTE_MS + 1_000);
   }
   expect(market.requests).toHaveLength(1);
@@ -153,7 +153,7 @@ test.each([
   [109415, undefined],
   [777, expect.stringContaining("ETH-USDT 1m: the exchange answered 777")],
 ])(
-  "a pair that is refused with %d does not stop the others, and keeps the repair below 100 %%",
+  "if the exchange refuses a pair with code %d, other pairs are still repaired, and progress stays below 100 %%",
   async (code, error) => {
     const served = await market.storeShifted(BTC, "1m", 10);
     await market.storeShifted("ETH-USDT", "1m", 10);
@@ -206,7 +206,7 @@ describe("an old candle that was stored by REST polling and may be incomplete", 
   });
 });
 
-describe("the funding refresh", () => {
+describe("the refresh of stored funding rates", () => {
   const settledAt = (hours: number): number => Date.UTC(2027, 0, 31, hours);
   function start(hours: number[]): void {
     for (const time of hours.map(settledAt))
@@ -217,7 +217,7 @@ describe("the funding refresh", () => {
     await finish(new Promise((resolve) => setTimeout(resolve, minutes * MINUTE_MS)));
   }
 
-  test("adds every rate since the newest stored one, and a new one within a minute, without changing any", async () => {
+  test("adds all rates after the newest stored one, adds each new rate within a minute, and changes no stored rate", async () => {
     start([-48, -40]);
     await advance(1);
     expect([...market.rates.keys()].sort()).toEqual([-48, -40, -32, -24, -16, -8, 0, 8].map(settledAt));
@@ -263,7 +263,7 @@ test.each([
   expect(candleCloseTime(Date.parse(open), "1M")).toBe(Date.parse(open) + days * DAY_MS);
 });
 
-describe("a repair run", () => {
+describe("a market data repair run", () => {
   /** Records the requests to an exchange that serves nothing. */
   function createRecording(intervals: string[], pairs = [BTC]) {
     const requests: string[] = [];
@@ -382,7 +382,7 @@ test("readCandles excludes the candle at the end of its time range, and storeCan
   ]);
 });
 
-test("added funding rates count as repaired rows", async () => {
+test("funding rates that the repair adds count towards its number of repaired rows", async () => {
   await market.storeShifted(BTC, "1m", 10);
   for (const time of [8, -16].map((hour) => Date.UTC(2027, 0, 31, hour)))
     market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });

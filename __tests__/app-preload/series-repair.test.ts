@@ -60,7 +60,7 @@ test("for a series with no stored candles, the repair has nothing to check and s
   expect([await recent(), await search("history"), repair.countPages()]).toEqual([[], [], { total: 0, left: 0 }]);
 });
 
-test("the first repair of recent candles requests the whole newest 480-candle page; later ones go back only about 30 minutes", async () => {
+test("the first repair of recent candles requests the newest 480-candle page; later repairs go back about 30 minutes", async () => {
   const { store, recent, setNow, repair } = createSeries(100);
   store(range(-10, 100));
   expect(await recent()).toEqual([[0, 480]]);
@@ -105,7 +105,7 @@ test("the repair stops reading an hourly series 30 minutes after a candle closes
   expect(isRead).toEqual([true, true, false, true]);
 });
 
-test("the gap scan requests from one candle before a gap, and only the full history scan refetches candles stored by the WebSocket", async () => {
+test("the gap scan fetches from one candle before a gap, and only the history scan refetches WebSocket-stored candles", async () => {
   const { store, recent, search, rows, toMs, repair } = createSeries(100);
   store(range(-960, 100).filter((at) => at !== -20));
   store([-900], "bingx_ws");
@@ -145,7 +145,7 @@ test("a scan for missing candles that is still in progress continues where it wa
   ]);
 });
 
-test("when a backfill adds older candles, a finished history scan resumes from the page of candles that used to be the oldest", async () => {
+test("after a backfill adds older candles, a finished history scan continues backwards from the previously oldest candles", async () => {
   const { store, recent, search, repair } = createSeries(100);
   store(range(-10, 100));
   await recent();
@@ -199,7 +199,7 @@ test.each([
   [6_000, undefined],
   [6_001, expect.stringContaining("the app did not store")],
 ])(
-  "a candle that is still wrong after repair is an error only once the stream can no longer overwrite it (%d ms into a minute)",
+  "a candle still wrong after repair is an error only once the WebSocket cannot overwrite it (%d ms into a minute)",
   async (ms, error) => {
     const { store, recent, repair, app, setNow, rows, toMs } = createSeries(100);
     store(range(90, 97));

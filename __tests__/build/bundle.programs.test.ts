@@ -81,7 +81,7 @@ test("adding a comment or an unused source file does not change the synth output
   expect(app()).toBe(before);
 });
 
-test("a manually changed bundle is rebuilt", () => {
+test("synth rebuilds its cached JavaScript bundle if the bundle was edited by hand", () => {
   const before = app();
   const sound = readFileSync(bundle, "utf8");
   writeFileSync(bundle, "process.exit(3);");
@@ -103,7 +103,7 @@ test("synth does not rebuild its bundle if no source has changed, and keeps exac
   expect(files.filter((file) => /^main\..*\.cache$/.test(file))).toHaveLength(1);
 });
 
-test("a file rewritten with the same content is read once, and causes no rebuild", () => {
+test("a source file rewritten with the same content is read again only once, and does not cause a rebuild of the bundle", () => {
   synth();
   const [before, recorded] = [statSync(bundle).mtimeMs, readFileSync(record, "utf8")];
   const file = join(copy, "environments", "production.ts");
@@ -129,7 +129,7 @@ test("synth picks up a source edit that keeps the file's size and modification t
   writeFileSync(file, source);
 });
 
-test("an edit in runtime/ changes the source hash, although no bundle contains the file", () => {
+test("an edit in runtime/ changes the synth bundle's source hash, although the edited file is not in the bundle", () => {
   const sources = () =>
     spawnSync("node", ["-p", 'require("./scripts/bundle.cjs").freshBundle("main.ts").sources'], {
       cwd: copy,
@@ -141,7 +141,7 @@ test("an edit in runtime/ changes the source hash, although no bundle contains t
   expect(sources()).not.toBe(before);
 });
 
-test("comments and formatting in runtime/ change no stack, and an edit of its code does", () => {
+test("editing comments or formatting in runtime/ changes no synthesized stack, but editing code there does", () => {
   const stacks = () => {
     expect(synth()).toMatchObject({ status: 0, stderr: "" });
     return ["foundation", "data-plane", "app", "cutover"].map((name) =>

@@ -32,11 +32,11 @@ test("the scripts in images/ import no project file from outside that folder", (
   expect(listLoadedFiles(programs).sort()).toEqual(programs.sort());
 });
 
-test("main.ts assigns to no property but the exit code", () => {
+test("main.ts contains no property assignment other than to process.exitCode", () => {
   expect(readFileSync("main.ts", "utf8").match(/\w+(\.\w+)+(?= \W*= )/g)).toEqual(["process.exitCode"]);
 });
 
-test("the foundation stack does not mention the lab", () => {
+test("the source of the foundation stack contains no reference to the lab (the local test environment)", () => {
   expect(readFileSync("stacks/foundation.ts", "utf8")).not.toMatch(/\blab(\b|[A-Z])|Lab(\b|[A-Z])/);
 });
 

@@ -99,7 +99,7 @@ test("gvfx render writes all job files even if its standard output pipe is close
   }
 });
 
-describe("bindings", () => {
+describe("Terraform provider bindings", () => {
   const copy = mkdtempSync(join(tmpdir(), "gvfx-bindings-"));
   cpSync(join(root, "bindings"), join(copy, "bindings"), { recursive: true });
   cpSync(join(root, "scripts"), join(copy, "scripts"), { recursive: true });

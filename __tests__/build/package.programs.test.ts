@@ -53,7 +53,7 @@ function gvfx(args: readonly string[], GVFX_ENV?: string) {
   return { status, stdout, stderr: stderr.trim() };
 }
 
-test("the package holds no tests and no CI configuration", () => {
+test("the npm package contains no tests and no CI configuration", () => {
   const files = readdirSync(installed, { recursive: true, encoding: "utf8" });
   expect(files).toContain("main.ts");
   expect(files.filter((file) => /__tests__|\.test\.|\.snap$|^jest\.|^\.(ci|github)/.test(file))).toEqual([]);

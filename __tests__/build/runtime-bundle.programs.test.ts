@@ -70,7 +70,7 @@ test.each([
   [COMPILER, false],
   ["runtime/backup.mjs", false],
   ["dist/runtime/backup.json", false],
-])("an edit of %s causes a rebuild", async (path, delivered) => {
+])("editing %s causes the runtime bundle to be rebuilt", async (path, delivered) => {
   await load();
   appendFileSync(inPackage(path), "globalThis.planted = true;\n");
   const { text, built } = await load();
@@ -89,7 +89,7 @@ test("concurrent processes that build the same runtime bundle get identical code
   expect(await load()).toMatchObject({ built: false });
 });
 
-test("a bundle that cannot be saved is built in memory", async () => {
+test("a runtime bundle that cannot be written to disk is built in memory", async () => {
   // Unlike file modes, these obstacles also block root.
   mkdirSync(inPackage("runtime/backup.mjs"));
   writeFileSync(inPackage("dist"), "");

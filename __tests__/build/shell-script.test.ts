@@ -14,7 +14,7 @@ function load(source: string, values?: Record<string, string | number>): string 
   }
 }
 
-test("drops comment lines, and keeps the shebang and every other #", () => {
+test("a shell script loses its comment lines, but keeps the shebang and any # that does not start a comment line", () => {
   expect(load('#!/bin/sh\n# Why.\n#\n  # Indented.\necho "${#1} # text"\n')).toBe('#!/bin/sh\necho "${#1} # text"\n');
 });
 
@@ -24,7 +24,7 @@ test("loadShellScript substitutes @@NAME@@ placeholders verbatim, and does not e
   );
 });
 
-test("accepts a BOM and CRLF", () => {
+test("a shell script may have a byte order mark and CRLF line endings", () => {
   expect(load("\uFEFF# Why.\r\ntrue\r\n")).toBe("true\n");
 });
 

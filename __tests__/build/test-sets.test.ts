@@ -16,7 +16,7 @@ const runSets = (args: readonly string[], env = process.env) =>
 const listSets = (...names: string[]) =>
   Object.values(JSON.parse(runSets(["--list", ...names]).stdout) as Record<string, string[]>);
 
-test("every test file is in a set that CI runs, and the safety tests run on every commit", () => {
+test("every test file is in a test set that CI runs, and the safety-critical tests run on every commit", () => {
   const workflow = parse(read(".github/workflows/scheduled.yml")) as {
     jobs: { tests: { strategy: { matrix: { set: string[] } } } };
   };
@@ -31,7 +31,7 @@ test("every test file is in a set that CI runs, and the safety tests run on ever
   expect(commit.flat()).toEqual(expect.arrayContaining([...safety, "__tests__/e2e/lifecycle.e2e.test.ts"]));
 });
 
-test("the workflows install every program whose absence skips a test", () => {
+test("the CI workflows install every program without which a test would be skipped", () => {
   const needed = sources
     .filter((file) => file.includes(".programs.test."))
     .flatMap((file) => [...read(file).matchAll(/(?<![.\w])(?:missingProgram|has)\("(\w+)"\)|"(\w+) is not on PATH"/g)])
@@ -102,7 +102,7 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
     [{}, 0],
     [{ GVFX_REQUIRE_LAB: "1" }, 1],
   ])(
-    "without a Docker engine the summary says that the lab did not run; with %j it exits with %i",
+    "without a Docker engine, reports that the lab tests did not run, and with the variables %j exits with %i",
     (variables, status) => {
       writeDouble("terraform", "exit 0");
       writeDouble("docker", "exit 1");

@@ -65,28 +65,28 @@ test("the script sends the bootstrap secret to Nomad once, and then verifies tha
   expect(run.tokens).toEqual([SECRET]);
 });
 
-test("retries while a new server drops the first connection and has no leader", async () => {
+test("the ACL bootstrap retries while a new Nomad server drops the first connection and has no leader", async () => {
   const run = await bootstrap(["cut", 500, 200], () => true);
   expect([run.status, run.calls]).toEqual([0, 3]);
 });
 
-test("succeeds if already bootstrapped with this secret", async () => {
+test("the ACL bootstrap succeeds if Nomad was already bootstrapped with the same secret", async () => {
   expect((await bootstrap([400], () => true)).status).toBe(0);
 });
 
-test("fails if already bootstrapped with another secret, and says how to proceed", async () => {
+test("the ACL bootstrap fails, and says how to proceed, if Nomad was already bootstrapped with a different secret", async () => {
   const run = await bootstrap([400], () => false);
   expect(run.status).toBe(1);
   expect(run.output).toMatch(/acl-bootstrap-reset/);
 });
 
-test("times out on an unresponsive cluster, and reports the last response", async () => {
+test("the ACL bootstrap times out on an unresponsive cluster, and reports the last response", async () => {
   const run = await bootstrap([500], () => false, 1);
   expect(run.status).toBe(1);
   expect(run.output).toMatch(/ 1 s .*http:\S+ .*500/);
 });
 
-describe("in Terraform", () => {
+describe("the Terraform resources of the Nomad ACL bootstrap", () => {
   const build = (protect: boolean) =>
     synthesize((stack) => {
       const acl = new AclBootstrap(stack, "acl", {
@@ -99,7 +99,7 @@ describe("in Terraform", () => {
       expect(acl.managementToken.split("-")).toHaveLength(5);
     });
 
-  test("the secret is derived from random bytes, which no plan shows, and stays sensitive throughout", () => {
+  test("the bootstrap secret is derived from random bytes that no plan shows, and stays marked as sensitive", () => {
     const { resource, text } = build(true);
     expect(Object.keys(resource)).toEqual(["random_bytes", "terraform_data"]);
     const { triggers_replace, provisioner } = one(resource, "terraform_data", "acl_bootstrap") as {

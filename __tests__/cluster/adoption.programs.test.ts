@@ -352,7 +352,7 @@ describe("an existing Consul agent", () => {
   });
 
   test.concurrent(
-    "listed in consul.existingAgents does not stop the deploy from refusing a Nomad agent that the platform did not install",
+    "listed in consul.existingAgents does not exempt its node from the check for an unmanaged Nomad agent",
     async () => {
       const node = colocated("server-1");
       node.set("processes", "4026 8 nomad agent\n");

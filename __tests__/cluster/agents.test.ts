@@ -148,7 +148,7 @@ test("the Nomad client's max_kill_timeout is longer than the app's longest reque
 test.each([
   [{ delivery: "credential-helper", helper: "ecr-login" } as const, { helper: "ecr-login" }],
   [{ delivery: "none" } as const, undefined],
-])("configures Docker's registry auth for the credentials %j", (credentials, auth) => {
+])("the Nomad Docker plugin's auth block is derived from the registry credentials setting %j", (credentials, auth) => {
   const changed = existing((input) => {
     input.images.registry.credentials = credentials;
   });
@@ -229,10 +229,10 @@ test("systemd units wait for the tailnet address, name their configuration files
   expect(consulUnit(env, server1)).toMatch(/User=consul\n[\s\S]*AmbientCapabilities=CAP_NET_BIND_SERVICE/);
 });
 
-describe("a bundle", () => {
+describe("a node's bundle of configuration files", () => {
   const files = nodeBundle(env, server1, all, secretsOf(server1));
 
-  test("of a node's configuration files keeps secrets only in files that other users cannot read", () => {
+  test("keeps secrets only in files that other users cannot read", () => {
     for (const file of files) {
       expect([file.path, file.content.includes("SECRET")]).toEqual([file.path, file.sensitive]);
       if (file.sensitive) expect([file.path, file.mode.endsWith("0")]).toEqual([file.path, true]);
@@ -245,13 +245,13 @@ describe("a bundle", () => {
     ]);
   });
 
-  test("of a node's configuration files is rejected if a file contains the @@file line that separates files", () => {
+  test("is rejected if a file contains the @@file line that separates files", () => {
     expect(() => bundleText([{ ...files[0], content: "a\n@@file nomad 0600 root /etc/passwd\n" }])).toThrow(
       /consul\.service .*"@@file"/,
     );
   });
 
-  test("of a node's configuration files is rejected if a file contains a literal that Terraform would interpolate", () => {
+  test("is rejected if a file contains a literal that Terraform would interpolate", () => {
     expect(() => bundleText([{ ...files[0], content: "path ${HOME}\n" }])).toThrow(/"\$\{HOME\}/);
   });
 });

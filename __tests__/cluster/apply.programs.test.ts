@@ -19,7 +19,7 @@ const newCertificate = (bundle: string): string => bundle.replace("CERTIFICATE o
 const newConsulConfig = (bundle: string): string =>
   bundle.replace('"retry_interval": "10s"', '"retry_interval": "11s"');
 
-describe("first start", () => {
+describe("the first deploy to a node", () => {
   test.concurrent(
     "starts the Consul and Nomad agents without waiting for the other servers, which would deadlock a new cluster",
     async () => {
@@ -37,15 +37,18 @@ describe("first start", () => {
     },
   );
 
-  test.concurrent("creates every volume's folder on both app nodes, because the data plane may move", async () => {
-    const [data, other] = [double("server-1"), double("server-2")];
-    expect([(await data.run("start")).status, (await other.run("start")).status]).toEqual([0, 0]);
-    const volumes = (node: NodeDouble) =>
-      ["gvfx-postgres", "gvfx-objectstore", "gvfx-backup"].filter((volume) => node.has(`srv/gvfx/${volume}`));
-    expect([volumes(data), volumes(other)]).toEqual(
-      Array(2).fill(["gvfx-postgres", "gvfx-objectstore", "gvfx-backup"]),
-    );
-  });
+  test.concurrent(
+    "creates every host volume's folder on both app nodes, because the data jobs may move to the other node",
+    async () => {
+      const [data, other] = [double("server-1"), double("server-2")];
+      expect([(await data.run("start")).status, (await other.run("start")).status]).toEqual([0, 0]);
+      const volumes = (node: NodeDouble) =>
+        ["gvfx-postgres", "gvfx-objectstore", "gvfx-backup"].filter((volume) => node.has(`srv/gvfx/${volume}`));
+      expect([volumes(data), volumes(other)]).toEqual(
+        Array(2).fill(["gvfx-postgres", "gvfx-objectstore", "gvfx-backup"]),
+      );
+    },
+  );
 
   test.concurrent("restarts Nomad at once with a changed configuration if no cluster has formed yet", async () => {
     const node = double();
@@ -70,9 +73,9 @@ describe("first start", () => {
   });
 });
 
-describe("a running server", () => {
+describe("a deploy to a running Nomad server", () => {
   test.concurrent(
-    "keeps its old configuration during the parallel start step, and leaves the change to the one-at-a-time rollout",
+    "keeps the old configuration during the parallel start step, and leaves the change to the one-at-a-time rollout",
     async () => {
       const node = await double().settled();
       const { status, restarts } = await node.run("start", newConfig);
@@ -81,14 +84,17 @@ describe("a running server", () => {
     },
   );
 
-  test.concurrent("is restarted already in the parallel start step if its TLS certificate has expired", async () => {
-    const node = await double().settled();
-    node.set(`expired.${node.self.address}`);
-    expect(await node.run("start", newCertificate)).toMatchObject({ status: 0, restarts: ["nomad"] });
-  });
+  test.concurrent(
+    "restarts the server in the parallel start step, without waiting for the rollout, if its TLS certificate has expired",
+    async () => {
+      const node = await double().settled();
+      node.set(`expired.${node.self.address}`);
+      expect(await node.run("start", newCertificate)).toMatchObject({ status: 0, restarts: ["nomad"] });
+    },
+  );
 
   test.concurrent(
-    "fails its rollout step if a service replica stays down after the restart, but not if the replica was already down",
+    "fails the rollout step if a service replica stays down after the restart, but not if the replica was already down",
     async () => {
       const node = await double().settled();
       const instance = JSON.stringify({ Service: { Service: "gvfx-api-alloc" } });
@@ -129,7 +135,7 @@ describe("a running server", () => {
     },
   );
 
-  test.concurrent("is left alone when nothing changed", async () => {
+  test.concurrent("restarts no agent and writes no file if nothing changed", async () => {
     const node = await double().settled();
     const { status, restarts, output } = await node.run("turn");
     expect([status, restarts]).toEqual([0, []]);
@@ -154,7 +160,7 @@ describe("a running server", () => {
   });
 
   test.concurrent(
-    "is restarted by the next deploy if the previous one wrote the new configuration but failed to restart it",
+    "restarts the server if the previous deploy wrote the new configuration but failed to restart it",
     async () => {
       const node = await double().settled();
       node.set("broken.nomad");
@@ -228,7 +234,7 @@ test.concurrent("a Consul agent that does not join stops the rollout step before
   expect(stderr).toMatch(/leader 1 s .*Nomad/);
 });
 
-describe("programs", () => {
+describe("installing and configuring the Nomad binary", () => {
   test.concurrent(
     "if the installed Nomad has another version, the configured one is downloaded, verified and installed before the restart",
     async () => {
@@ -280,13 +286,16 @@ describe("programs", () => {
 });
 
 describe("Consul's gossip key", () => {
-  test.concurrent("if missing, nothing changes, and the message gives the command that installs it", async () => {
-    const node = double("witness");
-    node.delete("etc/consul.d/gossip.key");
-    const { status, restarts, stderr } = await node.run("start");
-    expect([status, restarts, node.has("etc/nomad.d")]).toEqual([1, [], false]);
-    expect(stderr).toMatch(/ssh OTHER sudo cat .*gossip\.key \| ssh THIS/);
-  });
+  test.concurrent(
+    "makes the deploy fail without changes if it is missing, and the error gives the command that installs it",
+    async () => {
+      const node = double("witness");
+      node.delete("etc/consul.d/gossip.key");
+      const { status, restarts, stderr } = await node.run("start");
+      expect([status, restarts, node.has("etc/nomad.d")]).toEqual([1, [], false]);
+      expect(stderr).toMatch(/ssh OTHER sudo cat .*gossip\.key \| ssh THIS/);
+    },
+  );
 
   test.concurrent.each(["", "not a key", "c2hvcnQ="])(
     "is rejected if it is %j, and nothing changes",
@@ -300,26 +309,32 @@ describe("Consul's gossip key", () => {
   );
 });
 
-test.concurrent("a restarted server must stay healthy for autopilot's stabilization time", async () => {
-  const node = await double().settled();
-  const before = Date.now();
-  expect((await node.run("turn", newConfig, { stable: Duration.seconds(2) })).status).toBe(0);
-  expect(Date.now() - before).toBeGreaterThan(1_000);
-});
+test.concurrent(
+  "a rollout step waits until the restarted server has been healthy for autopilot's stabilization time",
+  async () => {
+    const node = await double().settled();
+    const before = Date.now();
+    expect((await node.run("turn", newConfig, { stable: Duration.seconds(2) })).status).toBe(0);
+    expect(Date.now() - before).toBeGreaterThan(1_000);
+  },
+);
 
-test.concurrent("no secret is printed, put into a command's arguments, or left where it was unpacked", async () => {
-  const node = double();
-  const runs = [await node.run("start"), (node.formed(), await node.run("turn", newConfig)), await node.run("turn")];
-  const commands = node.read("double-state/commands");
-  for (const secret of ["SECRET", "a2V5LWtleS1"]) {
-    for (const { output } of runs) expect(output).not.toContain(secret);
-    expect(commands).not.toContain(secret);
-  }
-  // The token reached curl on standard input.
-  expect(node.read("double-state/asked")).toContain('header = "X-Consul-Token: SECRET-nomad-server-1"');
-  expect(node.has(".gvfx-rollout/bundle")).toBe(false);
-  expect(APPLY_BODY).not.toMatch(/set -\w*x/);
-});
+test.concurrent(
+  "the node's apply script prints no secret, passes none as an argument, and leaves none in its working folder",
+  async () => {
+    const node = double();
+    const runs = [await node.run("start"), (node.formed(), await node.run("turn", newConfig)), await node.run("turn")];
+    const commands = node.read("double-state/commands");
+    for (const secret of ["SECRET", "a2V5LWtleS1"]) {
+      for (const { output } of runs) expect(output).not.toContain(secret);
+      expect(commands).not.toContain(secret);
+    }
+    // The token reached curl on standard input.
+    expect(node.read("double-state/asked")).toContain('header = "X-Consul-Token: SECRET-nomad-server-1"');
+    expect(node.has(".gvfx-rollout/bundle")).toBe(false);
+    expect(APPLY_BODY).not.toMatch(/set -\w*x/);
+  },
+);
 
 test.concurrent(
   "the node's apply script contains no interpolation or directive syntax that Terraform would evaluate",

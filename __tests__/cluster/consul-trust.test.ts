@@ -33,7 +33,7 @@ test("the copy of Consul's gossip key and CA reruns when the machine is replaced
   });
 });
 
-describe("copying the files", () => {
+describe("copying Consul's gossip key and CA certificate to a new node", () => {
   const root = mkdtempSync(join(tmpdir(), "trust-"));
   afterAll(() => rmSync(root, { recursive: true }));
 

@@ -26,7 +26,7 @@ test("refuses a witness that is neither created nor configured: two servers lose
   expect(() => clusterNodes(environment())).toThrow(/"witness"/);
 });
 
-test("the witness is updated first and the data node last, whichever node has the data", () => {
+test("the rollout updates the witness node first and the data node last, whichever app node is the data node", () => {
   const order = (node: string) =>
     rolloutOrder(
       cluster(

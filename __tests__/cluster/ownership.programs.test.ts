@@ -62,7 +62,7 @@ test("the deploy refuses to change a node if it cannot list the processes to loo
   await expectRefusal("procps");
 });
 
-test("the deploy refuses to change its own node if a manually started Nomad agent runs instead of the systemd service", async () => {
+test("the deploy refuses to change a node that it manages if a manually started Nomad agent replaces the systemd service", async () => {
   await node.settled();
   node.unset("active.nomad");
   node.set("processes", "4026 812 nomad agent -dev\n");

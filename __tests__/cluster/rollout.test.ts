@@ -97,7 +97,7 @@ test("a configured private key replaces the SSH agent", () => {
   }
 });
 
-test("a node without a host key is refused: any server that answered would get the cluster's keys", () => {
+test("a node without an SSH host key is refused, because any server at its address would receive the cluster's keys", () => {
   const node: ClusterNode = { ...example.server1, ssh: { ...example.server1.ssh, hostKey: "" } };
   expect(() => sshConnection(node, { scriptPath: "./x" })).toThrow(/server-1 .*100\.64\.0\.11/);
 });

@@ -68,14 +68,14 @@ test("secrets in the user data are Terraform expressions, each encoded as one JS
   expect(userData).toMatch(/content: \$\{jsonencode\(tailscale_tailnet_key\.witness\.key\)\}\n/);
 });
 
-test("the Witness construct is refused in an environment whose witness already exists", () => {
+test("the Witness construct throws if the environment uses an existing machine as the witness (vultr.enabled = false)", () => {
   const env = existing();
   expect(() => synthesize((stack) => void new Witness(stack, "witness", { env, tailnetAuthKey: AUTH_KEY }))).toThrow(
     /vultr\.enabled = false \(it exists\)/,
   );
 });
 
-describe("first boot", () => {
+describe("the witness node's cloud-init setup", () => {
   const boot: FirstBoot = {
     hostname: "witness",
     user: "root",
@@ -135,7 +135,7 @@ describe("first boot", () => {
     expect(userData).toContain("ssh_deletekeys: true\n");
   });
 
-  test("joins Tailscale's service, or the control server that the environment names", () => {
+  test("joins the tailnet through Tailscale's control server, or through the one that the environment configures", () => {
     expect(userData).not.toContain("--login-server");
     expect(cloudInit({ ...boot, controlServer: "https://headscale.example.com" })).toContain(
       "--login-server='https://headscale.example.com'",

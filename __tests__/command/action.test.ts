@@ -28,7 +28,7 @@ async function run(handler: CommandHandler<[]>, args: string[] = [], options: Co
   return { status: process.exitCode, written: written.join("\n"), errorOutput: errorOutput.join("\n") };
 }
 
-test("prints the result as text, or with --json as JSON without progress messages", async () => {
+test("a command prints its result as text, or with --json as JSON without progress messages", async () => {
   const handler: CommandHandler<[]> = ({ env, printResult, say }) => {
     say("looks");
     printResult({ environment: env.name, names: new Set(["a"]) }, () => "all is well");
@@ -48,7 +48,7 @@ test("a command exits with the code that its handler returns, with 1 if it throw
   expect(await run(failing(new Error("no route")), [], {}, { onError: 1 })).toMatchObject({ status: 1 });
 });
 
-test("on SIGINT, a command prints a notice at once, then reports the state that it left, and exits with 130", async () => {
+test("on SIGINT, a command prints a notice at once, then reports what it has changed, and exits with 130", async () => {
   const interrupt = { notice: () => "stops at the next safe point", result: "nothing was changed" };
   const seen = await run(
     async ({ signal }) => {
@@ -65,7 +65,7 @@ test("on SIGINT, a command prints a notice at once, then reports the state that 
   });
 });
 
-test("errors exit with 2, except in commands that exited with 1 in earlier releases", () => {
+test("a command exits with 2 on an error, except for those that keep exit code 1 for backward compatibility", () => {
   const ofOne: string[] = [];
   const walk = (command: Command): void => {
     if (command.commands.length === 0 && readExitCodes(command).onError === 1)

@@ -9,7 +9,7 @@ void process.stdin.isTTY;
 console.error("reading");
 process.stdout.write(readStandardInput());`;
 
-test("a pipe whose writer is slow is read to its end", async () => {
+test("readStandardInput reads a pipe to its end even if the writer is slow", async () => {
   const child = spawn(process.execPath, ["--require", "tsx/cjs", "--eval", PROGRAM]);
   const output = text(child.stdout);
   await once(child.stderr, "data");

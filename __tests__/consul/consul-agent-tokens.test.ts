@@ -23,7 +23,7 @@ test.each(NODES)(
   },
 );
 
-test.each(NODES)("the Consul agent of %s writes its own node only", (node) => {
+test.each(NODES)("the Consul agent on %s has write access only to its own node", (node) => {
   expect(labelled(policy(`${node}-agent`), "node", "policy")).toEqual({ [node]: "write" });
   expect(labelled(policy(`${node}-agent`), "service_prefix", "policy")).toEqual({ "": "read" });
 });
@@ -55,13 +55,13 @@ test("the witness's Nomad agent may register only the nomad server service in Co
   );
 });
 
-test("no token expires, and none is shared between nodes", () => {
+test("no Consul agent token expires, and none is shared between nodes", () => {
   for (const token of all(resource, "consul_acl_token")) expect(token).not.toHaveProperty("expiration_time");
   const used = all(resource, "consul_acl_token").flatMap((token) => token.policies as string[]);
   expect(new Set(used).size).toBe(used.length);
 });
 
-describe("tokensFor", () => {
+describe("ConsulAgentTokens.tokensFor", () => {
   const stack = new TerraformStack(Testing.app(), "tokens");
   new ConsulProvider(stack, "consul");
   const tokens = new ConsulAgentTokens(stack, "agents", { appNodes: ["server-1"], witness: "witness" });
@@ -78,7 +78,7 @@ describe("tokensFor", () => {
   });
 });
 
-describe("legacy's lease token", () => {
+describe("the legacy worker's Consul token", () => {
   const lease = (retired: boolean) => {
     const stack = new TerraformStack(Testing.app(), "lease");
     new ConsulProvider(stack, "consul");

@@ -24,7 +24,7 @@ const everyPolicy = {
   "guardian-that-acts": consulPolicyText(jobRules("gvfx", JOBS.guardian, { leaseNodes: NODES, guardianMode: "act" })),
 };
 
-describe("login", () => {
+describe("the Consul login of Nomad workloads", () => {
   const login = named(resource, "consul_acl_auth_method", "nomad-workloads");
 
   test("the Consul auth method fetches Nomad's JWKS through Consul DNS, trusts Nomad's CA, and has prevent_destroy set", () => {
@@ -52,7 +52,7 @@ describe("login", () => {
   });
 });
 
-describe("jobs", () => {
+describe("the Consul ACLs of Nomad jobs", () => {
   test.each(KEYS)(
     "the job %s has one Consul policy, one role, and one binding rule that covers both its tasks and its services",
     (key) => {
@@ -122,7 +122,7 @@ describe("jobs", () => {
   );
 });
 
-describe("lease", () => {
+describe("write access to the worker lease in Consul", () => {
   const HOLDERS = ["gvfx-legacy-lease", "nomad-gvfx-gvfx-worker"];
 
   test("only the Nomad worker's and the legacy worker's policies may write the worker lease key or create sessions", () => {
@@ -163,8 +163,8 @@ describe("lease", () => {
   });
 });
 
-describe("switches", () => {
-  test("the gateway reads the traffic and sections keys, the cutover operator writes them, and a guardian in act mode writes traffic", () => {
+describe("access to the cutover's control keys in Consul KV", () => {
+  test("the gateway reads the traffic and sections keys; the cutover operator writes both, an act-mode guardian only traffic", () => {
     expect(labelled(policy("nomad-gvfx-gvfx-gateway"), "key", "policy")).toEqual({
       [paths.traffic]: "read",
       [paths.sections]: "read",
@@ -186,7 +186,7 @@ describe("switches", () => {
     });
   });
 
-  test("only the cutover operator, and no guardian in either mode, may write the Consul keys with the cutover's recorded evidence", () => {
+  test("only the cutover operator, and never the guardian, may write the keys that store the cutover's check results", () => {
     expect(writers(everyPolicy, "key", `${paths.evidence}/watch`)).toEqual(["cutover-operator"]);
   });
 });

@@ -8,14 +8,14 @@ import { pathsThatMustExist, secretFor, secretPathsFor, SECRETS } from "../../co
 import { APP_SERVICE_JOB, JOB_KEYS, JOBS } from "../../contracts/services";
 import { environment, pinned } from "../jobs/support/example-environment";
 
-describe("markets", () => {
+describe("the market catalog of trading pairs", () => {
   test("the default catalog is valid, with three gold and six crypto pairs", () => {
     expect(DEFAULT_CATALOG.gold).toEqual(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"]);
     expect(DEFAULT_CATALOG.crypto).toEqual(["ALGO-USDT", "BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "BNB-USDT"]);
     expect(catalogErrors(DEFAULT_CATALOG)).toEqual([]);
   });
 
-  test("the ingested pairs keep the catalog's order, and an override replaces them", () => {
+  test("BINGX_MARKET_DATA_PAIRS lists the pairs in the catalog's order, unless an explicit list overrides it", () => {
     expect(catalogEnv(DEFAULT_CATALOG).BINGX_MARKET_DATA_PAIRS).toBe(
       "XAUTUSDT,PAXGUSDT,ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT",
     );
@@ -38,7 +38,7 @@ describe("markets", () => {
   });
 });
 
-describe("secrets", () => {
+describe("the secrets catalog", () => {
   test("every app variable marked as secret is in the secrets catalog, except NEXT_PUBLIC_API_TOKEN, which must never be set", () => {
     const marked = new Set(ENV_CONTRACT.filter((e) => e.secret).map((e) => e.key));
     marked.delete("NEXT_PUBLIC_API_TOKEN");
@@ -101,7 +101,7 @@ describe("images.lock.json", () => {
     expect(imageReference("repo", { digest, source: null })).toBe(`repo@${digest}`);
   });
 
-  test("reports all errors at once", () => {
+  test("parsing reports all invalid entries at once", () => {
     expect(() =>
       parseImageLock({
         ...lock,

@@ -52,7 +52,7 @@ test.each([
   expect(() => parseRotation(text, "x.json")).toThrow(message);
 });
 
-test("reports all errors at once", () => {
+test("parseRotation reports all errors in a key rotation state file at once", () => {
   expect(() => parseRotation(JSON.stringify({ authority: { accepted: [], used: 0 }, gossipKey: 1 }), "x.json")).toThrow(
     /gossipKey[\s\S]*managementToken[\s\S]*authority\.accepted/,
   );

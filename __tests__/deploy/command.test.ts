@@ -164,7 +164,7 @@ test("jobs are not deployed during an unfinished restore in place", async () => 
 });
 
 test.each([0, 1])(
-  "deploy holds a claim (lock) during terraform apply, and has released it when it exits with status %d",
+  "deploy holds the Consul lock during terraform apply, and has released it when it exits with status %d",
   async (code) => {
     let during: unknown;
     const applying = async () => {
@@ -193,7 +193,7 @@ test.each([
   expect(await deploys(scene, ["data-plane", "--yes"], fixture)).toEqual([]);
 });
 
-test("a destructive change requires typing the stack's name, not y", async () => {
+test("a destructive change must be confirmed by typing the stack's name instead of y", async () => {
   const plans = { app: change("nomad_namespace", "x", "delete") };
   expect((await deploy(["app"], { plans, answer: "y" })).did).toEqual([]);
   expect((await deploy(["app"], { plans, answer: "app" })).did).toEqual(["apply app.tfplan"]);
@@ -217,7 +217,7 @@ describe("the check of the stacks that a deployed stack depends on", () => {
     ["what comes before gets its new version later", { plans: { "data-plane": ROLLOUT, app: NAMESPACE } }, 1],
     ["what comes before cannot be seen", { plans: { foundation: unseen, app: NAMESPACE } }, 1],
   ])(
-    "blocks the deploy only if one of them is missing or has changes that may be needed: %s",
+    "blocks the deploy only if one is not deployed, or has unapplied changes that may be needed: %s",
     async (scene, fixture, applied) => {
       expect(await deploys(scene, ["app", "--yes"], fixture)).toEqual(["apply app.tfplan"].slice(0, applied));
     },
@@ -279,7 +279,7 @@ test("deploy explains why an HCP Terraform run is waiting and where to check it,
   expect(await deploys("a run waits", ["app", "--yes"], { plans: { app: NAMESPACE }, applying })).toHaveLength(1);
 });
 
-describe("--plan", () => {
+describe("deploy --plan", () => {
   /** Writes a plan file in Terraform's format: a zip that contains the planned configuration. */
   const kept = async (configuration: string): Promise<string> => {
     const zip = new ZipFile();
@@ -306,7 +306,7 @@ describe("--plan", () => {
     [[], "y", 0],
     [["--yes"], undefined, 0],
   ])(
-    "if the claims (locks) cannot be read, deploy warns and needs confirmation: with flags %j and answer %j it exits with %d",
+    "if the Consul locks cannot be read, deploy warns and asks to confirm: with flags %j and answer %j it exits with %d",
     async (flags, answer, status) => {
       const args = ["app", "--plan", await kept("text of now"), ...flags];
       expect(await deploy(args, { plans: { app: NAMESPACE }, variables: {}, answer })).toMatchObject({

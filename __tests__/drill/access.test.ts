@@ -46,7 +46,7 @@ test("the access drill skips connections between two non-platform machines, and 
   expect(listTailnetPortsToTest(policy)).toEqual(expect.arrayContaining([9, 22, 20_000, 32_000]));
 });
 
-describe("the command", () => {
+describe("the network access drill's command", () => {
   /** Returns a probe host that reaches exactly the targets in `reached`. */
   const vantage = (name: string, known: string, reached: readonly string[]): NetworkProbeHost => ({
     name,
@@ -128,7 +128,7 @@ describe("the command", () => {
   });
 });
 
-describe("connections", () => {
+describe("the access drill's connection probes", () => {
   const none = new AbortController().signal;
   const here: NetworkProbeHost = {
     name: "here",

@@ -152,7 +152,7 @@ beforeEach(() => (at = new Setting()));
 afterEach(() => rmSync(at.folder, { recursive: true, force: true }));
 
 describe("operator actions that the drill applies to the leased worker job and its plain (lease-free) comparison job", () => {
-  test("a drain targets the worker's node, and healing it makes the node eligible again", async () => {
+  test("a drain targets the worker's node, and undoing it makes the node eligible again", async () => {
     const { heal } = await at.acts.perform("drain", at.mark);
     expect(at.done).toEqual(["drain server-1"]);
     await heal!();
@@ -202,7 +202,7 @@ describe("operator actions that the drill applies to the leased worker job and i
     }
   });
 
-  test("restart and stop affect the allocations of both jobs, and no others", async () => {
+  test("the restart and stop actions affect the allocations of both worker jobs, and no others", async () => {
     await at.acts.perform("restart-job", at.mark);
     await at.acts.perform("stop-allocation", at.mark);
     expect(at.done.sort()).toEqual(["restart aaaaaaaa-1", "restart bbbbbbbb-2", "stop aaaaaaaa-1", "stop bbbbbbbb-2"]);
@@ -257,7 +257,7 @@ describe("operator actions that the drill applies to the leased worker job and i
   });
 
   test.each(["scale-to-2", "register-count-2"] as const)(
-    "%s returns Nomad's refusal to run two leased workers, and undoing it sets the plain job's count back to one",
+    "%s returns Nomad's refusal to run two leased workers, and undoing it scales the lease-free job back to one",
     async (act) => {
       const { refused, heal } = await at.acts.perform(act, at.mark);
       expect(refused).toBe("must not be greater than maximum: 2 > 1");
@@ -301,7 +301,7 @@ describe("operator actions that the drill applies to the leased worker job and i
   });
 });
 
-describe("faults", () => {
+describe("fault injection", () => {
   test.each([
     ["worker-node", "server-1"],
     ["leader", "witness"],

@@ -12,7 +12,7 @@ const report = exampleReport({ notRun: [] });
 const [run] = report.runs;
 const held = report.runs.filter(({ error }) => error === null);
 
-test("computes the worst and the median value of the repetitions", () => {
+test("the summary gives the worst and the median value across a drill case's repetitions", () => {
   expect(worstAndMedian([300, 100, 200])).toEqual({ worst: 300, median: 200 });
   expect(worstAndMedian([4, 1])).toEqual({ worst: 4, median: 2.5 });
   fc.assert(
@@ -59,7 +59,7 @@ test("if the worker or the lab never recovers in one repetition, the case's summ
   expect(summary.recoveredMs).toBeNull();
 });
 
-describe("the verdict", () => {
+describe("the drill's verdict", () => {
   const verdictOf = (more: Pick<DrillReport, "runs" | "notRun"> & Partial<DrillReport>): string =>
     verdict({
       settings: { ...report.settings, cases: [...new Set(held.map(({ caseId }) => caseId))], repetitions: 2 },

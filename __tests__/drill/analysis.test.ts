@@ -84,7 +84,7 @@ const someTimes = fc.array(
   { maxLength: 12 },
 );
 
-describe("ticks", () => {
+describe("worker heartbeat logs", () => {
   test("worker heartbeat ticks are parsed from the log, and a killed worker's partial last line is ignored even if it looks valid", () => {
     const { ticks, unreadable } = parseHeartbeatTicks(
       "1 1000 1700000000000 host-7-ab\n2 1100.25 1700000000100 host-7-ab\nrubbish\n\n3 12",
@@ -188,7 +188,7 @@ describe("overlaps and gaps between workers' running intervals", () => {
     expect(findGaps(times, { from: 0, to: 1_000 })).toEqual([]);
   });
 
-  test("an instance does not overlap itself, and a three-way overlap counts once", () => {
+  test("a worker does not overlap itself, and an overlap of three workers counts once", () => {
     expect(findOverlaps([held("a", 0, 500), held("a", 100, 600)])).toEqual([]);
     expect(findOverlaps([held("a", 0, 500), held("b", 100, 400), held("c", 200, 600)])).toEqual([
       { from: 100, to: 500, instances: ["a", "b", "c"] },

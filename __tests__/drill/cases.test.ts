@@ -4,7 +4,7 @@ import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
 
 const of = (id: string) => DRILL_CASES.find((it) => it.id === id)!;
 
-test("case ids are unique, and contain 'leader' when the case loses the leader's node", () => {
+test("drill case ids are unique, and contain 'leader' if the case loses the node of Nomad's leader", () => {
   expect(new Set(DRILL_CASES.map(({ id }) => id)).size).toBe(DRILL_CASES.length);
   expect(
     DRILL_CASES.filter(
@@ -40,7 +40,7 @@ test("node-loss cases allow at most 45 s without a worker, and planned handover 
     expect([id, gap(id)]).toEqual([id, 5]);
 });
 
-test("harmless cases expect the worker to keep running, and cases that ask for two workers expect Nomad to refuse", () => {
+test("cases with a harmless fault expect the worker to keep running; cases that request two workers expect Nomad to refuse", () => {
   const ids = (which: "undisturbed" | "refused") => DRILL_CASES.filter((it) => it.expect[which]).map(({ id }) => id);
   expect(ids("undisturbed")).toEqual([
     "cut-short",
@@ -68,7 +68,7 @@ test("only the brief-partition case (cut-short) expects a pause in orders at the
   ).toEqual([["cut-short", 3]]);
 });
 
-test("a case's fixed waits total at most a minute, unless it is marked long", () => {
+test("a drill case's fixed waits total at most a minute, unless the case is flagged as long", () => {
   const fixed = (steps: (typeof DRILL_CASES)[number]["steps"]) =>
     steps.reduce(
       (sum, step) =>

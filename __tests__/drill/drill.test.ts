@@ -133,7 +133,7 @@ test("without a terminal, the progress display prints 'still waiting' with the l
   }
 });
 
-describe("results", () => {
+describe("saved drill results", () => {
   let parent: string;
   beforeEach(() => (parent = mkdtempSync(join(tmpdir(), "gvfx-drill-"))));
   afterEach(() => rmSync(parent, { recursive: true }));
@@ -196,7 +196,7 @@ describe("results", () => {
   });
 });
 
-describe("the command", () => {
+describe("the drill command", () => {
   const finished =
     (runs: DrillReport["runs"], more: Partial<DrillReport> = {}) =>
     async (..._args: Parameters<typeof runSingletonDrill>) => ({ report: { ...empty, runs, ...more }, folder: "f" });

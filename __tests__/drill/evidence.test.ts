@@ -8,7 +8,7 @@ import type { WorkerRunningInterval } from "../../scripts/drill/result";
 import { workerPolicyOfTickFile, HeartbeatTickStore } from "../../scripts/drill/tick-record";
 import { heartbeatLogFileName } from "../../lab/doubles/backend/jobs/tick-log";
 
-describe("ticks", () => {
+describe("worker heartbeat logs", () => {
   const path = (job: string, instance: string) =>
     `/var/lib/nomad/alloc/a-1/alloc/data/${heartbeatLogFileName(job, instance)}`;
   const lines = (instance: string, from: number, to: number) =>
@@ -75,7 +75,7 @@ describe("malformed lines in a heartbeat tick file", () => {
   });
 });
 
-describe("the exchange", () => {
+describe("connections and orders recorded by the lab's fake exchange", () => {
   test("only connections from the drill's two worker jobs are kept, and other clients' are ignored", () => {
     const at = { openedAt: 1, heardAt: 2, closedAt: null };
     expect(
@@ -208,7 +208,7 @@ describe("the process that the drill kills in a worker's container", () => {
   });
 });
 
-describe("the clock", () => {
+describe("the drill's clock", () => {
   test("the drill uses the local monotonic clock if the workers share its kernel, and otherwise estimates their clock from the least delayed sample", () => {
     let here = 5_000;
     const clock = new DrillClock(() => here);
@@ -222,7 +222,7 @@ describe("the clock", () => {
     expect(clock.now()).toBe(6_000);
   });
 
-  test("converts to and from wall-clock time", () => {
+  test("converts between its monotonic time and wall-clock time", () => {
     const clock = new DrillClock(
       () => 5_000,
       () => 1_700_000_000_000,

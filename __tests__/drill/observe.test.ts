@@ -63,7 +63,7 @@ test.each([
   },
 );
 
-test("two workers overlapping between drill runs are charged to the next run, and an overlap during a run is not carried over", async () => {
+test("an overlap of two workers between drill runs counts against the next run; one during a run is not carried over", async () => {
   const sources = new Sources();
   sources.between.end(sources.now);
   sources.ran("a", 90_000, 200_000);
@@ -93,7 +93,7 @@ test("two workers overlapping during the first run's setup are counted, but an o
 });
 
 test.each(["abandoned", "not to be gathered"])(
-  "if a run's evidence is %s, a worker overlap from before that run is carried over to the next run",
+  "if a drill run's measurements are %s, a worker overlap from before that run is carried over to the next run",
   async (how) => {
     const sources = new Sources();
     sources.between.end(sources.now);

@@ -103,7 +103,7 @@ test("the Vault and Consul outage faults are skipped in a lab that has neither V
   expect([leftOut(everything), leftOut(withoutVault)]).toEqual([[], ["vault", "consul"]]);
 });
 
-test("measures the time from the fault's end until health is stable, and names what was down last", async () => {
+test("the drill measures the time from a fault's end until the lab stays healthy, and names the last service to recover", async () => {
   const result = await runRecoveryMatrixCell(vault, new LabDouble(30 * SECOND));
   expect(result).toMatchObject({ fault: "vault", healthyAfterSeconds: 30, down: { "gvfx-worker": 29 }, problems: [] });
   expect(hasRecoveredInTime(result)).toBe(true);
@@ -150,14 +150,14 @@ test("reports progress during a long fault and a long recovery", async () => {
   expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThanOrEqual(30 * SECOND);
 });
 
-test("a stopped service is restored, even when the drill fails meanwhile", async () => {
+test("a service that the drill stopped is started again, even if the drill fails in between", async () => {
   const lab = new LabDouble(0);
   lab.begin = async () => Promise.reject(new Error("Nomad refused the job"));
   await expect(runRecoveryMatrixCell(vault, lab)).rejects.toThrow("refused");
   expect(lab.done).toEqual(["take away vault", "bring back"]);
 });
 
-test("an unhealthy lab is not drilled", async () => {
+test("the recovery drill does not run on an unhealthy lab", async () => {
   const lab = new LabDouble(0);
   lab.broken = true;
   await expect(runRecoveryMatrixCell(vault, lab)).rejects.toThrow(
@@ -178,7 +178,7 @@ test("a seeded sample of scenarios is deterministic, has each fault once, and co
   }
 });
 
-describe("paging", () => {
+describe("alerts during the recovery drill", () => {
   const run = (lab: Partial<LabDouble>) =>
     runRecoveryMatrixCell(sampleRecoveryMatrixCells(1)[0], Object.assign(new LabDouble(0), lab));
 
@@ -187,7 +187,7 @@ describe("paging", () => {
     [33, 33],
     [68, 65],
   ])(
-    "a fault that triggers a page after %d s is kept active for %d s, and the drill waits for the page to resolve",
+    "a fault that triggers an alert after %d s is kept active for %d s, and the drill waits for the alert to resolve",
     async (afterSeconds, lastsSeconds) => {
       expect(await run({ pagesAfterMs: afterSeconds * SECOND })).toMatchObject({
         lastsSeconds,
@@ -207,11 +207,11 @@ describe("paging", () => {
     [{ noneMs: 60_000, pagesAfterMs: 60_000 }, false],
     [{ noneMs: 60_000, heartbeat: "withheld" }, false],
     [{ noneMs: 59_000 }, false],
-  ])("whether a run with %j counts as an outage that alerted nobody: %s", async (lab, silent) => {
+  ])("a run with %j counts as an outage that alerted nobody: %s", async (lab, silent) => {
     expect(isUnalertedOutage(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
   });
 
-  test("the time to page is measured to this fault's critical alert, ignoring warnings and an earlier fault's late alert", async () => {
+  test("the time to alert is measured to this fault's critical alert, ignoring warnings and an earlier fault's late alert", async () => {
     const sink = new AlertSink();
     const bodies = [
       { severity: "critical", at: new Date(0).toISOString(), causes: "vault" },
@@ -255,7 +255,7 @@ describe("paging", () => {
   });
 });
 
-describe("the command", () => {
+describe("the recovery drill's command", () => {
   // It writes its results below the working folder.
   useEmptyFolder();
 

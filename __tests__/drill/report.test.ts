@@ -20,7 +20,7 @@ const runOf = (caseId: string): DrillCaseRun => report.runs.find((run) => run.ca
 const drawn = (run: DrillCaseRun): string => timelineHtml(run, "one").toString();
 const count = (text: string, what: RegExp): number => text.match(what)?.length ?? 0;
 
-describe("the page", () => {
+describe("the drill report's HTML page", () => {
   test("is well-formed: every element that is opened is closed in order", () => {
     const open: string[] = [];
     for (const [, closing, name, selfClosing] of page.matchAll(/<(\/?)([a-zA-Z][a-zA-Z0-9]*)[^>]*?(\/?)>/g)) {
@@ -31,7 +31,7 @@ describe("the page", () => {
     expect(open).toEqual([]);
   });
 
-  test("loads nothing, runs nothing, and has only internal links", () => {
+  test("loads no external resource, runs no script, and has only internal links", () => {
     expect(page).not.toMatch(/<(script|img|link|iframe|object|embed|image|use)\b|@import|\bon\w+=/i);
     expect(nonEmpty([...page.matchAll(/url\(([^)]*)\)/g)]).every(([, target]) => target === "#stripes")).toBe(true);
     expect(page).toContain("default-src 'none'");
@@ -113,7 +113,8 @@ describe("the page", () => {
     expect(all).not.toContain("<script");
   });
 
-  test("is the same for the same report", () => expect(renderDrillReportPage(exampleReport())).toBe(page));
+  test("is rendered identically each time from the same report", () =>
+    expect(renderDrillReportPage(exampleReport())).toBe(page));
 
   test("also renders a report without runs", () => {
     const empty = renderDrillReportPage(exampleReport({ runs: [] }));
@@ -152,7 +153,7 @@ test("two workers at once are always highlighted as bad for the lease-free job, 
   expect(lease(failed)).not.toContain(/<p class="of">.*?<\/p>/s.exec(lease(page))![0]);
 });
 
-describe("a timeline", () => {
+describe("a drill run's timeline chart", () => {
   test("highlights a period only if two workers ran at once during it", () => {
     expect(count(drawn(runOf("partition-90s")), /class="overlap"/g)).toBe(1);
     expect(count(drawn(runOf("node-killed")), /class="overlap"/g)).toBe(0);
@@ -194,7 +195,7 @@ describe("a timeline", () => {
     expect(plain.map(({ stretches }) => stretches.map(({ ordinal }) => ordinal))).toEqual([[1], [2]]);
   });
 
-  test("workers that follow each other on a node share its lane", () => {
+  test("workers that run one after another on a node share that node's row", () => {
     expect(
       assignTimelineLanes("plain", runOf("engine-killed"), ["server-1", "server-2"]).map(({ stretches }) =>
         stretches.map(({ ordinal }) => ordinal),
@@ -221,7 +222,7 @@ describe("a timeline", () => {
   });
 });
 
-describe("times", () => {
+describe("durations in the drill report", () => {
   test.each<[number, string]>([
     [0, "0 ms"],
     [240.4, "240 ms"],

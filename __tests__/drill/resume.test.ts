@@ -103,7 +103,7 @@ test("a drill cannot resume if settings that affect every case have changed, and
   ).toThrow(/: lease\.ttl 10s, .*12s; nomad\.heartbeatGrace .*6s\. .*: npm run gvfx -- drill singleton$/);
 });
 
-test("identifies the cases that may lose Nomad's leader", () => {
+test("mayLoseNomadLeader identifies the drill cases in which Nomad may lose its leader", () => {
   expect(DRILL_CASES.filter(mayLoseNomadLeader).map(({ id }) => id)).toEqual([
     "node-killed-leader",
     "leader-silent",

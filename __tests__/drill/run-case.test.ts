@@ -203,7 +203,7 @@ test("a worker that writes no ingestion runs fails the case", async () => {
   expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([{ id: "ingesting" }]);
 });
 
-test("the lease-free job stays scaled up for the case's full duration; after a timed fault is healed, the drill waits for a new worker", async () => {
+test("a scale-up is not undone before its full duration, and after a timed fault ends the drill waits for a new worker", async () => {
   const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
   const began = scene.time;
   let undone = 0;

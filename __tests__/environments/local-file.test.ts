@@ -78,7 +78,7 @@ const shipped = isUneditedExample();
 test.each([
   ["the package's name", "tv-goldviewfx-platform/environments/production"],
   ["its path, as staging.ts did", join(root, "environments", "production")],
-])("a file that imports the shipped production.ts by %s keeps the values of earlier releases", (_, module) => {
+])("a file that imports the package's production.ts by %s still gets the values of earlier releases", (_, module) => {
   const file = join(folder, "eu.ts");
   const source = shipped ? module : join(root, "environments", "former-production");
   writeFileSync(file, `export { production as default } from ${JSON.stringify(source)};`);

@@ -154,12 +154,12 @@ test("the error for an invalid address or duration suggests a valid example valu
   expect(found.map(({ example }) => example)).toEqual(["100.64.0.11", "6s"]);
 });
 
-test("a file that is not an object is an error, not a crash", () => {
+test("an environment whose value is not an object is refused with an EnvironmentError", () => {
   for (const input of [null, undefined, 3, "x", []])
     expect(() => parseEnvironment("planted", input)).toThrow(EnvironmentError);
 });
 
-test("property: any value in one field gives a typed environment or an EnvironmentError", () => {
+test("property: with any value in any one field, parsing either succeeds or throws an EnvironmentError", () => {
   const paths: string[] = [];
   const walk = (value: unknown, path: string): void => {
     if (path) paths.push(path);

@@ -20,7 +20,7 @@ test("a renamed field can still be set and read under its former name", () => {
   expect(env).toHaveProperty("nomad.authorityFile", "a.pem");
 });
 
-test("if a field has both its former and its current name, the value set in the file overrides the one from a spread", () => {
+test("if a field is set under both its former and its current name, an explicit value overrides one copied by a spread", () => {
   const former = { ...production.nomad, authorityFile: "former.pem" };
   expect(parse({ nomad: former }).nomad.caFile).toBe("former.pem");
   expect(parse({ nomad: { authorityFile: "former.pem", caFile: "current.pem" } }).nomad.caFile).toBe("current.pem");

@@ -165,7 +165,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
       expect(Math.min(...calls.map(([, { endedAt = Infinity }]) => endedAt - diedAt))).toBeGreaterThan(17_000);
     }, 120_000);
 
-    test("a call to a frozen replica survives the failed health check, a full receive window and the gateway's drain", async () => {
+    test("a request to a frozen replica survives a failed health check, a full TCP receive window and the gateway's drain", async () => {
       const callers = { ...listCallers(), upload: fetchWith(["bun"], GATEWAY, "nomad", LARGE_BODY_BYTES) };
       const { nodes, replica, gateway, finish } = await startCalls(callers);
       replica.child.kill("SIGSTOP");

@@ -97,7 +97,7 @@ describeWithHaproxy("discovery over Consul's DNS, in the real HAProxy", () => {
     await gateway.stop();
   });
 
-  test("when no replica passes its check, reads still reach one; writes are refused and reach none", async () => {
+  test("when no replica passes its health check, reads still reach a replica, but writes are refused", async () => {
     const gateway = await LiveGateway.start({ dnsPort: dns.port });
     await gateway.serves();
     for (const backend of backends) backend.health = 500;

@@ -9,7 +9,7 @@ import { environment } from "../jobs/support/example-environment";
 const config = haproxyConfig(environment);
 const section = (name: string) => config.split("\n\n").find((text) => text.startsWith(name))!;
 
-test("listens on the app's fixed ports", () => {
+test("HAProxy listens on the app's fixed ports", () => {
   expect(config.match(/^ {2}bind .*$/gm)).toEqual(["  bind :3000", "  bind :8787", "  bind :9101"]);
 });
 
@@ -30,7 +30,7 @@ test("keeps Consul's last DNS response while Consul is down", () => {
   );
 });
 
-test("balances over the allocations' SRV records, and can switch back to legacy", () => {
+test("HAProxy balances across the allocations' SRV records, and can switch traffic back to the legacy host", () => {
   expect(section("backend api_nomad")).toContain("server-template api 1-6 _gvfx-api-alloc._tcp.service.consul");
   expect(section("backend api_legacy")).toContain("server legacy 100.64.0.31:8787 no-check");
 });
@@ -66,6 +66,6 @@ const here = haproxy.status === 0;
   },
 );
 
-test("the admin socket is open inside the container only", () => {
+test("HAProxy's admin socket listens only on the container's loopback address", () => {
   expect(config).toContain("stats socket ipv4@127.0.0.1:9999 level admin");
 });

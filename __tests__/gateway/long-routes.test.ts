@@ -23,7 +23,7 @@ test.each([
   ["api", "GET", "/health", false],
   ["rl-service", "POST", "/training/run", true],
   ["rl-service", "POST", "/inference", false],
-] as const)("whether the %s route %s %s gets the gateway's longest timeout: %s", (service, method, path, long) => {
+] as const)("the %s route %s %s gets the gateway's longest timeout: %s", (service, method, path, long) => {
   expect(
     LONG_ROUTES.some(
       (route) =>

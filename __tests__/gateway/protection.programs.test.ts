@@ -115,7 +115,7 @@ describeWithHaproxy("the gateway's protections", () => {
     ["api", ""],
     ["frontend", "/api/backend"],
   ] as const)(
-    "of the app's routes, a halt refuses only those that open a position, on the port of %s",
+    "of the app's routes, a trading halt refuses only those that open a position, on the port of %s",
     async (port, prefix) => {
       const refused = async () => {
         const lines = API_WRITES.map(({ method, path }) => `${method} ${path}`);

@@ -228,7 +228,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     await expect(gateway.ended).resolves.toBe(0);
   });
 
-  test("HAProxy is stopped if its admin socket stays unreachable, so that its restart reads the current switches", async () => {
+  test("HAProxy is stopped if its admin socket stays unreachable, so that it restarts with the current routing settings", async () => {
     await expect(gateways.deaf.ended).resolves.not.toBe(0);
     expect(gateways.deaf.log).toContain("has not responded on its admin socket");
   });

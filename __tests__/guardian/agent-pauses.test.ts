@@ -38,7 +38,7 @@ beforeEach(() => {
   );
 });
 
-test("when the app pauses the trading agent, one page gives the cause, and stays open after the feed recovers and the guardian restarts", async () => {
+test("if the app pauses the trading agent, one alert gives the cause and outlasts the feed's recovery and a guardian restart", async () => {
   app.alerts = [{ metric: "ingestion_lag_seconds", created_at: iso(), metadata: app.status[0] }];
   setStatus("paused");
   await advance(32);
@@ -57,7 +57,7 @@ test("when the app pauses the trading agent, one page gives the cause, and stays
   expect(recorder.pages.list()).toEqual([]);
 });
 
-test("a pause by the operator does not page, even if its audit entry arrives late and later drops out of the log", async () => {
+test("a pause by the operator raises no alert, even if its audit entry arrives late and later drops out of the log", async () => {
   setStatus("paused");
   await advance(1);
   audit("pause");
@@ -70,7 +70,7 @@ test("a pause by the operator does not page, even if its audit entry arrives lat
   expect([alerts, recorder.memory.pauses]).toEqual([[], {}]);
 });
 
-test("pages when the trading agent's own failed decision pauses a run right after the operator resumed it", async () => {
+test("an alert is sent if the trading agent's own failed decision pauses its run right after the operator resumed it", async () => {
   setStatus("paused");
   audit("pause");
   await advance(32);
@@ -81,7 +81,7 @@ test("pages when the trading agent's own failed decision pauses a run right afte
   expect(alerts).toEqual([expect.stringContaining("a decision failed a check")]);
 });
 
-test("a run that is resumed and paused again between two checks pages again", async () => {
+test("a trading agent run that is resumed and paused again between two checks raises a second alert", async () => {
   setStatus("paused");
   await advance(32);
   audit("resume");
@@ -90,14 +90,14 @@ test("a run that is resumed and paused again between two checks pages again", as
   expect(alerts.map((alert) => alert.split(" ")[0])).toEqual(["critical", "critical"]);
 });
 
-test("a paused trading agent pages within two minutes if the audit log does not show who paused it", async () => {
+test("a paused trading agent raises an alert within two minutes if the audit log does not show who paused it", async () => {
   app.audit = [];
   setStatus("paused");
   await advance(100);
   expect(alerts).toEqual([expect.stringContaining("does not show who paused it")]);
 });
 
-test("the page for a paused run says to first stop a newer run, which the app would resume instead", async () => {
+test("the alert for a paused trading agent run says to first stop a newer run, which the app would resume instead", async () => {
   setStatus("paused");
   app.runs.unshift({ id: "r2", pair: "BTC-USDT", mode: "live", status: "running" });
   await advance(32);
@@ -105,5 +105,5 @@ test("the page for a paused run says to first stop a newer run, which the app wo
 });
 
 test("an API response that is not a list of agent runs throws, instead of being read as no runs", async () => {
-  await expect(readTradingAgentRuns(async () => ({ error: "no" }))).rejects.toThrow("without a list");
+  await expect(readTradingAgentRuns(async () => ({ error: "no" }))).rejects.toThrow("contains no list");
 });

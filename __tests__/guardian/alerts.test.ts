@@ -323,7 +323,7 @@ describe("the alert delivery queue", () => {
     expect(received).toEqual(["rejected", "first", "second"]);
   });
 
-  test("a critical alert is sent before less severe ones, except an earlier alert about the same page", async () => {
+  test("a critical alert is sent before less severe ones, except an earlier alert about the same incident", async () => {
     respond = () => 200;
     const pages = [{ id: "outage", revision: 1 }];
     alerts.backlog.waiting.unshift(

@@ -54,7 +54,7 @@ function createRollback(settings: object = {}, dataPlaneDownAt = -Infinity) {
   };
 }
 
-test("a failing rollback trigger sets the worker owner to nobody and traffic to legacy, and each change is recorded and alerted", async () => {
+test("an automatic rollback sets the worker owner to nobody and traffic to legacy, and records and alerts on each change", async () => {
   const { rollback, runRound, alerts, append, listPages } = createRollback();
   expect(listPages()).toEqual([]);
   expect(await runRound("a", "b")).toMatchObject({ owner: { value: "nobody" }, traffic: { value: "legacy" } });
@@ -110,7 +110,7 @@ test("a rollback waits, with one warning per reason, while legacy's API is down 
   expect(alerts.slice(2).map(({ kind }) => kind)).toEqual(["rollback", "rollback", "rollback-withheld"]);
 });
 
-test("a retired legacy host is never rolled back to, and the page closes when the trigger recovers", async () => {
+test("there is no rollback to a retired legacy host, and the alert is resolved once the rollback condition clears", async () => {
   const { runRound, alerts, listPages } = createRollback({ legacyHealthUrl: undefined });
   await runRound("errors");
   expect([kv.writes, alerts.map(({ summary }) => summary)]).toEqual([[], [expect.stringContaining("retired")]]);
@@ -118,7 +118,7 @@ test("a retired legacy host is never rolled back to, and the page closes when th
   expect(listPages()).toEqual([]);
 });
 
-test("a failed rollback pages once, and is completed even if the trigger has recovered", async () => {
+test("a rollback that fails midway alerts once, and is completed later even if the rollback condition has cleared", async () => {
   const { runRound, alerts, append, listPages } = createRollback();
   kv.outage = ({ method, path }) => method === "PUT" && path.endsWith(KEYS.traffic);
   expect([await runRound("errors"), await runRound("errors")]).toEqual([undefined, undefined]);
@@ -150,7 +150,7 @@ test.each([
   [{ mode: "advise" }, /Fix: gvfx cutover roll-back$/],
   [{ legacyHealthUrl: undefined }, /^$/],
 ])(
-  "with the settings %j, the alert's advice says whether the guardian or the operator rolls back, if either can",
+  "with the settings %j, the alert says who performs the rollback: the guardian, the operator or nobody",
   (settings, advice) => {
     expect(createRollback(settings).rollback.formatAdvice()).toMatch(advice);
   },

@@ -42,7 +42,7 @@ async function checkAt(...seconds: number[]): Promise<void> {
   }
 }
 
-test("a backup stream report older than maxLag pages, pages again after an hour, and is resolved by a fresh report", async () => {
+test("a backup stream report older than maxLag alerts, alerts again after an hour, and is resolved by a fresh report", async () => {
   storeReport(10, 8);
   await checkAt(10, 129, 131, 500, 3_731);
   storeReport(3_740, 3_738);
@@ -57,13 +57,13 @@ test("a backup stream report older than maxLag pages, pages again after an hour,
 test.each([
   ["never was written", false],
   ["cannot be read", true],
-])("a backup stream report that %s pages after maxLag", async (_, outage) => {
+])("a backup stream report that %s raises an alert after maxLag", async (_, outage) => {
   nomad.outage = outage;
   await checkAt(0, 119, 121);
   expect(alerts).toEqual([[121, "critical"]]);
 });
 
-test("a backup stream report with a future timestamp counts as missing, and pages after maxLag", async () => {
+test("a backup stream report with a future timestamp counts as missing, and raises an alert after maxLag", async () => {
   storeReport(600, 598);
   await checkAt(0, 121);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[[121, "critical"]], undefined]);
@@ -75,13 +75,13 @@ test("a recovery point in the future gives no lag gauge, instead of a lag of zer
   expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
 });
 
-test("a large lag does not page if the backup stream's job does not itself report it as late, as during an import", async () => {
+test("a large lag raises no alert unless the backup stream's job itself reports being late, which it does not in an import", async () => {
   storeReport(600, 0);
   await checkAt(605);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[], 600]);
 });
 
-test("a lag that the backup stream's job reports as late pages once, and only an up-to-date recovery point resolves the page", async () => {
+test("a backup stream that reports being late raises one alert, which only an up-to-date recovery point resolves", async () => {
   storeReport(200, 0, { base: "r1", late: "the newest recovery point is 200 s old" });
   await checkAt(200, 210);
   // A restarted job reports no lag at first.
@@ -95,7 +95,7 @@ test("a lag that the backup stream's job reports as late pages once, and only an
   ]);
 });
 
-test("each break in the WAL chain pages once and is resolved by a new base backup; a break that was already repaired does not page", async () => {
+test("each break in the WAL chain raises one alert, which a new base backup resolves; an already repaired break raises none", async () => {
   const broken = (at: number) => ({ brokenAt: isoTimeAt(at), broken: "the slot is lost" });
   for (const [second, more] of [
     [0, { ...broken(-3_600), base: "r1" }],
@@ -114,7 +114,7 @@ test("each break in the WAL chain pages once and is resolved by a new base backu
   ]);
 });
 
-test("missing backup stream reports do not page during an outage or planned downtime, and the maxLag timer restarts afterwards", async () => {
+test("missing backup stream reports raise no alert during an outage or planned downtime, and maxLag is timed from its end", async () => {
   storeReport(0, 0);
   explained = true;
   await checkAt(200, 900);

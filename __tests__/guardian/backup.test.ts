@@ -81,7 +81,7 @@ describe("backup monitoring", () => {
     expect(alerts[0].summary).toContain("The last run failed: database: the disk is full.");
   });
 
-  test("backup runs that fail with the same cause page once, with the backup job as the source, and a success resolves the page", async () => {
+  test("backup runs that fail with the same cause raise one alert, with the backup job as its source, and a success resolves it", async () => {
     const monitor = createMonitor();
     for (const minute of [1, 16]) {
       backup({

@@ -74,14 +74,14 @@ test("a failure is reported once, even if a later run succeeded before the guard
   expect(guardian.severities()).toEqual(["critical", "info"]);
 });
 
-test("a page stays open after Nomad drops the failed run, and an earlier successful run does not resolve it", async () => {
+test("an alert stays open after Nomad garbage-collects the failed run, and an earlier successful run does not resolve it", async () => {
   const guardian = createGuardian();
   await guardian.check([exited(0, 0), exited(60, 1)]);
   expect(await guardian.check([exited(0, 0)])).toHaveLength(1);
   expect(guardian.severities()).toEqual(["critical"]);
 });
 
-test("a run that fails with the same cause does not page again, and a new cause pages at once", async () => {
+test("a second failed run with the same cause sends no new alert, and one with a new cause alerts at once", async () => {
   const guardian = createGuardian();
   await guardian.check([exited(0, 1), exited(60, 1)]);
   expect(guardian.alerts).toHaveLength(1);
@@ -95,7 +95,7 @@ test("after an upgrade, a failed run that the guardian of release 1.2.0 already 
   expect(guardian.alerts).toEqual([]);
 });
 
-test("a failed run of a paused periodic job opens no page", async () => {
+test("a failed run of a paused periodic job leaves no alert open", async () => {
   expect(await createGuardian(true).check([exited(0, 1)])).toEqual([]);
 });
 

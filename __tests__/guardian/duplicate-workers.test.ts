@@ -46,7 +46,7 @@ const resultWithVerdict = (verdict: TriggerVerdict): TriggerResult => ({
 });
 const countPosts = () => api.requests.filter(({ method }) => method === "POST").length;
 
-test("when two workers run, the guardian halts trading once, reports the return to one worker, and leaves the kill switch on", async () => {
+test("when two workers run, the guardian sets the kill switch once, and leaves it on after only one worker is left", async () => {
   for (const verdict of ["pass", "fail", "fail", "pass"] as const)
     await guard.check(resultWithVerdict(verdict), "nomad");
   expect([killSwitch.on, countPosts(), alerts.length]).toEqual([true, 1, 2]);
@@ -109,7 +109,7 @@ test("an inconclusive check for duplicate workers neither halts trading nor aler
   expect([countPosts(), alerts]).toEqual([0, []]);
 });
 
-test("while legacy owns the worker and no duplicate is found, the guardian does not read the app's configuration, since a read would create it", async () => {
+test("while legacy runs the only worker, the guardian does not request the app's agent configuration, which a read creates", async () => {
   await guard.check(resultWithVerdict("pass"), "legacy");
   expect(api.requests).toEqual([]);
 });
@@ -141,7 +141,7 @@ describe("together with the app's circuit breaker", () => {
     ["two one clear one trip one cooldown", false],
     ["trip one cooldown one", false],
   ])(
-    "after the worker counts and kill switch events '%s', whether the kill switch is on: %s",
+    "after the sequence of worker counts and kill switch events '%s', the kill switch's final state is on = %s",
     async (sequence, halted) => {
       for (const step of sequence.split(" ")) await steps[step as keyof typeof steps]();
       expect(killSwitch.on).toBe(halted);

@@ -52,7 +52,7 @@ describe("counting unresolved ingestion write failures", () => {
     expect(findFailedRunIds([failed(300, "stuck"), run(290)], { ...at, timeoutMs: 290_000 })).toEqual(["stuck"]);
   });
 
-  test("a pending retry counts once it is as old as the trigger's window, and a failed retry counts until the look-back period ends", () => {
+  test("a pending ingestion retry counts once it is older than the trigger's window; a failed one, during the look-back period", () => {
     const item = (status: string, created: number, updated = created) => ({
       id: `${status}-${created}`,
       status,

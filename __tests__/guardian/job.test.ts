@@ -39,7 +39,7 @@ test("the guardian's Nomad job violates none of the platform's job guardrails", 
   expect(jobViolations(job)).toEqual([]);
 });
 
-test("has one replica, its own identity in Nomad, Consul and Vault, and a health check", () => {
+test("the guardian's job has one replica, its own identity in Nomad, Consul and Vault, and a health check", () => {
   expect(job.TaskGroups[0]).toMatchObject({ Count: 1, Scaling: { Min: 1, Max: 1 } });
   expect(task).toMatchObject({
     Identity: { Name: "default", Env: true, File: false },

@@ -79,7 +79,7 @@ test.each<[string, Reply[], Reply[], string[]]>([
   ["is released when its holder is lost, even if another is silent", [{ held: [INGEST] }], ["lost", "silent"], ["run"]],
   ["is released when its holder has dropped it", [], [{ dropped: [INGEST] }, "silent"], ["run"]],
   ["of an unknown holder is released although a lost allocation is silent", [], [{}, "lost"], ["run"]],
-])("an ingestion lock %s", async (_title, earlier, later, released) => {
+])("when the lock reaper checks the allocations, an ingestion lock %s", async (_title, earlier, later, released) => {
   if (earlier.length > 0) await check(...earlier);
   expect([await check(...later), await check(...later)]).toEqual([[], released]);
   expect(listMutations()).toHaveLength(released.length);
@@ -92,7 +92,7 @@ test("while the legacy host may hold ingestion locks, only a lock known to have 
   expect(await check({})).toEqual(["run"]);
 });
 
-test("the reaper does not ask whether the legacy host may hold locks while an allocation holds every lock", async () => {
+test("the reaper skips its check of the legacy host if every ingestion lock is held by a Nomad allocation", async () => {
   await check({ held: [INGEST] });
   expect(mayLegacyHoldLocks).not.toHaveBeenCalled();
 });
@@ -105,7 +105,7 @@ test("the reaper forgets which allocation held a lock once its ingestion run has
   expect([await check({}, "silent"), await check({}, "silent")]).toEqual([[], []]);
 });
 
-test("of the finished ingestion runs, only one that the app's lock-clearing script marked as failed is changed to abandoned", async () => {
+test("the reaper changes a finished ingestion run to abandoned only if the app's lock-clearing script marked it as failed", async () => {
   runs = [
     { ...RUN, id: "succeeded", status: "succeeded" },
     { ...RUN, id: "failed", status: "failed", error_summary: "timeout" },
@@ -117,7 +117,7 @@ test("of the finished ingestion runs, only one that the app's lock-clearing scri
   expect(listMutations()).toEqual([expect.objectContaining({ id: "cleared", status: "abandoned" })]);
 });
 
-test("a problem that an allocation reported is kept until every allocation has responded without it", async () => {
+test("the reaper lists a problem that an allocation reported until all allocations respond and none reports it", async () => {
   await check({ problems: { a: "first" } }, {});
   await check("silent", { problems: { b: "second" } });
   expect(reaper.problems).toEqual({ a: "first", b: "second" });

@@ -389,7 +389,7 @@ describe("the guardian when its dependencies fail", () => {
     ).toBe(true);
   });
 
-  test("while traffic goes to legacy, an unhealthy API is not counted against Nomad, and causes no rollback", async () => {
+  test("while traffic goes to the legacy deployment, API errors leave the rollback trigger inconclusive and cause no rollback", async () => {
     harness = createHarness("nomad", "legacy");
     harness.api.unhealthy = true;
     await harness.start(process.execPath, "act");
@@ -433,7 +433,7 @@ describe("the guardian when its dependencies fail", () => {
   });
 
   test.each(["restore claim", "legacy's API is down"])(
-    "withholds a rollback until the obstacle (%s) has cleared",
+    "warns and postpones an automatic rollback for as long as it is blocked (blocker: %s)",
     async (obstacle) => {
       harness = createHarness("nomad", "nomad");
       harness.api.unhealthy = true;

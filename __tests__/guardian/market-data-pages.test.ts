@@ -16,7 +16,7 @@ describe("market data", () => {
     updateMarketDataAlerts(pages, { owner, report, now: 1 });
   beforeEach(() => void (pages = recordPageLines(() => 1, (alerts = []))));
 
-  test("stored data that differs from the exchange's pages once, even across a worker restart, and only an unexpired comparison resolves it", () => {
+  test("a mismatch with the exchange's data alerts once, even across a worker restart, until a current comparison finds none", () => {
     const differs = compared(["BTC-USDT 1h", "BTC-USDT funding"]);
     for (const report of [differs, differs, undefined, STARTED, compared([], 0), differs]) see(report);
     expect(alerts).toEqual([

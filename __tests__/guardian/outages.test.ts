@@ -100,7 +100,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-test("a trading halt and its resume send one alert each, even across a restart, and the halt's kill switch sends none", async () => {
+test("halting and resuming trading send one alert each, even across a guardian restart, with no extra kill switch alert", async () => {
   const halt = { since: "2026-01-01T00:00:04.000Z", reason: "bad fills" };
   const restartAndWait = async () => {
     await advance(40);
@@ -339,13 +339,13 @@ test.each([
   [[{ ...CLAIM, kind: "deploy", beat: null }], false],
   [[{ ...CLAIM, kind: "restore", beat: null }], true],
   ["20260101T120000Z on laptop", true],
-])("whether the procedure locks %j block an automatic rollback: %s", (value, forbidden) => {
+])("given the operation locks %j in Consul, an automatic rollback is blocked = %s", (value, forbidden) => {
   const claims = new ProcedureClaimTracker(() => now);
   claims.update(typeof value === "string" ? value : JSON.stringify(value));
   expect(claims.findConflict() !== undefined).toBe(forbidden);
 });
 
-test("API errors call for a rollback only when they outlast a data-plane outage", async () => {
+test("API errors during a data-plane outage require no rollback, but errors well after its end do", async () => {
   const rollback = new AutoRollback(observer, { now: () => now, log() {} }, recorder.pages, { append() {} });
   const trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 3, missingData: "inconclusive" } as const;
   const samples: { at: number; error: boolean }[] = [];

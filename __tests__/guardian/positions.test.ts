@@ -310,7 +310,7 @@ describe("a rejection by the exchange", () => {
     },
   );
 
-  test("does not page unless the same API replica gets it on two consecutive polls", async () => {
+  test("does not page unless the same API replica is rejected on two consecutive polls", async () => {
     for (const node of [...NODES, ...NODES]) await runRounds(1, () => (failures = { [node]: rejection("clock") }));
     expect(alerts).toEqual([]);
   });
@@ -332,7 +332,7 @@ describe("a rejection by the exchange", () => {
     expect(sent()).toEqual(["critical key"]);
   });
 
-  test("of one node's address stays open although the other node succeeds, until the first has run no API replica for five minutes", async () => {
+  test("of one node's IP address keeps its alert open until that node has run no API replica for five minutes", async () => {
     failures = { "server-2": rejection("address") };
     await runRounds(2);
     expect(alerts[0].summary).toContain("address on server-2,");

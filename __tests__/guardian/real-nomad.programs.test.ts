@@ -220,7 +220,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     }
   });
 
-  test("a worker that exits because its public IP is not in egress.addresses pages once, and the page closes when the exit is old", async () => {
+  test("a worker that exits because its public IP is not in egress.addresses alerts once, and the alert later expires", async () => {
     const Tasks = [
       {
         Name: "a",
@@ -256,7 +256,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     expect(alerts).toEqual([expect.stringMatching(/^critical the newest off-site copy/)]);
   });
 
-  test("a Nomad snapshot's revision changes with jobs, variables, tokens, the keyring and age, but not with backup runs or ledger entries", async () => {
+  test("a Nomad snapshot's revision changes with jobs, variables, tokens, keyring and age, not backup runs or guardian records", async () => {
     const file = join(agent.folder, "nomad.snap");
     const read = async (at = 0) => {
       writeFileSync(file, await agent.snapshot());

@@ -72,7 +72,7 @@ test("a rollback retries after a concurrent write of the same value, and throws 
   expect(kv.writes).toEqual(["gvfx/worker-owner=nobody", "gvfx/traffic=legacy"]);
   kv.set(KEYS.workerOwner, "nomad");
   kv.beforeWrite = (key) => kv.set(key, "nomad");
-  await expect(rollBack()).rejects.toThrow("gvfx/worker-owner changed 3 times");
+  await expect(rollBack()).rejects.toThrow("gvfx/worker-owner conflicted with another client 3 times");
 });
 
 test("a rollback leaves traffic unchanged if the operator sets the worker owner between its owner write and its traffic write", async () => {
@@ -98,28 +98,31 @@ test("a rollback interrupted by a Consul outage is completed later by whichever 
   expect(kv.get(KEYS.traffic)).toBe("nomad");
 });
 
-test("changes nothing while Consul is unreachable", async () => {
+test("a rollback changes nothing while Consul is unreachable", async () => {
   const { rollBack } = await start("nomad", "nomad");
   kv.outage = () => true;
   await expect(rollBack()).rejects.toThrow("answered 500");
   expect(kv.writes).toEqual([]);
 });
 
-test.each([KEYS.workerOwner, KEYS.traffic])("gives up after three refused writes of %s", async (key) => {
-  const isWrite = ({ method, path }: Request): boolean => method === "PUT" && path.endsWith(key);
-  const { rollBack } = await start("nomad", "nomad", (request) =>
-    isWrite(request) ? { status: 200, body: "false" } : undefined,
-  );
-  await expect(rollBack()).rejects.toThrow(`${key} changed 3 times`);
-  expect(consul.requests.filter(isWrite)).toHaveLength(3);
-  expect(moves.map((move) => move.key)).not.toContain(key);
-});
+test.each([KEYS.workerOwner, KEYS.traffic])(
+  "a rollback throws after Consul refuses three check-and-set writes of the key %s",
+  async (key) => {
+    const isWrite = ({ method, path }: Request): boolean => method === "PUT" && path.endsWith(key);
+    const { rollBack } = await start("nomad", "nomad", (request) =>
+      isWrite(request) ? { status: 200, body: "false" } : undefined,
+    );
+    await expect(rollBack()).rejects.toThrow(`${key} conflicted with another client 3 times`);
+    expect(consul.requests.filter(isWrite)).toHaveLength(3);
+    expect(moves.map((move) => move.key)).not.toContain(key);
+  },
+);
 
 test("a rollback throws and writes nothing if the traffic key in Consul has no value", async () => {
   const { rollBack } = await start("nomad", "nomad", ({ path }) =>
     path.endsWith(KEYS.traffic) ? { status: 200, body: [{ Value: null }] } : undefined,
   );
-  await expect(rollBack()).rejects.toThrow("without a value");
+  await expect(rollBack()).rejects.toThrow("returned no value");
   expect(kv.writes).toEqual([]);
 });
 

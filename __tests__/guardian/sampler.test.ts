@@ -75,7 +75,7 @@ describe("reading ingestion runs and retries", () => {
     });
   });
 
-  test("reports zero duplicates if any ingestion run exists, but zero write failures only if a recent run exists", async () => {
+  test("reports 0 duplicate workers if any ingestion run exists, but 0 write failures only if a recent run exists", async () => {
     api.runs = [run(60)];
     expect(await read()).toEqual({
       duplicates: expect.objectContaining({ count: 0 }),

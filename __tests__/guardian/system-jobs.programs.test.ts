@@ -291,7 +291,7 @@ describe("system job monitoring", () => {
     );
   });
 
-  test("checks keep their minimum interval, and never overlap", async () => {
+  test("checks are at least checkIntervalMs apart, and never overlap", async () => {
     await Promise.all([watch.check(), watch.check()]);
     now += SETTINGS.checkIntervalMs - 1;
     await watch.check();

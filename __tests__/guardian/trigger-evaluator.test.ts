@@ -83,7 +83,7 @@ test.each<[TriggerVerdict[], Situation, alerts: string[], openPage: string[]]>([
   [["pass", "fail", "pass"], { isOutage: true }, [ADVISED, "info"], []],
   [["pass", "fail"], { isRequired: false }, [], []],
 ])(
-  "a rollback trigger's successive verdicts %j, with the test overrides %j, send the alerts %j",
+  "when a rollback trigger's verdicts are %j in the situation %j, the guardian sends the alerts %j",
   (verdicts, situation, expected, openPage) => {
     const { alerts, pages } = evaluate(verdicts, situation);
     expect(alerts).toEqual(expected);
@@ -117,7 +117,7 @@ test.each<[TriggerVerdict, boolean, string[]]>([
   },
 );
 
-test("before the first evaluation, every verdict is inconclusive and no page is open", () => {
+test("before the first evaluation, every rollback trigger's verdict is inconclusive and no alert is open", () => {
   const { evaluator, pages } = evaluate([]);
   expect([evaluator.verdict(), pages.list()]).toEqual(["inconclusive", []]);
   expect(evaluator.collectMetrics().apiErrorRatio).toMatchObject({ verdict: "inconclusive", threshold: 0 });

@@ -23,8 +23,8 @@ const probes = (successes: number, errors: number): TriggerSample[] =>
 const missing = (n: number): TriggerSample[] =>
   Array.from({ length: n }, (_, i) => ({ at: NOW - (n - 1 - i) * 1_000, missing: "answered 401" }));
 
-describe("a ratio", () => {
-  test("of errors to probes passes the rollback trigger at the threshold, and fails it with one more error", () => {
+describe("a ratio-based rollback trigger", () => {
+  test("passes when the ratio of errors to probes is at the threshold, and fails with one more error", () => {
     expect(evaluateTrigger(TRIGGER, probes(95, 5), NOW)).toMatchObject({ verdict: "pass", value: 0.05 });
     expect(evaluateTrigger(TRIGGER, probes(94, 6), NOW)).toMatchObject({
       verdict: "fail",
@@ -33,7 +33,7 @@ describe("a ratio", () => {
     });
   });
 
-  test("of errors to probes is inconclusive with one sample fewer than minimumSamples, even if all are errors", () => {
+  test("is inconclusive with one sample fewer than minimumSamples, even if all samples are errors", () => {
     expect(evaluateTrigger(TRIGGER, probes(0, 19), NOW)).toMatchObject({
       verdict: "inconclusive",
       value: null,
@@ -43,12 +43,12 @@ describe("a ratio", () => {
     expect(evaluateTrigger(TRIGGER, probes(20, 0), NOW).verdict).toBe("pass");
   });
 
-  test("of errors to probes is inconclusive before any probe was sent", () => {
+  test("is inconclusive before any probe was sent", () => {
     for (const missingData of ["inconclusive", "fail"] as const)
       expect(evaluateTrigger({ ...TRIGGER, missingData }, [], NOW).verdict).toBe("inconclusive");
   });
 
-  test("follows the trigger's missingData setting if requests returned no data", () => {
+  test("takes its verdict from its missingData setting if the probes returned no data", () => {
     expect(evaluateTrigger(TRIGGER, missing(20), NOW)).toMatchObject({
       verdict: "inconclusive",
       answered: 0,
@@ -61,7 +61,7 @@ describe("a ratio", () => {
     );
   });
 
-  test("a sample from the future does not count", () => {
+  test("ignores a sample with a timestamp in the future", () => {
     expect(evaluateTrigger(TRIGGER, probes(0, 20), NOW - 1)).toMatchObject({ verdict: "inconclusive", attempted: 19 });
   });
 
@@ -70,7 +70,7 @@ describe("a ratio", () => {
     expect(evaluateTrigger(TRIGGER, samples, NOW).reason).toMatch(/answered 401$/);
   });
 
-  test("a sample counts until it is as old as the window", () => {
+  test("counts a sample until the sample is as old as the trigger's window", () => {
     const old: TriggerSample = { at: NOW - 300_000, error: true };
     const trigger = { ...TRIGGER, minimumSamples: 1 };
     expect(evaluateTrigger(trigger, [old], NOW).verdict).toBe("inconclusive");
@@ -78,14 +78,14 @@ describe("a ratio", () => {
   });
 });
 
-describe("a count", () => {
+describe("a count-based rollback trigger", () => {
   const trigger: RollbackTriggerRule = {
     windowMs: 600_000,
     threshold: 1,
     minimumSamples: 1,
     missingData: "inconclusive",
   };
-  test("passes its rollback trigger at the threshold, fails above it, and is valid data when it is zero", () => {
+  test("passes at its threshold, fails above it, and treats a count of zero as valid data", () => {
     const at = (count: number) => evaluateTrigger(trigger, [{ at: NOW, count }], NOW);
     expect([at(0), at(1), at(2)].map(({ verdict, value }) => [verdict, value])).toEqual([
       ["pass", 0],
@@ -93,7 +93,7 @@ describe("a count", () => {
       ["fail", 2],
     ]);
   });
-  test("for a rollback trigger is taken from the newest sample that has data", () => {
+  test("uses the count of the newest sample that has data", () => {
     expect(
       evaluateTrigger(
         trigger,

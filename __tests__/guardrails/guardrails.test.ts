@@ -57,7 +57,7 @@ const sound = {
 const raw = (config: object) => (stack: TerraformStack) =>
   void new Job(stack, "job", { jobspec: escapeTemplates(renderJobJson(worker())), ...sound, ...config });
 
-test("a job made by NomadJob passes", () => {
+test("a job created with the NomadJob construct passes the guardrails", () => {
   expect(synth((stack) => void new NomadJob(stack, "worker", { job: worker(), preventDestroy: true }))).toContain(
     "gvfx-worker",
   );
@@ -257,7 +257,7 @@ test.each<[string, (stack: TerraformStack) => void, RegExp]>([
   ["JSON that is not a job", raw({ jobspec: "{}" }), /\[readable-jobs\]/],
   ["a secret outside the catalog in a policy", policy("secrets/other", ofJob("gvfx-api")), /\[own-secrets\]/],
   ["a glob that covers only replaced secrets", policy("*/backup/1", ofJob("gvfx-backup")), /\[own-secrets\]/],
-])("synth also refuses %s", (_name, build, expected) => {
+])("the guardrails fail synth for the edge case: %s", (_name, build, expected) => {
   expect(() => synth(build)).toThrow(expected);
 });
 
@@ -270,19 +270,22 @@ test("a job resource that was moved with moveTo is checked only at its new Terra
   expect(synth(move)).not.toContain("unreadable");
 });
 
-test.each(["stack", "app", "app, before the stack exists"])("guardrails on the %s report a violation once", (scope) => {
-  const app = new App({ stackTraces: false });
-  const props = { protect: true, pairsOverridden: false };
-  if (scope.includes("before")) Guardrails.on(app, props);
-  const stack = new TerraformStack(app, "stack");
-  bare("vault_mount")(stack);
-  if (!scope.includes("before")) Guardrails.on(scope === "app" ? app : stack, props);
-  for (const aspect of Aspects.of(stack).all) for (const node of stack.node.findAll()) aspect.visit(node);
-  const errors = app.node.findAll().flatMap(({ node }) => node.validate());
-  expect(errors.filter((error) => error.startsWith("[protected]"))).toHaveLength(1);
-});
+test.each(["stack", "app", "app, before the stack exists"])(
+  "guardrails added to the %s report each violation only once",
+  (scope) => {
+    const app = new App({ stackTraces: false });
+    const props = { protect: true, pairsOverridden: false };
+    if (scope.includes("before")) Guardrails.on(app, props);
+    const stack = new TerraformStack(app, "stack");
+    bare("vault_mount")(stack);
+    if (!scope.includes("before")) Guardrails.on(scope === "app" ? app : stack, props);
+    for (const aspect of Aspects.of(stack).all) for (const node of stack.node.findAll()) aspect.visit(node);
+    const errors = app.node.findAll().flatMap(({ node }) => node.validate());
+    expect(errors.filter((error) => error.startsWith("[protected]"))).toHaveLength(1);
+  },
+);
 
-test("the defects that each resource rule lists as tested are exactly this file's test cases for that rule", () => {
+test("each resource rule's `defects` list equals this file's test cases for that rule", () => {
   for (const { id, defects } of RESOURCE_RULES) {
     expect(
       DEFECTS.filter(([, , expected]) => expected.source.startsWith(`\\[${id}\\]`)).map(([defect]) => defect),
@@ -350,7 +353,7 @@ describe("an extra stack, beside the platform's four, that breaks a rule and doe
   });
 });
 
-test("changes made by another Aspect are checked", () => {
+test("the guardrails also check changes that another CDKTF Aspect makes to a resource", () => {
   const loosen = (stack: TerraformStack): void => {
     const job = new NomadJob(stack, "worker", { job: worker(), preventDestroy: true }).resource;
     Aspects.of(stack).add({ visit: (node) => void (node === job && job.addOverride("detach", true)) });

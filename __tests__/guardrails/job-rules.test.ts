@@ -2,7 +2,7 @@ import { JOB_RULES, jobViolations } from "../../constructs/guardrails/rules";
 import { JOB_KEYS } from "../../contracts/services";
 import { BATCH, DEFECTS, lease, planted, rendered, TASK, type Edits } from "./support/defects";
 
-test.each(JOB_KEYS)("%s passes every rule", (key) => {
+test.each(JOB_KEYS)("the job %s passes every guardrail rule", (key) => {
   expect(jobViolations(rendered(key))).toEqual([]);
 });
 
@@ -30,7 +30,7 @@ test("each defect in the worker's lease setup yields exactly one leased-worker v
   }
 });
 
-test("the defects that each job rule lists as tested are exactly this file's test cases for that rule", () => {
+test("each job rule's `defects` list equals this file's test cases for that rule", () => {
   for (const { id, defects } of JOB_RULES) {
     expect(defects.length).toBeGreaterThan(0);
     expect(DEFECTS.filter(([rule]) => rule === id).map(([, defect]) => defect)).toEqual(defects);

@@ -4,7 +4,7 @@ import { renderGuardrailsPage } from "../../scripts/build/docs/guardrails";
 
 const root = join(__dirname, "..", "..");
 
-test("each file that the guardrails page names exists", () => {
+test("every file path in the generated guardrails documentation exists", () => {
   const named = [...new Set(renderGuardrailsPage().match(/[\w@.-]+(?:\/[\w@.-]+)*\.(?:ts|json|md)\b/g))];
   expect(named).toEqual(
     expect.arrayContaining([

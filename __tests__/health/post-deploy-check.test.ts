@@ -37,7 +37,7 @@ test.each<[string, LeaseObservation["unleased"]]>([
   ["trades without the lease", ["process 12"]],
   ["runs no worker", []],
   ["is unreachable", { problem: "connection timed out" }],
-])("the platform is healthy while the legacy host %s", (_, unleased) => {
+])("the post-deploy check reports no problem while the legacy host %s", (_, unleased) => {
   expect(problemsOf(beforeCutover(unleased))).toEqual([]);
 });
 
@@ -49,7 +49,7 @@ test.each(["nomad", "consul", "lease"])(
   },
 );
 
-test("a gateway that does not reach the API is not healthy", () => {
+test("the post-deploy check reports a problem if a gateway cannot reach the API", () => {
   const gateways = [{ node: "server-1", problem: "GET /health answers 503" }];
   expect(problemsOf({ ...beforeCutover([]), gateways })).toEqual([expect.stringContaining("503")]);
 });

@@ -6,7 +6,7 @@ import { pinned, withoutVault as adopted } from "./support/example-environment";
 
 const APP_NODES = adopted.nodes.map(({ name }) => name);
 
-test.each(JOB_KEYS)("%s is placed only on an app node", (key) => {
+test.each(JOB_KEYS)("in an adopted Nomad cluster, the job %s is constrained to the app nodes", (key) => {
   for (const { Constraints } of renderJob(JOB_BUILDERS[key](adopted, pinned)).TaskGroups) {
     const limits = Constraints.filter(({ Operand }) => Operand === "=").filter(
       ({ LTarget, RTarget }) =>

@@ -25,7 +25,7 @@ interface Settings {
 const settings = ({ Templates } = task("collect")) =>
   JSON.parse(Templates!.find(({ DestPath }) => DestPath === "local/settings.json")!.EmbeddedTmpl) as Settings;
 
-describe("the job", () => {
+describe("the backup job", () => {
   test("is a batch job that runs every ten minutes, never twice at once", () => {
     expect(job).toMatchObject({
       Type: "batch",

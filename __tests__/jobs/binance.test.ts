@@ -15,7 +15,7 @@ test("the Binance backfill job has one task group per kind of data, and tells th
   expect(numbers).toEqual(["0", "1", "2", "3", "4"]);
 });
 
-test("every task gets the app's database URL and no exchange key", () => {
+test("every Binance backfill task gets the app's database URL and no exchange API key", () => {
   const url = appDatabaseUrl(everything, "{{ .Data.data.APP_DB_PASSWORD | urlquery }}");
   for (const { Templates } of [...live.TaskGroups, ...backfill.TaskGroups].flatMap(({ Tasks }) => Tasks)) {
     const texts = (Templates ?? []).map(({ EmbeddedTmpl }) => EmbeddedTmpl).join("\n");

@@ -64,7 +64,7 @@ async function started(port: number): Promise<void> {
     expect((await end).at).toBeGreaterThanOrEqual(answer.at - 50);
   });
 
-  test("stops at once when no request is in flight, with the command's exit status", async () => {
+  test("on SIGTERM with no request in flight, the drain script stops the server at once and returns its exit status", async () => {
     const port = await freePort();
     const child = spawn("sh", [
       join(folder, "drain.sh"),
@@ -81,7 +81,7 @@ async function started(port: number): Promise<void> {
     expect(code).toBe(128 + 15);
   });
 
-  test("the command's own exit code is passed on", async () => {
+  test("if the wrapped command exits by itself, the drain script exits with the same code", async () => {
     expect(
       await ended(spawn("sh", [join(folder, "drain.sh"), "1", process.execPath, "-e", "process.exit(7)"])),
     ).toMatchObject({ code: 7 });

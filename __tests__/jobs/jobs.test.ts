@@ -63,7 +63,7 @@ describe("replicated services", () => {
 });
 
 describe("the worker", () => {
-  test("is a singleton: count, scaling, no canary, no spread, an explicit disconnect policy", () => {
+  test("is a singleton: count and scaling fixed at 1, no canary, no spread, and an explicit disconnect policy", () => {
     const [group] = rendered("worker").TaskGroups;
     expect(group).toMatchObject({
       Count: 1,
@@ -125,7 +125,7 @@ describe("the data plane", () => {
     }
   });
 
-  test("Convex stops on SIGINT, and gets path-style S3, both ports, all five buckets, the region and at least 2 GiB", () => {
+  test("Convex stops on SIGINT, and gets its S3 settings and buckets, ports 3210 and 3211, and at least 2 GiB of memory", () => {
     const convex = task("convex");
     expect(convex.KillSignal).toBe("SIGINT");
     expect(convex.Env).toMatchObject({
@@ -142,7 +142,7 @@ describe("the data plane", () => {
     expect(JSON.stringify(convex.Env)).not.toMatch(/SECRET|PASSWORD/);
   });
 
-  test("a poststart task creates all five buckets", () => {
+  test("a poststart task of the object store job creates Convex's five S3 buckets", () => {
     expect(task("objectstore", 1).Lifecycle).toEqual({ Hook: "poststart", Sidecar: false });
     for (const bucket of Object.values(CONVEX_BUCKETS))
       expect(template("objectstore", "local/buckets.sh", 1)).toContain(bucket);
@@ -201,7 +201,7 @@ describe("the data plane", () => {
     );
   });
 
-  test("the scripts are valid shell", () => {
+  test("the Postgres, object store and gateway scripts have valid shell syntax", () => {
     for (const [key, destination, index] of [
       ["postgres", "local/start.sh", 0],
       ["postgres", "local/roles.sh", 1],

@@ -117,7 +117,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     expect(await doctor()).toEqual({ verdict: "pass", detail: expect.any(String) });
   });
 
-  test("doctor fails on another collation version until the indexes are rebuilt", async () => {
+  test("doctor fails if a database's collation version differs from the server's, until its indexes are rebuilt", async () => {
     sql("CREATE DATABASE sorted TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'en'");
     sql("UPDATE pg_database SET datcollversion = '1.0' WHERE datname = 'sorted'");
     expect(await doctor()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("sorted") });

@@ -26,7 +26,7 @@ function notPulled(pulled: ApiJob, env = environment, lock = pinned): string[] {
   );
 }
 
-test("every image that any job runs is pulled, each once", () => {
+test("the pre-pull job pulls every image that any job uses, each exactly once", () => {
   expect(notPulled(job)).toEqual([]);
   expect(imagesOf(job)).toHaveLength(IMAGE_ROLES.length);
   expect(new Set(imagesOf(job)).size).toBe(IMAGE_ROLES.length);

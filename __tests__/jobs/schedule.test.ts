@@ -49,7 +49,7 @@ test.each([
   ["cron", "day of the month", { cron: "0 0 0 * *" }],
   ["cron", "day of the week", { cron: "0 0 * * 1-7" }],
   ["cron", "day of the week", { cron: "0 0 * * mon," }],
-  ["cron", "none of its months", { cron: "0 0 30 2 *" }],
+  ["cron", "any of the selected months", { cron: "0 0 30 2 *" }],
   ["timeZone", "IANA", { cron: "@daily", timeZone: "europe/berlin" }],
   ["timeZone", "IANA", { cron: "@daily", timeZone: "+02:00" }],
   ["timeZone", "IANA", { cron: "@daily", timeZone: "PST" }],

@@ -171,7 +171,7 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
     });
   }, 90_000);
 
-  test("a task waits for a required variable, and fails when that lacks a required field", async () => {
+  test("a task waits while a required Nomad variable is absent, and fails if the variable lacks a required field", async () => {
     const events = async (): Promise<string> =>
       JSON.stringify(await nomad.call("GET", `job/${JOBS.postgres}/allocations`));
     await nomad.call("DELETE", "var/secrets/data/postgres");

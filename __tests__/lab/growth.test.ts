@@ -20,7 +20,7 @@ const convexUsing = (megabytes: number, startedAt = "first") => ({
   tasks: { convex: { memoryBytes: megabytes * MB, startedAt, isDouble: true } },
 });
 
-test("growth is scaled to an hour, may be negative, and counts from 0 for a bucket or table that is new", () => {
+test("storage growth is reported per hour, may be negative, and counts from 0 for a new bucket or table", () => {
   const summary = summarizeGrowth([
     sampleAt(0, { databaseBytes: { app: 100 * MB, convex: 50 * MB }, walBytes: 1_000 * MB }),
     sampleAt(30, {
@@ -38,12 +38,12 @@ test("growth is scaled to an hour, may be negative, and counts from 0 for a buck
   expect(formatGrowth(summary)).toMatch(/^database app +60\.0 +130\.0$[^]*^object store +6\.0 +3\.0$/m);
 });
 
-test("row counters survive a reset", () => {
+test("the rate of inserted rows stays correct when the row counter is reset between samples", () => {
   const samples = [500, 700, 50, 150].map((trades, index) => sampleAt(index * 40, { insertedRows: { trades } }));
   expect(summarizeGrowth(samples).perHour.insertedRows).toEqual({ trades: (200 + 50 + 100) / 2 });
 });
 
-test("the memory slope fits all samples, at their own times", () => {
+test("a task's memory growth per hour is a linear fit over all samples, even if they are unevenly spaced", () => {
   const samples = [sampleAt(0, convexUsing(100)), sampleAt(60, convexUsing(400)), sampleAt(180, convexUsing(300))];
   const summary = summarizeGrowth(samples);
   const [{ slopePerHour, ...memory }] = summary.memory;
@@ -52,16 +52,16 @@ test("the memory slope fits all samples, at their own times", () => {
   expect(formatGrowth(summary)).toMatch(/^convex \(double\) +100\.0 +300\.0 +400\.0 +50\.0 +0$/m);
 });
 
-test("a restart is counted, and a sample without the task is left out", () => {
+test("the memory summary counts a task's restart, and skips a sample in which the task is absent", () => {
   const { memory } = summarizeGrowth([sampleAt(0, convexUsing(90)), sampleAt(1), sampleAt(2, convexUsing(10, "next"))]);
   expect(memory).toMatchObject([{ start: 90 * MB, end: 10 * MB, restarts: 1 }]);
 });
 
-test("one sample gives no rate", () => {
+test("summarizing growth throws if there are fewer than two samples", () => {
   expect(() => summarizeGrowth([sampleAt(0)])).toThrow(/two samples/);
 });
 
-test("the samples of a killed run are read up to its unfinished line, and a damaged line is named", () => {
+test("reading a samples file ignores an unfinished last line, and reports the number of a corrupt line", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-growth-"));
   const [file, samples] = [join(folder, "run/samples.jsonl"), [sampleAt(0), sampleAt(1, convexUsing(1))]];
   try {
@@ -75,7 +75,7 @@ test("the samples of a killed run are read up to its unfinished line, and a dama
   }
 });
 
-test("memory excludes the page cache, with either cgroup version", () => {
+test("a task's measured memory excludes the page cache, with both cgroup v1 and v2", () => {
   expect(parseMemoryStat("anon 100\nfile 900\nshmem 20\nanon_thp 7\n")).toBe(120);
   expect(parseMemoryStat("cache 900\nrss 100\nrss_huge 7\nshmem 20\ntotal_rss 100\n")).toBe(120);
   expect(() => parseMemoryStat("")).toThrow(/memory\.stat/);
@@ -86,7 +86,10 @@ test.each([
   [["running 0", "succeeded 12", "succeeded 9000"], false],
   [["running 0", "succeeded 12"], false],
   [["failed 0", "succeeded 12"], false],
-])("after the candle runs %j, the worker has caught up: %s", (runs, expected) => {
-  const parsed = runs.map((run) => run.split(" ")).map(([status, rows]) => ({ status, new_count: Number(rows) }));
-  expect(hasFinishedCandleBackfill(parsed)).toBe(expected);
-});
+])(
+  "after the candle ingestion runs %j (status and new rows), the backfill counts as finished = %s",
+  (runs, expected) => {
+    const parsed = runs.map((run) => run.split(" ")).map(([status, rows]) => ({ status, new_count: Number(rows) }));
+    expect(hasFinishedCandleBackfill(parsed)).toBe(expected);
+  },
+);

@@ -103,7 +103,7 @@ test("the lab registry refuses an environment without images.lockFile, because a
   );
 });
 
-test("a push whose connection is reset is repeated", async () => {
+test("an image push is retried when its connection to the registry is reset", async () => {
   writeFileSync(join(folder, "reset"), "");
   await registry().publish(() => undefined);
   expect(requested("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length - APP_IMAGE_ROLES.length + 1);

@@ -249,7 +249,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(requests.filter(({ code }) => code === 109415).length).toBeLessThanOrEqual(4 + (NOW - PAUSE.from) / HOUR);
   });
 
-  test("the data coverage check passes for all pairs but the paused one, and only because the worker reports the exchange's own gaps", async () => {
+  test("the data coverage check passes for all but the paused pair, and fails without the worker's list of the exchange's gaps", async () => {
     const listFailing = async (known: MarketDataReport | undefined): Promise<string[]> => {
       const { cells } = await measureStoredCoverage(simulation, NOW, known);
       return [...new Set(cells.filter((it) => it.verdict !== "pass").map((it) => it.pair))].sort();

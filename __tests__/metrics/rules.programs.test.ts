@@ -107,7 +107,7 @@ describeUnless(promtoolMissing, "alerts", () => {
   afterAll(() => rmSync(folder, { recursive: true }));
 
   test.each(Object.entries(CASES))(
-    "%s fires on faulty series, and not on healthy ones",
+    "the Prometheus alert %s fires on faulty series, and not on healthy ones",
     (alertname, { fault, healthy, labels, summary: says, annotations }) => {
       const { severity, help } = alertRules(environment).find(({ alert }) => alert === alertname)!;
       const expectedAlert = {

@@ -111,7 +111,7 @@ describe("after a command", () => {
     return written;
   }
 
-  test("a passed checklist command is remembered, so later commands suggest the following migration step", async () => {
+  test("when a command on the migration checklist succeeds, that is recorded, and later commands suggest the next step", async () => {
     const numbers = [await run("status"), await run("alerts test"), await run("status")].map(stepNumber);
     expect(numbers).toEqual([5, 6, 6]);
   });

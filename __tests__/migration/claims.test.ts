@@ -89,7 +89,7 @@ describe("data move and undo", () => {
     expect([steps.join(" "), clients.state.lock]).toEqual(["start switch evidence stop", undefined]);
   });
 
-  test("the declared downtime grows with the trial export's duration, and a failed step clears it", async () => {
+  test("the declared downtime grows with the duration of the preliminary Convex export, and a failed step clears it", async () => {
     const { clients, mover } = createMove();
     const { exportTo } = clients.source;
     clients.source.exportTo = (file) => clients.clock.wait(60_000, mover.signal).then(() => exportTo(file));

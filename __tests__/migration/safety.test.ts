@@ -73,7 +73,7 @@ describe("data move", () => {
     expect(state.target.rows.trades).toEqual(["t1", "t2"]);
   });
 
-  test("undo neither starts legacy nor empties a database that an env file still names", async () => {
+  test("if an env file still has the platform's database URL, undo neither starts legacy nor empties that database", async () => {
     const clients = new ClientsDouble().withTimescale();
     const { host, state } = clients;
     state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n";

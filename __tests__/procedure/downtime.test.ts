@@ -70,18 +70,21 @@ test("a secret rotation declares downtime for the worker's restart, but not for 
 test.each([
   [[], ["hand the worker over to nomad: 60 s", "release"]],
   [["process 12"], ["release"]],
-])("a handover declares downtime only if it changes the owner (legacy workers: %j)", async (unleased, expected) => {
-  const operator = await new Operator().start();
-  await handOverWorker(
-    createWorkerLeaseClients(connect(operator.env, operator.variables, () => "ca")).sources,
-    "nomad",
-    {
-      commands: leaseCommandHints(operator.env),
-      legacyWorkerStopped: true,
-      timeout: Duration.ms(1),
-      claim: async () => held,
-      seeUnleased: async () => unleased,
-    },
-  ).finally(() => operator.stop());
-  expect(events).toEqual(expected);
-});
+])(
+  "a worker handover declares downtime only if it changes the owner key (legacy workers without a lease: %j)",
+  async (unleased, expected) => {
+    const operator = await new Operator().start();
+    await handOverWorker(
+      createWorkerLeaseClients(connect(operator.env, operator.variables, () => "ca")).sources,
+      "nomad",
+      {
+        commands: leaseCommandHints(operator.env),
+        legacyWorkerStopped: true,
+        timeout: Duration.ms(1),
+        claim: async () => held,
+        seeUnleased: async () => unleased,
+      },
+    ).finally(() => operator.stop());
+    expect(events).toEqual(expected);
+  },
+);

@@ -15,7 +15,7 @@ import { describeUnless } from "../systems/terraform/support/terraform";
 
 const BEYOND_EXPIRY_MS = CLAIM_HEARTBEAT_TIMEOUT.milliseconds + 8_000;
 
-describeUnless(missingProgram("consul"), "a command that holds a claim", () => {
+describeUnless(missingProgram("consul"), "a command that holds the cluster's claim (lock) in Consul", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-leader-"));
   const servers: { address: string; raft: string; process: ChildProcess }[] = [];
   const readStatus = async (path: string) => (await fetch(`${servers[0].address}/v1/${path}`)).json();
@@ -63,7 +63,7 @@ describeUnless(missingProgram("consul"), "a command that holds a claim", () => {
     expect(await holdWhilePaused(1)).toBe("finished");
   }, 90_000);
 
-  test("stops when Consul has no quorum, and says that it lost its claim and what to do", async () => {
+  test("stops when Consul has no quorum, reports that it lost the lock, and says what to do", async () => {
     const held = holdWhilePaused(2);
     await expect(held).rejects.toThrow(UserError);
     await expect(held).rejects.toThrow(/lost its claim[^]*\nFix: /);

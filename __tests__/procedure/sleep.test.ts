@@ -77,7 +77,7 @@ test("after its computer wakes, a procedure whose claim (lock) was not taken ove
   expect(changes).toEqual(["second"]);
 });
 
-test("a procedure stops if it cannot confirm its claim after the computer wakes from sleep", async () => {
+test("a procedure stops if it cannot confirm that it still holds its claim (lock) after the computer wakes from sleep", async () => {
   const woken = start("restore", async () => {
     sleep();
     let reads = 0;

@@ -78,7 +78,7 @@ test.each([
   [`${NEW}-dirty-20260101120000`, null],
   ["latest", null],
   [null, null],
-])("reads the image source %s as the commit %s", (source, commit) =>
+])("parseCommitFromImageSource maps an image's source field %s to the commit %s", (source, commit) =>
   expect(parseCommitFromImageSource(source)).toBe(commit),
 );
 
@@ -95,7 +95,7 @@ test("writing the release history is refused if another process has changed it s
   expect(value).toBe("another");
 });
 
-describe("status", () => {
+describe("the release shown by gvfx status", () => {
   const lockOf = (commit: string) => ({ ...UNPINNED_IMAGES, ...imagesOf(commit) });
   const entry = {
     id: 2,

@@ -180,7 +180,7 @@ describe("release", () => {
     ["release", () => release(second)],
     ["rollback of that release", () => release(second).then(() => (killAt("before apply"), rollBack()))],
   ])(
-    "rolls a failing release back to the last good one when it replaces an unfinished, failing %s",
+    "rolls back to the last good release if it fails while superseding an interrupted operation (%s)",
     async (_, interrupted) => {
       platform.defects.set(second, "fails requests").set(third, "fails requests");
       killAt("before watch");

@@ -57,7 +57,7 @@ test.each([
   },
 );
 
-test("pinning the runtime image switches it from the backend's repository to its own", () => {
+test("once the lock file pins the runtime image, it is pulled from its own repository instead of the backend's", () => {
   writeFileSync(lockFile, JSON.stringify({ ...EARLIER_ROLES, ...OLD }));
   updateImageLock(lockFile, new Map([["runtime", BUN]]));
   const images = { ...environment.images, runtime: "registry.example.com/bun" };

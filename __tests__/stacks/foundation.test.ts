@@ -10,7 +10,7 @@ function configurationOf(node: string): string {
   return String(bundle).replace(/\s+/g, " ");
 }
 
-test("the witness has no Nomad client, so even a job without node.class != witness cannot run there", () => {
+test("the witness node runs no Nomad client, so even a job without the node.class != witness constraint cannot run there", () => {
   expect(configurationOf("witness")).toContain('"client": { "enabled": false }');
 });
 
@@ -20,7 +20,7 @@ test.each(["server-1", "server-2", "witness"])("%s is one of three Nomad servers
   expect(configurationOf(node)).toContain('"tls": { "http": true, "rpc": true');
 });
 
-test("the witness's public firewall admits only Tailscale", () => {
+test("the witness node's public firewall admits only Tailscale traffic", () => {
   expect(Object.values(stack.resource!.vultr_firewall_rule)).toMatchObject([
     { ip_type: "v4", protocol: "udp", port: "41641" },
     { ip_type: "v6", protocol: "udp", port: "41641" },

@@ -17,7 +17,7 @@ import { jobsOf, synthesizeStacks } from "./support/synthesized";
 
 const stacks = synthesizeStacks(environment);
 
-test("every group of every job carries node.class != witness", () => {
+test("every task group of every job has the constraint node.class != witness", () => {
   const all = synthesizeStacks(everything);
   const jobs = STACK_IDS.flatMap((id) => jobsOf(all[id]));
   expect(jobs.map((job) => job.ID).sort()).toEqual(Object.values(JOBS).sort());
@@ -147,7 +147,7 @@ test("the HCP backend has one named workspace per stack", () => {
   }
 });
 
-test("no node is tagged or changed before every existing node has passed the ownership check", () => {
+test("no node is tagged or changed until all existing nodes pass the check for Nomad or Consul that the platform does not own", () => {
   const resources = Object.entries(stacks.foundation.resource ?? {}).flatMap(([type, ofType]) =>
     Object.entries(ofType).map(([name, { depends_on }]) => ({ address: `${type}.${name}`, depends_on })),
   );

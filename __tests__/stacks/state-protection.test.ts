@@ -52,11 +52,18 @@ test.each(["foundation", "app"])(
 test.each<Environment["backend"]>([
   env.backend,
   { kind: "hcp", hostname: "hcp.invalid", organization: "o", project: "p", workspacePrefix: "gvfx" },
-])("deploy refuses an empty $kind state before it plans", async (backend) => {
-  const doubles = { terraform: { deployed: async () => [] }, synthesize: async () => ({}), signal: { aborted: false } };
-  const deploy = deployStacks({ ...env, backend }, ["foundation"], doubles as unknown as DeployStacksOptions);
-  await expect(deploy).rejects.toThrow(problem("state-missing", { caFile: "ca.pem" }));
-});
+])(
+  "deploy stops before planning if the $kind backend's state is empty although a CA file shows an earlier deploy",
+  async (backend) => {
+    const doubles = {
+      terraform: { deployed: async () => [] },
+      synthesize: async () => ({}),
+      signal: { aborted: false },
+    };
+    const deploy = deployStacks({ ...env, backend }, ["foundation"], doubles as unknown as DeployStacksOptions);
+    await expect(deploy).rejects.toThrow(problem("state-missing", { caFile: "ca.pem" }));
+  },
+);
 
 test("synth blocks Terraform plans until a lost state file is restored, and makes state files accessible only to their owner", () => {
   rmSync("states", { recursive: true });

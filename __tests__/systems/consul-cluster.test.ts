@@ -30,7 +30,7 @@ test("the Consul client reads a key, sets it by check-and-set, and skips a write
   expect(store.get(KEY)).toBe("legacy");
 });
 
-test("a value that another client sets at the same moment is not overwritten, and the error names it", async () => {
+test("a Consul key that another client sets concurrently is not overwritten, and the error gives that client's value", async () => {
   store.beforeWrite = () => store.set(KEY, "nobody");
   await expect(kv.set(KEY, "nomad")).rejects.toThrow(/gvfx\/traffic .*nobody .*nomad/);
   expect(store.get(KEY)).toBe("nobody");
@@ -63,7 +63,7 @@ test("a server that is down or has no leader is skipped", async () => {
   await unhealthy.close();
 });
 
-test("lists a passing service without a port, for which Consul omits the field", async () => {
+test("a healthy Consul service instance whose response has no Port field is listed with port 0", async () => {
   const instance = { Node: { Node: "n", Address: "127.0.0.1" }, Service: { ID: "s-1", Address: "" }, Checks: [] };
   answers = () => ({ body: [instance] });
   expect(await kv.serviceInstances("s", "s", { passing: true })).toMatchObject([{ Service: { ID: "s-1", Port: 0 } }]);

@@ -56,7 +56,7 @@ test("open alerts are read from a guardian of version 1.2.0, which reports no si
 test.each<[string, [Record<string, object>][]]>([
   ["is not running", []],
   ["earlier version", [[{}]]],
-  ["predecessor", [[{ "/pages": { pages: [], isComplete: false } }]]],
+  ["previous instance", [[{ "/pages": { pages: [], isComplete: false } }]]],
 ])(
   "reading the open alerts throws if the guardian cannot list them all, with a message that contains '%s'",
   async (message, allocations) => {

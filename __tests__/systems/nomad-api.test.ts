@@ -55,7 +55,7 @@ test("a read returns undefined on a 404, and on a 403 throws an error that names
 test.each<[NomadRequest["method"], string, number]>([
   ["PUT", "a connection that broke after the request", 2],
   ["POST", "a connection that broke after the request", 1],
-])("only an idempotent request is retried: %s on %s", async (method, _what, times) => {
+])("a %s request after %s is retried only if its method is idempotent", async (method, _what, times) => {
   const server = await nomad("cut", HEALTHY);
   const sent = api([server.address]).send("/v1/x", { method, body: {} });
   if (times === 1) await expect(sent).rejects.toThrow();

@@ -24,7 +24,7 @@ test.each([
   ["https://api.test:8443", "api.test:443", true],
   ["https://192.0.2.7", "192.0.2.0/24", false],
   ["https://192.0.3.7", "192.0.2.0/24,192.0.3.0/99", true],
-])("%s with no_proxy=%s is proxied: %s", (url, no_proxy, proxied) => {
+])("a request to %s with no_proxy=%s goes through the proxy = %s", (url, no_proxy, proxied) => {
   expect(findProxy(new URL(url), { https_proxy: "proxy.test:3128", no_proxy })?.href).toBe(
     proxied ? "http://proxy.test:3128/" : undefined,
   );

@@ -122,7 +122,7 @@ describeUnless(
       );
     });
 
-    test("an in-place change to the witness's machine leaves its address, and the references to it, unchanged", async () => {
+    test("an in-place update of the witness node's machine leaves its tailnet address, and the references to it, unchanged", async () => {
       await start(LIVE);
       await apply();
       folder.write("cdk.tf.json", synthesize(PRODUCTION, { baseUrl, label: "second" }));
@@ -130,7 +130,7 @@ describeUnless(
       expect(/Plan: .*/.exec(output)?.[0]).toBe("Plan: 0 to add, 1 to change, 0 to destroy.");
     });
 
-    test("destroy leaves the policy in place: a reset would allow everything", async () => {
+    test("terraform destroy leaves the tailnet policy in place, because resetting it would allow all traffic", async () => {
       await start(LIVE);
       await apply();
       const before = api.policy;

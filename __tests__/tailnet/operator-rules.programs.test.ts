@@ -159,7 +159,7 @@ describeUnless(
       expect(candidatePolicy(withClient, EXISTING)).toEqual(policy("once"));
     });
 
-    test("keep their definition of the users' group if the environment lists no members; without one, the group is empty and untested", () => {
+    test("keep their own users group if the environment lists no members; if they have none, it is empty and has no policy test", () => {
       const asksForUsers = (name: string): boolean => JSON.stringify(policy(name).tests).includes("group:gvfx-users");
       expect(policy("nobody").groups).toMatchObject({ "group:gvfx-users": [] });
       expect(policy("somebody").groups).toMatchObject(WITH_USERS.groups);

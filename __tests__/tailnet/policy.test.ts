@@ -173,30 +173,30 @@ describe("the policy tests that Tailscale runs", () => {
   });
 });
 
-describe("ownership", () => {
-  test("of policy entries is defined by an exact list of tags, which no other environment shares", () => {
+describe("ownership in the tailnet policy", () => {
+  test("the platform identifies its policy entries by an exact list of tags, which no other environment shares", () => {
     expect(POLICY.ownedTags).toEqual([SERVER, APP, DB, WITNESS, LEGACY, FOREIGN]);
     expect(tailnetPolicy(STAGING).ownedTags.filter((tag) => POLICY.ownedTags.includes(tag))).toEqual([]);
   });
-  test("of tags goes to the operators, and to the OAuth client that creates auth keys", () => {
+  test("the tags are owned by the operators, and by the OAuth client that creates auth keys", () => {
     expect(Object.values(POLICY.tagOwners)).toEqual(Array(6).fill([OPERATORS]));
     expect(tailnetPolicy(productionWith({ oauthClientTag: "tag:automation" })).tagOwners[WITNESS]).toEqual([
       OPERATORS,
       "tag:automation",
     ]);
   });
-  test("of groups is limited to the groups whose members the environment file lists", () => {
+  test("the platform owns only the groups whose members the environment file lists", () => {
     expect(POLICY.groups).toEqual({ [USERS]: ["trader@example.com"], [OPERATORS]: ["operator@example.com"] });
     expect(tailnetPolicy(productionWith({ userGroupMembers: [] })).groups).toEqual({
       [OPERATORS]: ["operator@example.com"],
     });
   });
-  test("only the data node carries the data tag", () => {
+  test("only the data node has the Tailscale tag for the data plane", () => {
     expect(PRODUCTION.nodes.map((node) => appNodeTags(PRODUCTION, node))).toEqual([DATA_NODE, OTHER_NODE]);
   });
 });
 
-test("every grant has a purpose, which the rendered policy omits", () => {
+test("every tailnet grant has a `purpose` description, which is left out of the rendered policy", () => {
   expect(POLICY.grants.filter(({ purpose }) => purpose.length < 15)).toEqual([]);
   expect(JSON.stringify(renderedPolicy(POLICY))).not.toContain("purpose");
 });

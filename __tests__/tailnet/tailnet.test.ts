@@ -61,7 +61,7 @@ test("the nodes' Tailscale devices are looked up at plan time, without depends_o
   for (const device of Object.values(data.tailscale_devices)) expect(device).not.toHaveProperty("depends_on");
 });
 
-test("names in the Consul domain are resolved by both nodes", () => {
+test("the tailnet's split DNS sends queries for the Consul domain to both app nodes", () => {
   expect(only(resource, "tailscale_dns_split_nameservers")).toMatchObject({
     domain: "consul",
     nameservers: ["100.64.0.11", "100.64.0.12"],
@@ -81,7 +81,7 @@ test("with headscale, split DNS and policy tests are omitted, and nodes are look
   ]);
 });
 
-test("the witness joins once, with a short-lived key for its two tags that is never regenerated", () => {
+test("the witness node joins the tailnet with a single-use, one-hour auth key that has its two tags and is never regenerated", () => {
   expect(only(resource, "tailscale_tailnet_key")).toEqual({
     depends_on: [POLICY_ADDRESS],
     description: "production witness",

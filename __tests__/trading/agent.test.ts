@@ -20,10 +20,13 @@ test.each<[TradingAgentStatus, number, number]>([
   [pausedBy("app"), 1, 0],
   [pausedBy("unknown"), 0, 1],
   [{ error: "down" }, 0, 1],
-])("the agent status %j gives %i problems and %i unchecked items", (agent, ...counts) => {
-  const { problems, unchecked } = findTradingAgentProblems(agent);
-  expect([problems.length, unchecked.length]).toEqual(counts);
-});
+])(
+  "for the trading agent's state %j, status reports %i problems and %i items that could not be checked",
+  (agent, ...counts) => {
+    const { problems, unchecked } = findTradingAgentProblems(agent);
+    expect([problems.length, unchecked.length]).toEqual(counts);
+  },
+);
 
 test.each<[string, TradingAgentStatus, RegExp]>([
   ["release", pausedBy("app"), /run r1 on XAUTUSDT was paused by the app .*\nTo resume it: press Resume$/],
@@ -54,7 +57,7 @@ test.each<[Record<string, string>[], string]>([
   [[RUN], "healthy"],
   [[{ ...RUN, status: "paused", paused_by: "operator" }], "warning"],
   [[RUN, { ...RUN, status: "paused", paused_by: "app" }], "critical"],
-])("the dashboard's Agent card for the runs %j is %s", (runs, level) => {
+])("for the trading agent runs %j, the dashboard's Agent card has the level %s", (runs, level) => {
   const cards = buildStatusCards(defineDashboard(environment).state, {
     agent: runs.map((metric) => ({ metric, value: [0, "1"] })),
   });

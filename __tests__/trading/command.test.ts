@@ -72,7 +72,7 @@ describe("halt", () => {
     expect(platform.record()?.state).toBe("halted");
   });
 
-  test("with Consul down, it is recorded in the kill switch's reason, replacing any other reason", async () => {
+  test("with Consul down, records the halt in the kill switch's reason field, replacing any other reason", async () => {
     platform.setConsulDown(true);
     platform.app.killSwitch = { enabled: true, reason: "set in the app" };
     expect(await exitOf(HALT, "Consul is down")).toBe(4);
@@ -165,7 +165,7 @@ describe("halt", () => {
     expect(await exitOf(HALT, "a lost node left an order")).toBe(0);
   });
 
-  test("is followed by a status that counts older pending orders as interrupted, not in flight, when a node is down", async () => {
+  test("after a halt, status counts older pending orders as interrupted, not in flight, when a node is down", async () => {
     const placed = [40_000, 0].map((age) => ({ created_at: new Date(Date.now() - age).toISOString() }));
     await exitOf(HALT);
     platform.app.placed = placed;

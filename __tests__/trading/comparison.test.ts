@@ -83,7 +83,7 @@ test("an excluded symbol's positions are not compared, however the symbol is spe
   });
 });
 
-test("if the app's or the exchange's positions cannot be read, the verdict is unread, not flat or equal", () => {
+test("if the app's or the exchange's positions cannot be read, the verdict is 'unread' instead of assuming no position", () => {
   const failure = { error: "down" };
   expect(judge(reading(books([long(1)]), [], { exchange: failure }))).toEqual(["BTC-USDT long 1 null unread"]);
   expect(judge(reading(books(), [long(1)], { app: failure }))).toEqual(["BTC-USDT long null 1 unread"]);

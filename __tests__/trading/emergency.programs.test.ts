@@ -107,7 +107,7 @@ describe("a saved copy of the trading CLI", () => {
     ["constructs/cluster/adopt/survey.sh", "is deleted", undefined],
     ["package.json", "has a conflict", conflict],
     ["node_modules", "is deleted", undefined],
-  ])("lets halt and status work if %s %s", async (file, _, change) => {
+  ])("lets `trading halt` and `trading status` work when the checkout is broken: %s %s", async (file, _, change) => {
     if (change) checkout.edit(file, change);
     else checkout.delete(file);
     expect((await expectHalt()).stderr).toContain('Falling back to environment "live" as it was last deployed');

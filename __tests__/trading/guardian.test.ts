@@ -105,7 +105,7 @@ test("the guardian writes the halt record to Consul again if the key is emptied 
   expect(platform.record()).toEqual(HALTED);
 });
 
-test("reverts neither step of a resume (Consul's record, then the kill switch), and announces the resume once", async () => {
+test("while trading is being resumed, the guardian restores neither the halt record nor the kill switch, and alerts once", async () => {
   store(HALTED);
   await check();
   store(RESUMED);
@@ -142,18 +142,18 @@ test.each([
   [undefined, []],
   [null, ["gvfx_guardian_trading_halted 0"]],
   [{ since: "T", reason: 'a "b"\\\nc' }, ['gvfx_guardian_trading_halted{since="T",reason="a \\"b\\"\\\\ c"} 1']],
-])("renders the trading-halted metric for %j", (tradingHalt, lines) => {
+])("the guardian's trading_halted metric is rendered correctly for the halt state %j", (tradingHalt, lines) => {
   const empty = { triggers: {}, gauges: {}, counters: {}, backup: {}, revivals: {}, spread: {}, versions: {} };
   const rest = { overall: "pass", procedures: [], systemJobs: { evaluations: {}, failed: {} } };
   const text = formatMetrics({ ...empty, ...rest, switches: { workerOwner: "", traffic: "" }, tradingHalt });
   expect(text.split("\n").filter((line) => line.startsWith("gvfx_guardian_trading_halted"))).toEqual(lines);
 });
 
-describe("a check", () => {
+describe("the guardian's check of the trading halt", () => {
   const SET = ["info turned the app's kill switch on, because trading is halted"];
   const listWarnings = () => logged.filter((line) => line.startsWith("warning")).map((line) => line.split("set: ")[1]);
 
-  test("of the trading halt runs once per idle interval while trading is not halted, and on every call during a halt", async () => {
+  test("runs once per idle interval while trading is not halted, and on every call during a halt", async () => {
     guardian = createGuardian(15_000);
     const counts: number[] = [];
     for (const at of [50_000, 64_999, 65_000, 65_001]) {
@@ -165,7 +165,7 @@ describe("a check", () => {
     expect(counts).toEqual([1, 1, 2, 3]);
   });
 
-  test("of the trading halt is skipped while another one is still running", async () => {
+  test("is skipped while the previous check is still running", async () => {
     await Promise.all([guardian.check(), guardian.check()]);
     expect(platform.app.requests).toBe(1);
   });
@@ -239,7 +239,7 @@ describe("a check", () => {
   });
 });
 
-test("announces a second halt, and the first halt again if its record reappears after the resume", async () => {
+test("the guardian alerts on every new trading halt, and again on a resumed halt whose record reappears in Consul", async () => {
   for (const record of [HALTED, RESUMED, HALTED, { ...HALTED, since: "2026-11-27T00:00:00.000Z", reason: "again" }]) {
     store(record);
     await check();

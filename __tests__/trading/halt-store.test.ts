@@ -33,27 +33,30 @@ test("the halt store writes nothing to Consul if an update returns the same halt
 test.each([
   [2, { record: HALTED, dataMoved: true }],
   [3, expect.stringContaining("another client keeps changing")],
-])("a write that loses %d check-and-set races against another client gives %j", async (losses, result) => {
-  let left = losses;
-  platform.kv.beforeWrite = (key) => void (left-- > 0 && platform.kv.set(key, ""));
-  expect(
-    await createStore()
-      .update(() => HALTED)
-      .catch(String),
-  ).toEqual(result);
-});
+])(
+  "after losing %d check-and-set races against another client, a write of the halt record gives %j",
+  async (losses, result) => {
+    let left = losses;
+    platform.kv.beforeWrite = (key) => void (left-- > 0 && platform.kv.set(key, ""));
+    expect(
+      await createStore()
+        .update(() => HALTED)
+        .catch(String),
+    ).toEqual(result);
+  },
+);
 
 test("if one Consul server is down and another denies access to the halt key, the error reports the denial", async () => {
   platform.down.add("consul-1");
   platform.kv.answer = () => ({ status: 403, body: "Permission denied" });
-  await expect(createStore().read()).rejects.toThrow("and after an upgrade deploy all stacks");
+  await expect(createStore().read()).rejects.toThrow("also deploy all stacks");
 });
 
 test("the halt store's error gives the HTTP status if the Consul servers fail, and the timeout if none responds", async () => {
   platform.kv.outage = () => true;
   await expect(createStore().read()).rejects.toThrow("answered with status 500");
   replace(AbortSignal, "timeout", () => AbortSignal.abort());
-  await expect(createStore().read()).rejects.toThrow("no server responded within 8s");
+  await expect(createStore().read()).rejects.toThrow("no Consul server responded within 8s");
 });
 
 test("the halt store lists only gateways that pass their Consul checks, by service address or, if that is empty, node address", async () => {

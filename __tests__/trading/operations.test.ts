@@ -86,7 +86,7 @@ describe("halt", () => {
     expect([platform.actions, gateway.read.mock.calls.length]).toEqual([["enable", "enable"], 2]);
   });
 
-  test("gives the kill switch the time and reason of an existing halt", async () => {
+  test("when trading is already halted, writes that halt's original time and reason to the kill switch", async () => {
     const earlier = { since: "2026-11-25T00:00:00.000Z", reason: "earlier" };
     const { halt, platform } = createPlatform({ state: "halted", ...earlier });
     await halt();
@@ -148,7 +148,7 @@ describe("halt", () => {
     [true, ["legacy"]],
     [false, ["platform", "legacy"]],
   ])(
-    "tries the platform's and legacy's kill switches while Consul is slow (data moved: %s), and reports the databases %j",
+    "while Consul is slow, tries both kill switches (data moved: %s), and reports those of the databases %j",
     async (dataMoved, reported) => {
       const { halt, platform, consul } = createPlatform(undefined, dataMoved);
       platform.clients = [fail(new Error("down"))];
@@ -214,14 +214,14 @@ describe("status", () => {
   });
 });
 
-describe("a layer", () => {
+describe("reading the trading halt's state at the gateways and the kill switch", () => {
   test.each([
     [new Unreachable("refused", "no route"), async () => ["192.0.2.2"], "down"],
     [new Unreachable("refused", "no route"), async () => ["192.0.2.1"], "unknown"],
     [new Unreachable("refused", "no route"), fail(new Error("no leader")), "unknown"],
     [new Error("an earlier release"), async () => [], "unknown"],
   ])(
-    "of the halt (a gateway) is reported as down only if it is both unreachable and unhealthy in Consul: %s (%#)",
+    "a gateway is reported as down only if it is both unreachable and unhealthy in Consul: %s (%#)",
     async (error, listHealthyGateways, state) => {
       const { access, gateway } = createPlatform();
       gateway.read.mockRejectedValue(error);
@@ -233,7 +233,7 @@ describe("a layer", () => {
   test.each([
     [[new Error("down\ndetails"), new Error("down"), new Error("no SSH")], { state: "unknown", error: "down; no SSH" }],
     [[new Error("down"), new TradingAgentConfigMissing()], { state: "unused" }],
-  ])("of the halt (the kill switch) is reported, when its clients fail with %s, as %j", async (errors, state) => {
+  ])("when all of the kill switch's clients fail with %s, its state is reported as %j", async (errors, state) => {
     const found = await runKillSwitchAction({ name: "platform", clients: errors.map(fail) }, { kind: "read" });
     expect(found).toEqual({ database: "platform", reason: null, inFlight: 0, ...state });
   });
@@ -241,17 +241,14 @@ describe("a layer", () => {
   test.each([
     [[29.9], { inFlight: 1 }],
     [[29.9, 30, 31], { inFlight: 1, interrupted: 2 }],
-  ])(
-    "of the halt (the kill switch) counts pending orders aged %j seconds as %j, given a limit of 30 seconds",
-    async (pendingAges, orders) => {
-      const database = createDatabase("platform");
-      database.state.pendingAges = pendingAges;
-      const found = await runKillSwitchAction(database, { kind: "read" }, Duration.seconds(30));
-      expect(found).toEqual({ database: "platform", state: "off", reason: null, ...orders });
-    },
-  );
+  ])("with a limit of 30 seconds, pending orders aged %j seconds are counted as %j", async (pendingAges, orders) => {
+    const database = createDatabase("platform");
+    database.state.pendingAges = pendingAges;
+    const found = await runKillSwitchAction(database, { kind: "read" }, Duration.seconds(30));
+    expect(found).toEqual({ database: "platform", state: "off", reason: null, ...orders });
+  });
 
-  test("of the halt is not reported as down because of a programming error; that error is rethrown", () => {
+  test("a programming error is rethrown instead of being reported as an unreachable service", () => {
     for (const error of [new ReferenceError("x is not defined"), new TypeError("x is not a function")])
       expect(() => firstErrorLine(error)).toThrow(error);
     for (const error of [new TypeError("fetch failed"), new Error("x is not a function")])

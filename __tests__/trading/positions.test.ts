@@ -88,7 +88,7 @@ test.each([
   ["before the data move", () => platform.kv.set(`${KEYS.evidence}/data-move`, "undone"), /SSH to legacy/],
   ["while Consul is down", () => platform.setConsulDown(true), /Consul/],
 ])(
-  "%s, the app's positions are reported as unread instead of being taken from the platform's database",
+  "%s, the app's positions are reported as unreadable instead of being read from the platform's database",
   async (_, arrange, error) => {
     answerWith(reading(books([long(1)]), [long(1)]));
     arrange();
@@ -119,13 +119,16 @@ describe("resume", () => {
     ["a difference", DIFFERING],
     ["an unreachable exchange", UNREACHABLE],
     ["a rejected key", REJECTED],
-  ])("in a terminal, %s keeps the halt unless the operator agrees", async (_, body) => {
-    answerWith(body);
-    expect((await trading(["resume"], { ask: async () => "" })).status).toBe(1);
-    expect(isHalted()).toEqual([true, true]);
-    expect((await trading(["resume"], { ask: async () => "y" })).status).toBe(0);
-    expect(isHalted()).toEqual([false, false]);
-  });
+  ])(
+    "in a terminal, if the position comparison finds %s, trading stays halted unless the operator confirms",
+    async (_, body) => {
+      answerWith(body);
+      expect((await trading(["resume"], { ask: async () => "" })).status).toBe(1);
+      expect(isHalted()).toEqual([true, true]);
+      expect((await trading(["resume"], { ask: async () => "y" })).status).toBe(0);
+      expect(isHalted()).toEqual([false, false]);
+    },
+  );
 
   test("without a terminal, warns about a position difference and resumes trading", async () => {
     answerWith(DIFFERING);

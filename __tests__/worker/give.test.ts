@@ -223,7 +223,7 @@ test("a Consul server without a leader is skipped both when reading and when wri
   await cutOff.close();
 });
 
-describe("the command", () => {
+describe("the `lease give` command", () => {
   let operator: Operator;
   beforeEach(async () => (operator = await new Operator().start()));
   afterEach(() => operator.stop());
@@ -244,7 +244,7 @@ describe("the command", () => {
     expect(await operator.reads("it has it already", "nomad")).toBe(0);
   });
 
-  test("to legacy: says when Nomad's worker released the lease, and that an unleased worker must be started manually", async () => {
+  test("with legacy as the target, says when Nomad released the lease, and that a worker without a lease needs a manual start", async () => {
     operator.consul.set(OWNER, "nomad");
     takes(operator.consul);
     let polls = 0;

@@ -65,7 +65,7 @@ test("the lease status is healthy when Nomad is the owner and its worker holds t
   expect(await reads("")).toBe(0);
 });
 
-test("prints the status as JSON", async () => {
+test("`lease status --json` prints the worker lease's status as JSON", async () => {
   given("nomad");
   holds();
   const { said, code } = await lease(["status", "--json"]);
@@ -242,7 +242,7 @@ describe("`lease status` exits 2 with the problem, the reason and a fix when it 
     expect(await reads("a token that may not read the keys")).toBe(2);
   });
 
-  test("no leader", async () => {
+  test("Consul has no leader", async () => {
     consul.failure = 500;
     expect(await reads("no leader")).toBe(2);
   });

@@ -32,7 +32,7 @@ export interface NomadAccessProps {
   readonly protect: boolean;
   /** Whether secrets are stored in Nomad Variables, in which case the operator role may manage them. @default false */
   readonly secretVariables?: boolean;
-  /** The environment's secret catalog. @default the platform's own */
+  /** The environment's secret catalog. @default the built-in catalog (SECRETS) */
   readonly secrets?: readonly Secret[];
   /** Resources that must exist before Nomad's API is usable: the ACL bootstrap. @default none */
   readonly dependsOn?: ITerraformDependable[];
@@ -154,7 +154,7 @@ export class NomadAccess extends Construct {
     });
     const aclRole = new AclRole(this, `role-${role}`, { name, description, policy: [{ name: policy.name }] });
     // The token has no TTL: Nomad's servers reject a TTL above 24 h, and an expired token would break an unattended
-    // deploy or the guardian. Rotate the token explicitly with `terraform apply -replace`.
+    // deploy or the guardian (monitoring service). Rotate the token explicitly with `terraform apply -replace`.
     return new AclToken(this, `token-${role}`, { name, type: "client", role: [{ id: aclRole.id }] });
   }
 }

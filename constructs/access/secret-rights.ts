@@ -28,8 +28,8 @@ export function secretVariables(fields?: readonly string[], catalog: readonly Se
 
 /**
  * Returns the Nomad variables with the secrets that the data migration and the cutover read: the credentials to call
- * the API, import into Convex, send alerts about the write freeze and, optionally, copy a database. Returns none if the
- * environment uses Vault.
+ * the API, import into Convex, send alerts about the legacy host's write freeze and, optionally, copy a database.
+ * Returns none if the environment uses Vault.
  */
 export function migrationSecretVariables({ vault, dataMove }: Environment): string[] {
   if (vault) return [];

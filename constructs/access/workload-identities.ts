@@ -51,8 +51,8 @@ export function declareWorkloadIdentities(scope: Construct, props: WorkloadIdent
     jwksUrl: consulJwksUrl(environment),
     appNodes: environment.nodes.map((node) => node.name),
     declaredJobs: listDeclaredJobs(environment).map(({ job }) => job),
-    // Once the legacy host is retired, the cutover cannot be rolled back. `advise` mode removes the guardian job's
-    // write access to the Consul keys that would trigger that rollback.
+    // Once the legacy host is retired, the cutover cannot be rolled back. Put the guardian (monitoring service) in
+    // `advise` mode, which removes its write access to the Consul keys that trigger a rollback.
     guardianMode: environment.legacy.retired ? "advise" : environment.cutover.guardianMode,
   });
 }

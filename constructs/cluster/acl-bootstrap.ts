@@ -13,8 +13,8 @@ export interface AclBootstrapProps {
   readonly address: string;
   readonly caCertPem: string;
   /**
-   * Rotation generation of the management token. On a bootstrapped cluster, `gvfx rotate management-token` installs the
-   * next generation.
+   * Version number of the management token, which each rotation increments. On a bootstrapped cluster, `gvfx rotate
+   * management-token` installs the next version.
    */
   readonly generation: number;
   /** Sets `prevent_destroy` on the management token, which restores access when every other token is lost. */

@@ -29,8 +29,8 @@ export interface BundleFile {
 }
 
 /**
- * The certificates, keys and tokens in a node's bundle, which the environment file does not provide. All are Terraform
- * expressions.
+ * The certificates, keys and tokens that are delivered to a node with its configuration files. All are Terraform
+ * expressions, not values from the environment file.
  */
 export interface NodeSecrets {
   readonly certificate: IssuedCertificate;
@@ -99,7 +99,7 @@ export function bundleText(files: readonly BundleFile[]): string {
   for (const { path, content } of files) {
     if (content.split("\n").some((line) => line.startsWith(`${FILE_MARK} `)))
       throw new Error(
-        `${path} has a line that begins with "${FILE_MARK}", where the next file of the bundle would begin; change that line`,
+        `${path} has a line that begins with "${FILE_MARK}", which is reserved as the separator between the bundle's files; change that line`,
       );
     assertPlain(path, content);
   }
@@ -119,6 +119,6 @@ export function assertPlain(what: string, text: string): void {
   const template = /\$\{(?!TfToken\[)|%\{/.exec(text);
   if (template)
     throw new Error(
-      `${what} has "${text.slice(template.index, template.index + 20)}", which Terraform would evaluate instead of writing it; in shell write $name without braces`,
+      `${what} has "${text.slice(template.index, template.index + 20)}", which Terraform would interpret as a template expression; in shell scripts, write $name without braces`,
     );
 }

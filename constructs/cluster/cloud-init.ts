@@ -1,6 +1,6 @@
 /**
- * cloud-init user data for the witness's first boot, which enables the firewall, joins the tailnet and installs Nomad
- * and Consul. The node bundle delivers everything else.
+ * cloud-init user data for the first boot of the witness (the third Nomad server). It enables the firewall, joins the
+ * tailnet and installs Nomad and Consul. All other configuration is delivered later over SSH.
  */
 import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
@@ -8,17 +8,17 @@ import { loadShellScript } from "../shell-script";
 import { INSTALL_PROGRAMS } from "./apply/install";
 import { PROGRAM_CACHE, PROGRAMS } from "./paths";
 
-/** Tailscale's UDP port, the only port that is open on the witness's public address. */
+/** Tailscale's UDP port, the only open port on the public address of the witness (the third Nomad server). */
 export const TAILSCALE_PORT = 41641;
 
 const AUTH_KEY_FILE = "/run/gvfx-tailscale.key";
 const NAME_FILE = "/run/gvfx-tailscale.name";
 const FIRST_BOOT_SCRIPT_PATH = "/usr/local/sbin/gvfx-first-boot";
 
-/** Inputs of the witness's cloud-init user data. */
+/** Inputs of the cloud-init user data for the witness (the third Nomad server). */
 export interface FirstBoot {
   readonly hostname: string;
-  /** SSH user that delivers bundles: root, or a user with sudo. */
+  /** SSH user with which Terraform uploads the node's configuration: root, or a user with sudo. */
   readonly user: string;
   readonly sshPort: number;
   readonly authorizedKeys: readonly string[];
@@ -36,8 +36,8 @@ export interface FirstBoot {
 }
 
 /**
- * Returns the witness's cloud-init user data. Every value is written as JSON, which is valid YAML, so that no value can
- * change the document's structure.
+ * Returns the cloud-init user data for the witness (the third Nomad server). Every value is written as JSON, which is
+ * valid YAML, so that no value can change the document's structure.
  */
 export function cloudInit(boot: FirstBoot): string {
   const text = JSON.stringify;

@@ -27,8 +27,8 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
     retry_join: consul.servers,
     // Retry after 10 s, so that a node that starts before its network is ready does not wait 30 s to join.
     retry_interval: "10s",
-    // Leaving the cluster invalidates the node's sessions, including the worker's lease (measured). A restart without
-    // leaving does not.
+    // Leaving the Consul cluster invalidates the node's sessions, including the one that holds the worker's lock
+    // (measured). A restart without leaving keeps them.
     leave_on_terminate: false,
     // Stay in the Consul cluster on SIGINT too. By default a client agent leaves, which invalidates its sessions.
     skip_leave_on_interrupt: true,

@@ -67,8 +67,8 @@ WantedBy=multi-user.target
 }
 
 /**
- * Script that advertises the witness as an exit node. The tailnet policy's autoApprovers decides whether it is
- * approved.
+ * Script that advertises the witness (the third Nomad server) as a Tailscale exit node. The tailnet policy's
+ * autoApprovers decides whether it is approved.
  */
 const ADVERTISE_EXIT_NODE_SCRIPT = `#!/bin/sh
 set -eu

@@ -6,8 +6,8 @@ import { PROGRAMS, UNITS } from "./paths";
 
 export const IMAGE_GC_SERVICE = "gvfx-image-gc";
 /**
- * How long the image GC records container starts before it removes unused images. The period spans two runs of the
- * hourly job gvfx-images, which starts a container from every current image.
+ * How long the image garbage collector observes which images start containers before it removes the others. The period
+ * spans two runs of the hourly job gvfx-images, which starts a container from every current image.
  */
 const WATCH = Duration.minutes(130);
 

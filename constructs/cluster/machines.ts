@@ -15,7 +15,10 @@ import { vultrWitness } from "./witness-machine";
 
 export interface MachinesProps {
   readonly environment: Environment;
-  /** SSH credentials for a lab's machines. @default the environment's host keys and the operator's SSH agent */
+  /**
+   * SSH credentials for the machines of a lab (a local test cluster).
+   * @default the environment's host keys and the operator's SSH agent
+   */
   readonly lab?: LabLogin;
 }
 
@@ -28,8 +31,9 @@ export interface Machines {
 }
 
 /**
- * Declares the tailnet, the witness machine, and the check that no machine belongs to another cluster. The constructs
- * go directly in `scope`, because a parent construct would change their Terraform addresses.
+ * Declares the tailnet, the machine of the witness (the third Nomad server), and the check that no machine belongs to
+ * another cluster. The constructs go directly in `scope`, because a parent construct would change their Terraform
+ * addresses.
  */
 export function prepareMachines(scope: Construct, { environment, lab }: MachinesProps): Machines {
   const login = lab && labLogin(scope, lab);

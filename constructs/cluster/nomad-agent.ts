@@ -19,8 +19,8 @@ import type { AppClusterNode, ClusterNode } from "./node";
 export type Block = Readonly<Record<string, unknown>>;
 
 /**
- * How long an adopted client keeps unused Docker images (Nomad's default is three minutes). A failover must not depend
- * on the registry, which may be down too.
+ * How long the Nomad client of a pre-existing (adopted) cluster keeps unused Docker images. Nomad's default is three
+ * minutes, but a failover must not depend on the registry, which may also be down.
  */
 export const IMAGE_DELAY = Duration.days(30);
 /** How long Nomad keeps finished allocations, deployments and evaluations. */
@@ -103,13 +103,13 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     // Keeps all three voters in the Raft configuration while one is down, so that a restart never shrinks the cluster
     // to two. Nomad reads this setting only when the cluster is first formed.
     autopilot: { min_quorum: nodes.length },
-    // Only app nodes get a Nomad client. An adopted witness that was a client remains one, because `enabled: false`
-    // does not override its earlier configuration file.
+    // Only app nodes get a Nomad client. If the witness (the third server) ran a client before adoption, it keeps it,
+    // because `enabled: false` does not override its earlier configuration file.
     client: node.role === "app" ? clientBlock(env, node) : { enabled: false },
     ...(node.role === "app" && !nomad.adopt ? { plugin: [{ docker: [{ config: [dockerPlugin(env)] }] }] } : {}),
     consul: consulBlock(env),
     ...(env.vault && { vault: vaultBlock(env.vault, node) }),
-    // The rollout reads autopilot's failure tolerance from these metrics before it restarts a server.
+    // Before it restarts a server, the rolling restart reads autopilot's failure tolerance from Nomad's metrics.
     telemetry: {
       collection_interval: `${METRICS_INTERVAL}`,
       prometheus_metrics: true,
@@ -142,8 +142,8 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     enabled: true,
     bootstrap_expect: nodes.length,
     server_join: { retry_join: nodes.map((n) => n.address), retry_interval: `${RETRY_JOIN_INTERVAL}` },
-    // A node is marked down one to two times minHeartbeatTtl, plus heartbeatGrace, after its last heartbeat
-    // (`detection` in docs/design/worker.md).
+    // Nomad marks a node down after it has sent no heartbeat for heartbeatGrace plus one to two times minHeartbeatTtl
+    // (see `detection` in docs/design/worker.md).
     min_heartbeat_ttl: `${nomad.minHeartbeatTtl}`,
     heartbeat_grace: `${nomad.heartbeatGrace}`,
     // How long a new leader waits for each node's heartbeat. The default of five minutes would delay replacing a worker
@@ -221,7 +221,10 @@ function dockerPlugin(env: Environment): Block {
   return { volumes: { enabled: false }, ...dockerSettings(env), gc: { image: false } };
 }
 
-/** Returns the Docker plugin settings that the platform's jobs require, on adopted nodes too. */
+/**
+ * Returns the Docker plugin settings that the platform's jobs require on every node, including nodes with a
+ * pre-existing Nomad agent.
+ */
 export function dockerSettings({ images }: Environment): { readonly gc: Block; readonly auth?: Block } {
   const { credentials } = images.registry;
   return {
@@ -258,7 +261,8 @@ function consulBlock({ nomad }: Environment): Block {
     // Point Consul's health checks at Nomad's advertised address. HTTP also listens on loopback, which JWKS clients on
     // other machines cannot reach.
     checks_use_advertise: true,
-    // One failed check puts a Nomad server in Consul's warning state: still in DNS, but unhealthy for the rollout.
+    // One failed check puts a Nomad server in Consul's warning state: it stays in DNS, but a rolling restart treats it
+    // as unhealthy.
     server_failures_before_warning: 1,
     server_failures_before_critical: SERVER_FAILURES_BEFORE_CRITICAL,
     // The servers are listed explicitly. Discovery by service name could join another Nomad cluster that uses the same

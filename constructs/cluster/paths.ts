@@ -1,4 +1,7 @@
-/** Paths on a node, shared by the bundle, the systemd units, the agent configuration and the apply script. */
+/**
+ * File system paths on a node, shared by the code that generates and installs its systemd units and agent
+ * configuration.
+ */
 import type { Environment } from "../../environments/schema";
 
 /** Directory of the executables that the platform installs on a node. */

@@ -56,8 +56,8 @@ export class ClusterPki extends Construct {
   /** Concatenated certificates of all accepted CAs. Public. */
   readonly caCertPem: string;
   /**
-   * PEM bundle of the trusted CAs, without the new CA of a rotation until that CA signs the node certificates. The new
-   * CA's certificate is unknown at plan time in the deploy that creates it.
+   * PEM bundle of the trusted CAs. During a rotation, it omits the new CA until that CA signs the node certificates,
+   * because the new CA's certificate is unknown at plan time in the deploy that creates it.
    */
   readonly establishedCaPem: string;
   /** Nomad's gossip keys, each 32 bytes in base64. The primary key is first. Sensitive. */

@@ -24,11 +24,11 @@ export interface NodeRolloutProps {
   /** Private SSH key for all nodes. @default the operator's SSH agent */
   readonly sshPrivateKey?: string;
   /**
-   * Machine IDs by node name. When an ID changes, the node's bundle is delivered again.
+   * Machine IDs by node name. When an ID changes, the node's configuration files are uploaded again.
    * @default none: a new machine is recognized by its host key
    */
   readonly machineIds?: Readonly<Record<string, string>>;
-  /** Resources that must exist before any bundle is delivered. @default none */
+  /** Resources that must exist before configuration files are uploaded to any node. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
@@ -70,8 +70,9 @@ export class NodeRollout extends Construct {
     let before = props.dependsOn ?? [];
     if (adopts) before = deliveries.map((delivery) => this.addStep("prepare", delivery, before));
     before = deliveries.map((delivery) => this.addStep("start", delivery, before));
-    // Adoption raises the servers' heartbeat timeouts to one hour, and a restart restores the normal values. Restart
-    // the app nodes first, so that the leader still has the long timeouts and does not mark their Nomad clients down.
+    // Adopting an existing cluster raises the Nomad servers' heartbeat timeouts to one hour, and a restart restores the
+    // normal values. Restart the app nodes first, so that the leader still has the long timeouts and does not mark
+    // their Nomad clients down.
     for (const delivery of adopts ? inOrder.filter(({ node }) => node.role === "app") : [])
       before = [this.addStep("settle", delivery, before)];
     for (const delivery of inOrder) before = [this.addStep("turn", delivery, before)];

@@ -27,7 +27,7 @@ export function sshConnection(node: ClusterNode, options: SshOptions): SSHProvis
   const { user, host, port, hostKey } = node.ssh;
   if (!hostKey)
     throw new Error(
-      `${node.name} has no SSH host key, so any machine that answers at ${host} would be given the cluster's keys; set ssh.hostKey to the node's /etc/ssh/ssh_host_ed25519_key.pub`,
+      `${node.name} has no SSH host key, so any machine that answers at ${host} would be given the cluster's keys; set ssh.hostKey to the node's /etc/ssh/ssh_host_ecdsa_key.pub`,
     );
   return {
     type: "ssh",

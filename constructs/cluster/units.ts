@@ -84,7 +84,8 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
     description: isClient ? "Nomad agent (server and client)" : "Nomad agent (server)",
     documentation: "https://developer.hashicorp.com/nomad/docs",
     after: ["tailscaled.service", ...(existingConsul ? [] : consul), ...(isClient ? ["docker.service"] : [])],
-    // An adopted witness may also be a Nomad client, which needs Docker.
+    // In a pre-existing (adopted) cluster, the witness (the third Nomad server) may also run a Nomad client, which
+    // needs Docker.
     foreign: [...(existingConsul ? consul : []), ...(env.nomad.adopt && !isClient ? ["docker.service"] : [])],
     address: node.address,
     service: [

@@ -10,12 +10,15 @@ import { ConsulTrust } from "./consul-trust";
 import type { AppClusterNode, ClusterNode, MadeWitness, WitnessClusterNode } from "./node";
 import { Witness } from "./witness";
 
-/** Provides a witness machine that is not yet on the tailnet: a Vultr instance or a lab container. */
+/**
+ * Provides the machine of the witness (the third Nomad server) before it joins the tailnet: a Vultr instance or a lab
+ * container.
+ */
 export interface WitnessSource {
   /** Settings of the single-use auth key with which the witness joins the tailnet. */
   readonly key: Pick<TailnetProps, "witnessKeyDescription" | "witnessKeyLife">;
   join(tailnet: Tailnet): {
-    /** The witness's tailnet address and SSH host key. @default those in the environment */
+    /** The witness machine's tailnet address and SSH host key. @default the values in the environment file */
     readonly made?: MadeWitness;
     /** Returns the resource that must complete before Nomad and Consul are installed on the witness. */
     prepare(nodes: readonly ClusterNode[]): ITerraformDependable;

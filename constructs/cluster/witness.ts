@@ -25,8 +25,8 @@ export interface WitnessProps {
   /** Hostname under which the machine joins the tailnet. @default `witness.name` */
   readonly tailnetName?: string;
   /**
-   * Terraform address of a single-use resource, such as the Tailscale auth key, for the machine's
-   * `replace_triggered_by`. Replacing that resource replaces the machine.
+   * Terraform address of a resource that is valid for only one machine, such as the Tailscale auth key. It goes into
+   * the machine's `replace_triggered_by`, so replacing that resource replaces the machine.
    * @default none
    */
   readonly madeWith?: string;
@@ -144,8 +144,8 @@ export class Witness extends Construct {
   }
 
   /**
-   * Warns if the witness's reserved address is not in `egress.addresses`. It is not an error, because the address is
-   * unknown before the deploy that reserves it.
+   * Warns if the witness machine's reserved IP is not in `egress.addresses`, the addresses that the exchange
+   * allowlists. It is not an error, because the IP is unknown before the deploy that reserves it.
    */
   private warnUnlessAllowlisted({ subnet }: ReservedIp, known: readonly string[]): void {
     TerraformStack.of(this).addOverride("check.witness-public-address.assert", {

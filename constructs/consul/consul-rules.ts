@@ -60,8 +60,9 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
         key: {
           ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
           ...grantToEach([workerLease, claims, dataMove], READ),
-          // The guardian job may always write the key that halts trading, even when it may not roll back (`advise`
-          // mode), because it applies a halt that was requested while Consul was down.
+          // The guardian job may always write the Consul key that halts trading, even in `advise` mode, where it may
+          // not roll back a cutover. It needs that key to apply a trading halt that was requested while Consul was
+          // down.
           [tradingHalt]: WRITE,
         },
       };

@@ -28,7 +28,11 @@ export interface ConsulWorkloadsProps {
    * @default the Consul DNS name of the healthy Nomad servers
    */
   readonly jwksUrl?: string;
-  /** Custom jobs from `app.jobs`. They may read Consul's `worker-owner` key (Nomad or legacy). @default none */
+  /**
+   * Custom jobs from `app.jobs`. They may read the Consul key `worker-owner`, which says whether Nomad or the legacy
+   * host runs the worker.
+   * @default none
+   */
   readonly declaredJobs?: readonly JobName[];
   /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];

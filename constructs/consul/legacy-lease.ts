@@ -1,7 +1,7 @@
 /**
- * Creates the Consul token with which the legacy worker holds the worker lease, so that it and the Nomad worker never
- * run at the same time. The token is destroyed when legacy is retired; after that, nothing outside Nomad can hold the
- * lease.
+ * Creates the Consul token with which the legacy host's worker acquires the worker's lock (lease), so that it and the
+ * Nomad worker never run at the same time. The token is destroyed when the legacy host is retired; after that, nothing
+ * outside Nomad can acquire the lock.
  */
 import { AclPolicy } from "@cdktf/provider-consul/lib/acl-policy";
 import { AclToken } from "@cdktf/provider-consul/lib/acl-token";

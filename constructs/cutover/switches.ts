@@ -1,6 +1,6 @@
 /**
  * The cutover switches: Consul keys that select whether the legacy host or Nomad runs the worker, which of them
- * receives traffic, and whether the app's gold and crypto pages are accessible.
+ * receives traffic, and whether the app's web pages for gold and crypto trading are accessible.
  */
 import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import { Keys } from "@cdktf/provider-consul/lib/keys";
@@ -9,7 +9,7 @@ import { kvPaths } from "../../contracts/kv";
 
 /**
  * Initial values of the Consul keys that control the cutover: the legacy host runs the worker and receives the traffic,
- * and the gateway blocks the app's gold and crypto pages.
+ * and the gateway blocks the app's web pages for gold and crypto trading.
  */
 const INITIAL_VALUES = { workerOwner: "legacy", traffic: "legacy", sections: "closed" } as const;
 

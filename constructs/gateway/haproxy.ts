@@ -29,8 +29,9 @@ const sideHeaderRule = (side: "nomad" | "legacy"): string => `  http-response se
 /** Path of HAProxy's configuration inside the container. */
 export const CONFIG_FILE = "/local/haproxy.cfg";
 /**
- * HAProxy map file with the run-time flags (switches): where traffic goes, whether the gold and crypto pages are open,
- * and whether trading is halted. Changes are applied through the admin socket, without a reload.
+ * HAProxy map file with the run-time flags (switches): where traffic goes, whether the web pages for gold and crypto
+ * trading are accessible, and whether trading is halted. Changes are applied through the admin socket, without a
+ * reload.
  */
 export const SWITCHES_MAP = "/local/switches.map";
 /** TCP port of HAProxy's admin socket, which is reachable only inside the gateway's container. */

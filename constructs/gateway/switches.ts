@@ -1,6 +1,7 @@
 /**
  * Propagates the gateway's run-time flags (switches) from Consul KV to a map file, and from there to HAProxy. They
- * select where traffic goes, whether the gold and crypto pages are open, and whether trading is halted.
+ * select where traffic goes, whether the web pages for gold and crypto trading are accessible, and whether trading is
+ * halted.
  */
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
@@ -10,7 +11,7 @@ import { ADMIN_SOCKET_PORT, CONFIG_FILE, SWITCHES_MAP } from "./haproxy";
 
 /**
  * Returns the Nomad template that renders the gateway's Consul keys as an HAProxy map file. If keys are missing,
- * traffic goes to the legacy host, the gold and crypto pages are blocked, and trading is not halted.
+ * traffic goes to the legacy host, the web pages for gold and crypto trading are blocked, and trading is not halted.
  */
 export function switchesTemplate(namespace: string): string {
   const { traffic, sections, tradingHalt } = kvPaths(namespace);

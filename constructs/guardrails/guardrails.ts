@@ -22,7 +22,7 @@ export interface GuardrailsProps {
    * the guardrails accept the difference.
    */
   readonly pairsOverridden: boolean;
-  /** The environment's secret catalog. @default the platform's own */
+  /** The environment's secret catalog. @default the built-in catalog (SECRETS) */
   readonly secrets?: readonly Secret[];
 }
 
@@ -201,8 +201,8 @@ export function secretsInSynthesized(stackId: string, text: string): string[] {
 }
 
 /**
- * The guardrail rules that check Terraform resources instead of jobs. Each rule's `defects` names the invalid test
- * cases that the rule must reject.
+ * The guardrail rules that check Terraform resources instead of jobs. Each rule's `defects` lists test cases with an
+ * invalid resource, which the rule must reject.
  */
 export const RESOURCE_RULES: readonly {
   readonly id: string;

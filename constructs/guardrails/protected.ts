@@ -10,7 +10,10 @@ export interface ProtectedResource {
   readonly path?: RegExp;
   /** Consequence of destroying the resource, for use in messages. */
   readonly loss: string;
-  /** Allows Terraform to replace the resource. The plan then only reports the replacement. @default false */
+  /**
+   * Lets Terraform replace this protected resource: the plan reports the replacement instead of failing.
+   * @default false
+   */
   readonly madeAnew?: true;
 }
 
@@ -31,7 +34,7 @@ export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
   { type: "vault_mount", loss: "every secret in it would be deleted" },
   { type: "vault_jwt_auth_backend", loss: "the Vault tokens of every running task would be revoked" },
   { type: "consul_acl_auth_method", loss: "the Consul tokens of every running allocation would be revoked" },
-  // Only the CA's key is protected. The keys of the nodes and the witness can be replaced safely.
+  // Protect only the CA's private key. The private keys of individual machines can be replaced safely.
   {
     type: "tls_private_key",
     path: /\/ca-key(-\d+)?$/,
@@ -45,8 +48,8 @@ export const PROTECTED_RESOURCES: readonly ProtectedResource[] = [
   {
     type: "vultr_instance",
     loss: "the cluster would lack its third voter until the replacement joins",
-    // Allow replacement: a witness that never joined the tailnet must be replaceable, and the other Nomad servers
-    // replicate all data to the new one.
+    // Allow replacing the witness (the third Nomad server), which is necessary if it never joined the tailnet. The
+    // other Nomad servers replicate all data to the new one.
     madeAnew: true,
   },
   { type: "vultr_reserved_ip", loss: "the address on the exchange's API key allowlist would be released" },

@@ -66,8 +66,8 @@ const exposedSecretMessages = (what: string, keys: readonly string[]): string[] 
 const VAULT_API_TASK = { job: JOBS.backup, task: "collect" } as const;
 
 /**
- * Tasks that call Nomad's API, and so may receive a Nomad token although their job has secrets. Other such tasks may
- * not, because the token can read the job's secrets if they are stored in Nomad Variables.
+ * Tasks that call Nomad's API. In a job with secrets, only these tasks may receive a Nomad token, because the token can
+ * read the job's secrets if they are stored in Nomad Variables.
  */
 const NOMAD_API_TASKS: ReadonlySet<string> = new Set([
   `${JOBS.guardian}/guardian`,

@@ -44,7 +44,8 @@ function findSecretBlockRanges(template: string, opens: RegExp): (readonly [from
     if (/^(if|range|with|define|block)\b/.test(action))
       open.push({ at: match.index + whole.length, secret: opens.test(action) });
     else if (/^else\b/.test(action)) {
-      // An `else` ends the part of the block that can read the secret, because it is rendered if the secret is absent.
+      // A secret is not readable after the template's `else`, because that branch is rendered when the secret is
+      // absent.
       const block = open.at(-1);
       close(block, match.index);
       if (block) block.secret = false;

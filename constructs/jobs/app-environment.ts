@@ -63,7 +63,7 @@ export function appEnvironment(env: Environment, service: AppService): EnvSpec {
   const errors = validateEnv(service, spec, contractOf(env));
   if (errors.length > 0)
     throw new Error(
-      `the environment of ${service} breaks the app's contract:\n${errors.map((e) => `  ${e}`).join("\n")}`,
+      `the environment variables of ${service} do not meet the app's requirements:\n${errors.map((e) => `  ${e}`).join("\n")}`,
     );
   return spec;
 }
@@ -86,7 +86,10 @@ function marketValues(env: Environment, service: AppService): Record<string, str
   return Object.fromEntries(Object.entries(marketVariableItems(env)).filter(([key]) => read.has(key)));
 }
 
-/** Returns the API's and the worker's environment variables for other backend jobs, without the worker-only ones. */
+/**
+ * Returns the environment variables that other backend jobs inherit from the API and the worker. Worker-only variables
+ * are excluded.
+ */
 export function inheritedSettings(env: Environment): Record<string, string> {
   const all = { ...backendValues(env), ...marketValues(env, "worker"), ...env.tuning.api, ...env.tuning.worker };
   return Object.fromEntries(Object.entries(all).filter(([key]) => !WORKER_ONLY_KEYS.has(key)));

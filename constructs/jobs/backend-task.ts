@@ -13,8 +13,9 @@ import { TCP_SETTINGS } from "./tcp-settings";
 
 const PRELOAD_PATH = "local/app-preload.mjs";
 /**
- * Directory in which the Bun preload script (runtime/app-preload) records the app's unfinished work. It is under
- * /secrets, a tmpfs that stays writable when the disk is full, and survives a restart of the task.
+ * Directory in which the Bun preload script (runtime/app-preload) records each app process's data ingestion locks and
+ * problems. It is under /secrets, a tmpfs that stays writable when the disk is full, and survives a restart of the
+ * task.
  */
 const WORK_FOLDER = "/secrets/work";
 

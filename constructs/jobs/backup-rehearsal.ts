@@ -37,8 +37,8 @@ const MEMORY = { memory: Size.mebibytes(256), memoryMax: Size.gibibytes(1) };
 const MOUNT = { volume: "backups", destination: BACKUP_MOUNT };
 
 /**
- * Returns the settings shared by the rehearsal's tasks. Only one task works at a time, so its resource limits also
- * bound the whole job.
+ * Returns the settings shared by the restore test's tasks. Only one task is active at a time, so one task's resource
+ * limits also bound the whole job.
  */
 const sharedTaskSettings = (env: Environment): Omit<TaskSpec, "name" | "image"> => ({
   user: "root",
@@ -159,7 +159,8 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...secretAccess(env, JOBS.backupRehearsal),
     name: "report",
     ...REPORT_LIFECYCLE,
-    // Reserve less CPU and memory than for the restore tasks: reservations add up, and hashing files needs less.
+    // Reserve less CPU and memory for the `report` task than for the restore tasks. It only hashes files, and Nomad
+    // adds up the reservations of all tasks.
     resources: { ...MEMORY, cpuMhz: Math.ceil(env.dataPlane.backup.rehearsalCpuMhz / 2), memory: Size.mebibytes(128) },
     image: imageOfRole(env.images, lock, "runtime"),
     command: "bun",

@@ -1,7 +1,4 @@
 import { programText } from "./program";
 
-/**
- * Source text of the backup program, bundled into one file.
- * @deprecated Kept only because it was released.
- */
+/** Source text of the backup program, bundled into one file. @deprecated Kept only for backward compatibility. */
 export const BACKUP_SOURCE: string = programText("backup.mjs");

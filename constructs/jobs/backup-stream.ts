@@ -51,7 +51,8 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
       // `mirror` tasks then resume from the backup volume.
       disconnect: { replace: true, reconcile: "best_score" },
       restart: RESTART_FOR_EVER,
-      // Extend the healthy deadline to cover image pulls, because this is the first job deployed to its node.
+      // Extend the healthy deadline to cover image pulls, because gvfx-backup-stream is the first job deployed to the
+      // backup node.
       update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
       shutdownDelay: Duration.seconds(0),
       volume: { name: "backups", source: hostVolume(JOBS.backup) },

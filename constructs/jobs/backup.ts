@@ -156,7 +156,8 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...backupProgramTask(env, lock, "report"),
     ...REPORT_LIFECYCLE,
     templates: [
-      // Share one copy of backup.mjs with the `collect` task, because Nomad stores the job spec three times per run.
+      // The `report` and `collect` tasks share one copy of backup.mjs. This keeps the job specification small, because
+      // Nomad stores it three times per run.
       { data: programText("backup.mjs"), destination: "../alloc/backup.mjs" },
       settingsTemplate(env),
       secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS),
@@ -216,8 +217,8 @@ function normalizePermission(setting: ClusterSnapshotPermission): ClusterSnapsho
 }
 
 /**
- * Returns the PEM of the CA that verifies Vault's certificate, if one is configured. In a lab the CA file may be
- * missing: like the lab's Vault, it does not exist until the first deploy.
+ * Returns the PEM of the CA that verifies Vault's certificate, if one is configured. Returns undefined if the CA file
+ * is missing, as it is before a lab's first deploy.
  */
 function vaultCaPem(env: Environment): string | undefined {
   const { vault } = env.dataPlane.backup.clusterSnapshots;

@@ -22,8 +22,8 @@ import {
 /** Health check port inside the container. Nomad publishes it on a dynamic port. */
 const HEALTH_PORT = port(9465);
 /**
- * A preload script that adds the health endpoint that the app's program lacks. It responds unless the process is stuck,
- * and does not keep the process alive.
+ * A Bun preload script that adds a health endpoint, because the app's Binance ingestion program has none. The endpoint
+ * responds unless the process is stuck, and does not keep the process alive.
  */
 const HEALTH_SERVER_SCRIPT = `Bun.serve({ port: ${HEALTH_PORT}, fetch: () => new Response("ok") }).unref();\n`;
 

@@ -1,6 +1,6 @@
 /**
- * The builder function of every platform job. A plain container service needs no entry here: its record in
- * contracts/services.ts defines it completely.
+ * The builder function of every platform job. A service that only runs a container image needs no builder, because its
+ * job is generated from its record in contracts/services.ts.
  */
 import type { ImageLock } from "../../contracts/images";
 import { byContainer, ESSENTIAL_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";

@@ -1,4 +1,4 @@
-/** Builds the job of a plain container service from its record in contracts/services.ts. */
+/** Builds the Nomad job of a single-container service from its record in contracts/services.ts. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { CONTAINER_KEYS, jobsOf, containerOf, JOBS, type ContainerKey } from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";

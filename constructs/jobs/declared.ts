@@ -15,7 +15,10 @@ import { programText } from "./program";
 import { secretEnvTemplate } from "./templates";
 
 const RUNNER_PATH = "local/job-runner.mjs";
-/** Container port on which runtime/job-runner reports the job's data ingestion locks to the guardian job. */
+/**
+ * Container port on which runtime/job-runner lists the data ingestion locks that the job holds, so that the guardian
+ * (monitoring service) does not release them as abandoned.
+ */
 const REPORT_PORT = port(9466);
 
 export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {

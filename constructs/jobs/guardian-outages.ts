@@ -1,5 +1,6 @@
 /**
- * Settings for the guardian's outage detection (runtime/guardian/outages.ts): the endpoints to check, and when to page.
+ * Settings for the guardian's outage detection (runtime/guardian/outages.ts): the endpoints to check, and when to alert
+ * the operator.
  */
 import { CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -24,8 +25,8 @@ const PAGE_AFTER = Duration.seconds(20);
  */
 const RESOLVE_AFTER = Duration.seconds(10);
 /**
- * How long market data may be absent, in addition to the worker's flush interval. It leaves time to reconnect to the
- * exchange, and still pages the operator within a minute.
+ * How long beyond the worker's flush interval market data may be absent before that counts as an outage. It leaves time
+ * to reconnect to the exchange, and still alerts the operator within a minute.
  */
 const MAX_FEED_SILENCE = Duration.seconds(35);
 

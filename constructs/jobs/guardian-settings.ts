@@ -16,7 +16,10 @@ import { serviceUrl } from "./app-environment";
 
 export type GuardianSettings = GuardianConfig;
 
-/** The port, URLs, Consul keys and audit log (ledger) path that the guardian, the monitoring service, uses. */
+/**
+ * Addresses that the guardian (monitoring service) uses: its port, the services' URLs, its Consul keys, and the path of
+ * its audit log.
+ */
 export interface GuardianPlaces {
   readonly port: Port;
   /** Base URL of the API. Like `rlService`, it points at the gateway, so probes take the same route as users. */
@@ -54,7 +57,10 @@ const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.second
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
 const SUMMARIES_PER_WATCH = 50;
 const DEFAULT_REPEAT_INTERVAL = Duration.hours(1);
-/** The guardian's routine audit log (ledger) entries are kept for `cutover.watch` plus this margin. */
+/**
+ * The guardian keeps its routine audit log entries for the monitoring period after a cutover (`cutover.watch`) plus
+ * this margin.
+ */
 const LEDGER_MARGIN = Duration.days(7);
 
 /**
@@ -97,8 +103,9 @@ const REBALANCE_DELAY = Duration.seconds(15);
 const REBALANCE_LIMIT_PERIOD = Duration.hours(1);
 
 /**
- * Number of samples per polling round for each metric that can trigger a cutover rollback. In one round, the guardian
- * requests the API's health and data, rl-service's health, the ingestion runs and the queue of failed Convex writes.
+ * Number of samples that one round of the guardian's checks yields for each metric that can trigger a cutover rollback.
+ * A round requests the API's health and data, rl-service's health, the ingestion runs and the queue of failed Convex
+ * writes.
  */
 const SAMPLES_PER_ROUND = {
   apiErrorRatio: 2,
@@ -249,8 +256,8 @@ function triggerSettings({ window, threshold, minimumSamples, missingData }: Rol
 }
 
 /**
- * Returns the interval between the guardian's checks, in milliseconds, at which a rollback trigger's time window holds
- * twice its minimum number of samples. One late check then does not make the trigger's verdict inconclusive.
+ * Returns the interval between the guardian's checks, in milliseconds. It is chosen so that a rollback condition's time
+ * window holds twice the required samples, and one late check does not leave too few to evaluate the condition.
  */
 function roundIntervalMs(
   name: keyof typeof SAMPLES_PER_ROUND,
@@ -261,7 +268,7 @@ function roundIntervalMs(
   if (window.milliseconds < rounds * shortest.milliseconds) {
     throw new Error(
       `cutover.rollback.${name} needs ${minimumSamples} samples in ${window}, ` +
-        `but the guardian takes ${SAMPLES_PER_ROUND[name]} every ${shortest} at most: ` +
+        `but the guardian (the monitoring job) takes at most ${SAMPLES_PER_ROUND[name]} every ${shortest}: ` +
         `its verdict would always be inconclusive; lower minimumSamples or lengthen the window in the environment file`,
     );
   }

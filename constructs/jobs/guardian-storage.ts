@@ -32,6 +32,6 @@ export function selectMonitoredJobs(records: readonly JobRecord[]): Severities {
 
 /**
  * The platform's own periodic jobs whose failed runs raise an alert, with the alert's severity.
- * @deprecated Kept only because it was released.
+ * @deprecated Kept only for backward compatibility.
  */
 export const MONITORED_PERIODIC_JOBS: Severities = selectMonitoredJobs(JOB_RECORDS);

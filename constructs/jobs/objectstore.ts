@@ -92,7 +92,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
   });
 }
 
-/** Returns the policies and lifecycle rules that the BUCKETS script reads. */
+/** Returns the templates for the S3 policies and lifecycle rules that the bucket setup script (BUCKETS) reads. */
 export function bucketSetupTemplates(objectRetention: Duration): TemplateSpec[] {
   return [
     jsonTemplate("convex-policy", CONVEX_POLICY),
@@ -107,8 +107,9 @@ function jsonTemplate(name: string, value: unknown): TemplateSpec {
 }
 
 /**
- * Bucket for a marker object that the backup's `mirror` task overwrites every second, so that the write's MinIO
- * notification ends a batch of events. The bucket is not versioned, because each write would add a version.
+ * Bucket for a marker object that the backup's `mirror` task overwrites every second. MinIO delivers events in order,
+ * so the marker's event shows that all earlier events have arrived. The bucket is not versioned, because each write
+ * would add a version.
  */
 export const MARKER_BUCKET = "gvfx-backup-marker";
 
@@ -184,8 +185,9 @@ export function lifecycle(retention: Duration) {
 }
 
 /**
- * The lifecycle configuration of EXPIRING_BUCKETS. An upload expires a day after the latest time at which Convex may
- * start or resume importing it (MAX_IMPORT_AGE). Expiry only adds a delete marker; the space is freed one day later.
+ * The lifecycle configuration of the buckets for Convex's exports and import uploads. An object expires one day after
+ * Convex's deadline to start or resume an import (MAX_IMPORT_AGE). Expiry only adds a delete marker; the space is freed
+ * one day later.
  */
 const EXPIRY_LIFECYCLE = {
   Rules: [

@@ -31,7 +31,8 @@ export const RESTART_FOR_EVER: RestartPolicy = {
 
 /**
  * Restart policy for periodic jobs. It retries for a minute, in case Postgres, MinIO or the registry is restarting, and
- * then leaves the work to the next run. The interval outlasts a run, or a task that fails slowly would restart forever.
+ * then leaves the work to the next run. `interval` must be longer than a run, or the attempts would reset and a task
+ * that fails slowly would restart forever.
  */
 export const RESTART_BEFORE_NEXT_RUN: RestartPolicy = {
   attempts: 2,

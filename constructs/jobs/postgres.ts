@@ -80,8 +80,8 @@ export function walArguments(maxSlotWal: Size): string[] {
     "-c",
     "wal_compression=lz4",
     // The first change to a page after a checkpoint logs the whole page, so fewer checkpoints mean less WAL to back up.
-    // Except during a data import, max_wal_size is 1 GiB, which limits crash recovery time and how far a replication
-    // slot can exceed max_slot_wal_keep_size.
+    // max_wal_size stays at 1 GiB, except during a data import. That limits crash recovery time, and how far a
+    // replication slot can exceed max_slot_wal_keep_size.
     "-c",
     "checkpoint_timeout=30min",
   ];

@@ -79,8 +79,9 @@ export function releasePullJob(env: Environment, id: string, images: readonly Im
 }
 
 /**
- * Returns each distinct image reference once, with its first key (role) in images.lock.json. `runtime` is listed even
- * if it equals the backend image, so that the pre-pull job keeps the same tasks when a release makes the two differ.
+ * Returns each distinct image reference once, with the first key in images.lock.json that uses it. The `runtime` image
+ * is always listed, even if it equals the backend image, so that the pre-pull job's tasks stay the same when the two
+ * differ.
  */
 function distinctImages(env: Environment, lock: ImageLock): readonly [ImageToPull, ...ImageToPull[]] {
   const all = imageRolesOf(env).map((role) => ({ role, image: imageOfRole(env.images, lock, role) }));

@@ -33,7 +33,7 @@ export function leaseSettings(env: Environment) {
   return {
     owner: "nomad",
     keys: { owner: workerOwner, lease: workerLease },
-    // A node has the same name in Consul and Nomad, because one bundle configures both agents.
+    // A node has the same name in Consul and Nomad, because the platform configures both agents with it.
     node: "{{ env `node.unique.name` }}",
     // The node's local Consul agent, which serves plain HTTP inside the tailnet.
     agents: [`http://{{ env \`meta.tailnet_address\` }}:${CLUSTER_PORTS.consulHttp}`],
@@ -60,7 +60,10 @@ export function leaseSettings(env: Environment) {
   };
 }
 
-/** Returns the templates that deliver the lease program, its settings, its Consul token and Consul's CA certificate. */
+/**
+ * Returns the templates for the wrapper that holds the worker's Consul lock (lease): its code, settings and Consul
+ * token, and Consul's CA certificate.
+ */
 export function leaseTemplates(env: Environment): TemplateSpec[] {
   const caPem = consulCaPem(env);
   return [
@@ -74,8 +77,8 @@ export function leaseTemplates(env: Environment): TemplateSpec[] {
 }
 
 /**
- * Returns the URLs of the Consul servers that the lease program uses when the local agent fails. Returns none if that
- * fallback is disabled, or if the servers use HTTPS and there is no CA to verify them.
+ * Returns the URLs of the Consul servers through which the worker's lock (lease) is kept when the local agent fails.
+ * Returns none if that fallback is disabled, or if the servers use HTTPS and there is no CA to verify them.
  */
 function fallbackServerUrls(env: Environment): string[] {
   const { consul, lease } = env;

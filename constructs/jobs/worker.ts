@@ -18,19 +18,19 @@ import { WORKER_ENTRY_POINT_ENV_VARIABLE } from "../../runtime/shared/work-repor
 
 const ENTRY_POINT = "src/jobs/worker.ts";
 /**
- * Delay before the worker is restarted. It can be short, because the lease prevents a second active worker, and a
- * restarted one simply waits for the lease. It is not 0, which would retry a broken program in a tight loop.
+ * Delay before the worker is restarted. It can be short, because a Consul lock (lease) prevents a second active worker,
+ * and a restarted one waits for that lock. It is not 0, which would retry a broken program in a tight loop.
  */
 const RESTART_DELAY = Duration.seconds(1);
 /**
- * Failures per minute after which the node or the version is presumed faulty. The worker is then rescheduled, and a
- * deployment reverts within seconds instead of at its deadline.
+ * Number of worker failures per minute after which Nomad stops restarting it and reschedules it. The node or the
+ * version is then presumed faulty, so a deployment reverts within seconds instead of at its deadline.
  */
 const MAX_FAILURES_PER_MINUTE = 5;
 
 /**
  * Builds the worker job. Nomad ensures that at least one worker is running, by replacing it quickly and without limit.
- * The lease ensures that at most one is active. See docs/design/worker.md and docs/decisions/0003.
+ * A Consul lock (lease) ensures that at most one is active. See docs/design/worker.md and docs/decisions/0003.
  */
 export function workerJob(env: Environment, lock: ImageLock): JobSpec {
   const variables = appEnvironment(env, "worker");
@@ -68,8 +68,9 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       restart: { attempts: MAX_FAILURES_PER_MINUTE, interval: Duration.minutes(1), delay: RESTART_DELAY, mode: "fail" },
       // Use a constant delay, because backing off gains nothing. Five seconds is Nomad's minimum.
       reschedule: { delay: Duration.seconds(5), delayFunction: "constant" },
-      // Replace the worker as soon as its node is lost; the replacement waits until the lease is free. Keep the
-      // replacement when the node returns, because Nomad has already marked the original allocation to stop.
+      // Replace the worker as soon as its node is lost; the replacement waits until the worker's Consul lock (lease) is
+      // free. Keep the replacement when the node returns, because Nomad has already marked the original allocation to
+      // stop.
       disconnect: { replace: true, reconcile: "keep_replacement" },
       update: updatePolicy(env),
       // The worker has no callers, so it needs no shutdown delay, but Nomad prints a warning if the delay is 0. The

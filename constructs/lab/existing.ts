@@ -1,6 +1,6 @@
 /**
- * Simulates an operator's setup before the platform: manually configured Consul servers and a Nomad cluster without TLS
- * or ACLs, on the three nodes.
+ * Simulates the setup that an operator has before installing the platform: three nodes with manually configured Consul
+ * servers, and a Nomad cluster without TLS or ACLs.
  */
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
@@ -80,9 +80,9 @@ acl {
   }
 
   /**
-   * Returns Nomad's base configuration, without TLS, ACLs or a gossip key. The three Nomad files use the defaults of
-   * the Ansible role ansible-community/ansible-nomad, except for its raft_protocol (2), which Nomad rejects, its update
-   * check, and its host-derived node ID, which containers would share.
+   * Returns Nomad's base configuration, without TLS, ACLs or a gossip key. The base, server and client files use the
+   * defaults of the Ansible role ansible-community/ansible-nomad, except for its raft_protocol (2), which Nomad
+   * rejects, its update check, and its host-derived node ID, which containers would share.
    */
   private nomadBase(name: string, address: string): string {
     const { region, datacenter, dataDir } = this.environment.nomad;

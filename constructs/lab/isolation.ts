@@ -6,7 +6,10 @@
 import type { Lab } from "../../environments/schema";
 import { containerAddress } from "./names";
 
-/** Dummy address that `containerAddress` turns into the Docker network's gateway address, using its last octet. */
+/**
+ * Placeholder address whose last octet is that of the Docker network's gateway. `containerAddress` converts it to the
+ * gateway's real address.
+ */
 const ENGINE_GATEWAY = "0.0.0.1";
 const REPLY_TABLE = 100;
 
@@ -19,7 +22,7 @@ export function isolationScript(lab: Lab, address: string, published: readonly {
   const isExchange = address === tailnetAddress;
   return [
     "set -e",
-    // Any default route leads to the simulated exchange's machine, which stands in for the internet.
+    // If a machine has a default route, it points to the mock exchange's machine, which simulates the internet.
     lab.tailnet && publicAddress && !isExchange
       ? `ip route replace default via ${containerAddress(lab, tailnetAddress)}`
       : "ip route replace unreachable default",

@@ -5,7 +5,10 @@ import { FromOtherStack } from "../state/platform-stack";
 export interface LabLogin {
   /** Public host keys by machine. */
   readonly hostKeys: Readonly<Record<string, string>>;
-  /** Docker container IDs by machine name. For the witness machine, this ID takes the place of a Vultr instance ID. */
+  /**
+   * Docker container IDs by machine name. For the witness (the third Nomad server), the container ID replaces
+   * production's Vultr instance ID.
+   */
   readonly machines: Readonly<Record<string, string>>;
   /** OpenSSH private key that every lab machine accepts. Sensitive. */
   readonly sshPrivateKey: string;

@@ -74,8 +74,8 @@ export interface LabMachineProps extends LabNetworkProps {
   readonly aliases?: string[];
   /**
    * Ports to publish on the host's loopback.
-   * @default the machine's entries in `lab.published`; none if the lab has a tailnet, because the operator's container
-   * then forwards the ports
+   * @default the machine's entries in `lab.published`; none if the lab has a tailnet, because the container that
+   * simulates the operator's device then forwards the ports
    */
   readonly published?: readonly { readonly port: number; readonly on: number }[];
   /**

@@ -1,8 +1,8 @@
 /** How a lab machine joins the tailnet. */
 
 /**
- * The environment variables, files and volume that a machine needs to join the lab's tailnet. The volume has one auth
- * key file per machine name.
+ * The environment variables, files and volume that a machine needs to join the lab's tailnet. The volume contains each
+ * machine's Tailscale auth key, in a file named after the machine.
  */
 export interface Membership {
   readonly env: Readonly<Record<string, string>>;

@@ -22,7 +22,10 @@ export interface LabNodesProps extends LabNetworkProps {
   readonly login: LabSsh;
   /** ID of the node image. */
   readonly image: string;
-  /** Secrets and certificates that the operator of the existing Consul and Vault would have placed on the nodes. */
+  /**
+   * Consul's gossip key and the CA certificate, which the lab places on the nodes to simulate an existing Consul and
+   * Vault installation.
+   */
   readonly existing: { readonly consulGossipKey: string; readonly caPem: string };
   /** Nomad and Consul agents that already run on the machines. @default none: the machines are blank */
   readonly agents?: ExistingAgents;
@@ -54,14 +57,20 @@ const NODE_CONTAINER_CONFIG: Partial<ContainerConfig> = {
   lifecycle: { ignoreChanges: "all" },
 };
 
-/** systemd arguments that mask Docker, for machines that run no containers, such as the witness. */
+/**
+ * systemd arguments that mask Docker, for machines that run no containers, such as the witness (the third Nomad
+ * server).
+ */
 const MASK_DOCKER_ARGS = ["docker.service", "docker.socket", "containerd.service"].map(
   (unit) => `systemd.mask=${unit}`,
 );
 
 /** Health check that passes once all of the machine's systemd units have started. */
 const BOOTED_CHECK = "systemctl is-system-running";
-/** Health check that requires only SSH, for machines such as the witness that are not yet on the tailnet at boot. */
+/**
+ * Health check that requires only SSH, for machines that join the tailnet after boot, such as the witness (the third
+ * Nomad server).
+ */
 const SSH_ACTIVE_CHECK = "systemctl is-active ssh";
 
 /** Adds a lab machine with systemd and tailscaled. It runs Docker only if `props.docker` is set. */

@@ -165,8 +165,8 @@ function existingPolicy(environment: TailnetEnvironment): object {
 }
 
 /**
- * Returns the policy of a single user's tailnet: their devices reach each other, and everyone reaches one port that the
- * platform does not use.
+ * Returns the policy of a single-user tailnet: that user's devices reach each other, and every device may connect to
+ * one port that the platform does not use.
  */
 function personalPolicy(operator: string): object {
   return {
@@ -195,8 +195,8 @@ export function exitMachine(scope: Construct, network: LabNetworkProps): void {
 }
 
 /**
- * Creates the operator's tailnet device. Connections to the published ports are forwarded through it, so the tailnet
- * policy applies to them as it does to an operator.
+ * Creates the container that simulates the operator's tailnet device. Connections to the lab's published ports are
+ * forwarded through it, so the tailnet policy applies to them as it does to an operator.
  * @param system creates the device as a full machine that can run commands.
  * @default the device only forwards connections
  */

@@ -14,7 +14,7 @@ import { TerraformData } from "../state/terraform-data";
 import type { LabLogin } from "./login";
 import { containerName } from "./names";
 
-/** File in which the witness expects its auth key (lab/tailnet-node). */
+/** Path from which the witness's container (see lab/tailnet-node) reads its Tailscale auth key. */
 const AUTH_KEY_PATH = "/var/lib/tailscale/key";
 
 /**
@@ -76,7 +76,10 @@ export function labWitnessKey(
   };
 }
 
-/** Returns a provisioner that runs a script inside a lab machine, with the variable KEY as its standard input. */
+/**
+ * Returns a provisioner that runs a script inside a lab machine, and passes the environment variable KEY to the
+ * script's standard input.
+ */
 export function inside(
   machine: string,
   script: string,

@@ -8,8 +8,8 @@ import { RENEW_WITHIN } from "./rules";
 export type * from "../../contracts/dashboard";
 
 /**
- * Restricts a selector to samples from the last three scrapes. After a restart, Prometheus returns a series' last
- * sample for five minutes.
+ * Restricts a PromQL selector to samples from the last three scrapes. Otherwise, after a restart, Prometheus would
+ * return a series' stale last sample for five minutes.
  */
 const recentSamples = (selector: string): string => `${selector} and time() - timestamp(${selector}) < 45`;
 

@@ -1,12 +1,13 @@
 /**
- * Prometheus' configuration. It discovers its scrape targets and its alert receiver, the guardian, through Consul DNS.
+ * Prometheus' configuration. Prometheus uses Consul DNS to discover its scrape targets and the guardian (monitoring
+ * service), which receives its alerts.
  */
 import { CLUSTER_PORTS, MEASURED, serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 
 /**
- * Scrape, evaluation and DNS refresh interval. Incidents last minutes, and the guardian checks urgent conditions every
- * few seconds.
+ * Interval of Prometheus' scrapes, rule evaluations and DNS refreshes. It is short enough for incidents that last
+ * minutes; the guardian (monitoring service) checks urgent conditions every few seconds.
  */
 const SCRAPE_INTERVAL = "15s";
 /** Path to which Nomad writes the task's Consul token. */

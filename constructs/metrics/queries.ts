@@ -79,7 +79,8 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
       ? [
           {
             name: "gvfx_orders",
-            // Always report a count of failed orders, even 0: a series that began at 1 would show no increase.
+            // Always report a count of failed orders, even 0. If the series first appeared with the value 1, Prometheus
+            // would see no increase and miss the first failure.
             sql: "SELECT status, count(id) AS count FROM trade_executions FULL JOIN (VALUES ('failed')) AS known (status) USING (status) GROUP BY status",
             labels: ["status"],
             numbers: ["count"],

@@ -18,12 +18,18 @@ export interface AlertRule {
    * @default no delay
    */
   readonly keepFiringFor?: Duration;
-  /** Escalation thresholds, least severe first. The alert pages again each time its value crosses one. @default none */
+  /**
+   * Escalation thresholds, least severe first. The operator is notified again each time the alert's value crosses one.
+   * @default none
+   */
   readonly worseAt?: readonly number[];
   readonly severity: "warning" | "critical";
   /** The alert's text. It may use `$labels` and `$value` in Prometheus' template syntax. */
   readonly summary: string;
-  /** For a rule with the labels `feed` and `pair`: the text of one notification for all affected feeds and pairs. */
+  /**
+   * Summary of the single notification that covers all affected market data feeds and trading pairs. Only for rules
+   * with the labels `feed` and `pair`.
+   */
   readonly groupSummary?: string;
   /** The command that the operator should run next. */
   readonly help: string;
@@ -47,7 +53,7 @@ const CONNECTION_ALERT_RATIO = 0.9;
 const RESERVED_CONNECTIONS = 3;
 /** Minimum requests in five minutes for the error ratio alert. With fewer, a single error would distort the ratio. */
 const MIN_REQUESTS_FOR_ERROR_ALERT = 50;
-/** An alert that fires again within this time counts as the same incident, and does not page again. */
+/** An alert that fires again within this time counts as the same incident, and does not notify the operator again. */
 const SAME_INCIDENT = Duration.minutes(15);
 const FAILED_ORDERS = 'gvfx_orders_count{status="failed"}';
 
@@ -58,7 +64,8 @@ export function alertRules(env: Environment): AlertRule[] {
   const errors = env.cutover.rollback.apiErrorRatio.threshold;
   return [
     {
-      // This alert sends no notification: the guardian job, which detected the outage, has already sent one.
+      // The Outage alert sends no notification, because the guardian (monitoring service) sends one when it detects the
+      // outage.
       alert: "Outage",
       expr: OUTAGES,
       for: Duration.seconds(0),

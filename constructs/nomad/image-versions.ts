@@ -1,4 +1,7 @@
-/** Records the version behind each image digest, so that a later deploy's diff can name the deployed version. */
+/**
+ * Records the git revision or upstream version of each image digest, so that a later deploy's diff can show the
+ * deployed version.
+ */
 import { TerraformOutput, type TerraformStack } from "cdktf";
 import { IMAGE_ROLES, IMAGE_VERSIONS_OUTPUT, type ImageLock } from "../../contracts/images";
 import type { JobSpec } from "./spec";

@@ -45,8 +45,8 @@ function jobType(group: GroupSpec): Pick<ApiJob, "Type" | "Periodic"> {
 }
 
 /**
- * Cron expression for on-demand jobs: the last day that cron can express. Their schedule must stay enabled, because
- * Nomad cannot force a run of a disabled one.
+ * Cron expression that effectively never fires (31 December 2099), for on-demand jobs. Their schedule must stay
+ * enabled, because Nomad cannot force a run of a disabled periodic job.
  */
 const NEVER = "0 0 0 31 12 * 2099";
 

@@ -12,7 +12,7 @@ import { nomadPolicyText, type NomadRules } from "../access/nomad-rules";
 export interface VariableWorkloadsProps {
   /** Nomad namespace of the jobs and of their secrets. */
   readonly namespace: string;
-  /** The environment's secret catalog. @default the platform's own */
+  /** The environment's secret catalog. @default the built-in catalog (SECRETS) */
   readonly secrets?: readonly Secret[];
   /** Resources that must exist first: the namespace. @default none */
   readonly dependsOn?: ITerraformDependable[];

@@ -41,7 +41,7 @@ export interface VaultWorkloadsProps {
    * @default the Consul DNS name of the healthy Nomad servers
    */
   readonly jwksUrl?: string;
-  /** The environment's secret catalog. @default the platform's own */
+  /** The environment's secret catalog. @default the built-in catalog (SECRETS) */
   readonly secrets?: readonly Secret[];
   /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];

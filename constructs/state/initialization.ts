@@ -22,8 +22,8 @@ const backendSchema = z.discriminatedUnion("type", [
 /**
  * Deletes the backend configuration that `terraform init` cached for a stack, if it belongs to another environment.
  * Earlier releases initialized all environments in one directory, and Terraform would offer to "migrate" the other
- * environment's state over this one's. A record of this environment's own previous backend is kept, because that
- * migration is intended.
+ * environment's state, overwriting this one's. If the cache names this environment's own previous backend, it is kept,
+ * because that migration is intended.
  * @param outdir the environment's output directory, after a synth
  * @param others backends of the other environments
  */

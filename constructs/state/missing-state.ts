@@ -8,8 +8,8 @@ import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
 
 /**
- * Returns the error for a deployed environment whose foundation state is missing.
- * @param state expected location of foundation's state
+ * Returns the error for a deployed environment whose foundation stack has no Terraform state.
+ * @param state expected location of that state
  */
 export function missingStateError({ name, nomad: { caFile } }: Environment, state: string): ProblemError {
   return new ProblemError(

@@ -16,9 +16,9 @@ import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
 /**
  * Runs a synth and moves the result into the environment's output directory.
  * @param synthesize writes the stacks to the given directory
- * @param cdktfOutdir directory that cdktf will read. The default, `cdktf.out`, gets a manifest that points to the
- * environment's directory; any other gets the stacks themselves.
- * @default none: cdktf is not the caller
+ * @param cdktfOutdir directory that cdktf will read. If it is `cdktf.out`, it receives only a manifest that points to
+ * the environment's directory; any other directory receives the stacks.
+ * @default none, for callers other than the cdktf CLI
  * @returns the directory that contains the stacks
  * @throws the synth's error, after removing all stack files from the directory
  */

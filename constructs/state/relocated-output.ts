@@ -23,7 +23,8 @@ export function anchorStatePaths({ name, backend }: Environment, folder: string)
   const root = resolve(realpathSync(folder), "../../..");
   const isDeployedFrom = (project: string): boolean =>
     !isStateEmpty(join(project, backend.folder, "foundation.tfstate"));
-  // No override is needed for the default output folder, or if the state exists only relative to the custom one.
+  // Keep the relative state paths if the default output folder is used, or if they are the only paths that lead to an
+  // existing state.
   if (root === realpathSync(".") || (isDeployedFrom(root) && !isDeployedFrom("."))) return;
   const anchor = ({ path }: { path: string }) => ({ path: resolve(outputFolder(name), "stacks", "stack", path) });
   const { terraform, data } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as StateReferences;

@@ -133,8 +133,8 @@ function clusterGrants(environment: TailnetEnvironment, tags: TailnetTags): Acce
       purpose: "Consul agents reach their servers; the worker renews its lease",
     },
     { src: consul, dst: agents, ip: gossip, purpose: "Consul servers gossip with the agents" },
-    // Grant traffic between the Consul servers only if one runs on a Nomad node, because tagging that node removes it
-    // from the operator's existing tailnet rules. Servers on other machines stay covered by those rules.
+    // Grant traffic between the Consul servers only if one runs on a Nomad node, because the operator's existing
+    // tailnet rules stop matching that node once it is tagged. Those rules still cover servers on other machines.
     ...(consulServersOnNodes(environment).length > 0
       ? [
           {

@@ -27,8 +27,8 @@ import {
 const hostPortTargets = (hosts: string | readonly string[], ...ports: readonly number[]): string[] =>
   [hosts].flat().flatMap((host) => unique(ports).map((port) => `${host}:${port}`));
 /**
- * Returns the policy selectors that are not IP addresses. Deny tests cannot use an address, because its access also
- * depends on the operator's rules for the user who owns the device.
+ * Returns the tailnet policy selectors that are not IP addresses. A deny test cannot use an address, because the
+ * operator's own rules may grant access to the user who owns that device.
  */
 const tagsAmong = (selectors: readonly string[]): string[] => unique(selectors.filter((it) => !isAddress(it)));
 const accept = (src: string, proto: "tcp" | "udp", ...targets: readonly string[]): AccessTest => ({
@@ -67,8 +67,8 @@ const vaultDenyTargets = (environment: TailnetEnvironment): string[] =>
   hostPortTargets(tagsAmong(vaultServers(environment)), P.vault);
 
 /**
- * Returns Tailscale policy tests that `src` cannot reach Consul or Vault. Targets with the platform's own tags get a
- * separate test.
+ * Returns Tailscale policy tests that `src` cannot reach Consul or Vault. Targets with the platform's tags and targets
+ * with other tags go in separate tests, because the policy merge recognizes the platform's tests by their tags.
  */
 function denyConsulAndVault(src: string, environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
   const ports = [P.consulRpc, ...consulApiPorts(environment)];
@@ -253,7 +253,8 @@ function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): Acc
     // A Nomad client needs only a server's RPC port, never its gossip port or HTTP API.
     deny(tags.app, "tcp", ...hostPortTargets(tags.server, ...ssh, P.nomadHttp, P.nomadSerf)),
     deny(tags.app, "udp", ...hostPortTargets(tags.server, P.nomadSerf)),
-    // The witness (the third Nomad server) has both of these tags. Neither may grant access to the app or to Vault.
+    // The witness (the third Nomad server) has the `witness` and `server` tags. Neither tag may grant access to the app
+    // or to Vault.
     ...[tags.witness, tags.server].flatMap((src) => [
       deny(src, "tcp", ...app, ...data),
       deny(src, "tcp", ...vaultDenyTargets(environment)),
@@ -277,8 +278,8 @@ function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): Acc
           ...denyConsulAndVault(tailnet.reviewTag, environment, tags),
         ]
       : []),
-    // No device has the `stranger` tag. Testing it as a source also detects rules that grant access to "*" or to all
-    // tagged devices.
+    // The `stranger` tag, which no device has, represents an unrelated device. A deny test with it as the source also
+    // detects rules that grant access to "*" or to all tagged devices.
     deny(
       tags.stranger,
       "tcp",
@@ -349,6 +350,7 @@ function legacyTests(environment: TailnetEnvironment, tags: TailnetTags): Access
     deny(host, "tcp", ...vaultDenyTargets(environment)),
     deny(tags.stranger, "tcp", ...hostPortTargets(host, sshPort(legacy.host.ssh), ...own.operators)),
   ];
-  // Omit the deny tests if the legacy host has no Tailscale tag: it then also has all the access of its owner.
+  // Omit the deny tests if the legacy host has no Tailscale tag, because an untagged device has all the access of the
+  // user who owns it.
   return isAddress(host) ? tests.filter((test) => !test.deny) : tests;
 }

@@ -17,9 +17,9 @@ export const LOCAL = {
   merged: "tailnet_merged",
   /** The policy text that is sent to Tailscale. */
   policy: "tailnet_policy",
-  /** The two app nodes and the witness, with the current addresses, tags and owner of their tailnet devices. */
+  /** The three Nomad servers, with the current addresses, tags and owner of their tailnet devices. */
   nodes: "tailnet_nodes",
-  /** IPv4 addresses of the tagged devices, by tag, for the tags that the platform does not use. */
+  /** Maps each Tailscale tag that the platform does not use to the IPv4 addresses of the devices with that tag. */
   carriers: "tailnet_carriers",
   /** The nodes' addresses that each IP set of the tailnet policy contains. */
   ipSets: "tailnet_ip_sets",
@@ -27,7 +27,10 @@ export const LOCAL = {
   operatorRules: "tailnet_operator_rules",
   /** The operator's rules that open a platform port to a disallowed source, each as a line of text. */
   wideRules: "tailnet_wide_rules",
-  /** The operator's rules that match a node by its user, and stop matching once it is tagged, as JSON strings. */
+  /**
+   * The operator's tailnet rules that match a node through the user who owns it, and so stop matching once the node is
+   * tagged. Each is a JSON string.
+   */
   lapsingRules: "tailnet_lapsing_rules",
 } as const;
 

@@ -1,4 +1,7 @@
-/** The platform's tailnet resources: the policy, node tags, split DNS and the witness's auth key. */
+/**
+ * The platform's tailnet resources: the policy, node tags, split DNS, and the auth key of the witness (the third Nomad
+ * server).
+ */
 import {
   TerraformLocal,
   TerraformStack,
@@ -28,17 +31,20 @@ import { lastingKeyDescription } from "./witness-name";
 import { TerraformData } from "../state/terraform-data";
 
 /**
- * Lifetime of the witness's auth key. The machine is created in the same apply and joins within minutes. An hour allows
- * for a slow boot, and an unused key expires soon.
+ * Lifetime of the Tailscale auth key of the witness (the third Nomad server). The machine is created in the same apply
+ * and joins within minutes. An hour allows for a slow boot, and an unused key expires soon.
  */
 const WITNESS_KEY_LIFE = Duration.hours(1);
 
 export interface TailnetProps {
   /** An environment that has a tailnet. Narrow the type with `hasTailnet`. */
   readonly environment: TailnetEnvironment;
-  /** Description of the witness's auth key. Changing it creates a new key. @default a constant description */
+  /**
+   * Description of the Tailscale auth key of the witness (the third Nomad server). Changing it creates a new key.
+   * @default a constant description
+   */
   readonly witnessKeyDescription?: string;
-  /** Lifetime of the witness's auth key. @default 1 hour */
+  /** Lifetime of the Tailscale auth key of the witness (the third Nomad server). @default 1 hour */
   readonly witnessKeyLife?: Duration;
 }
 
@@ -50,13 +56,13 @@ type ExistingDevice = Pick<AppNode, "name" | "tailnetName" | "tailnetAddress"> &
 };
 
 /**
- * Manages the tailnet policy, node tags, split DNS and the witness's auth key. The stack must have the Tailscale
- * provider.
+ * Manages the tailnet policy, node tags, split DNS, and the auth key of the witness (the third Nomad server). The stack
+ * must have the Tailscale provider.
  */
 export class Tailnet extends Construct {
   /** The merged policy. Resources that use one of its tags or need one of its grants depend on it. */
   readonly policy: ITerraformDependable;
-  /** Resources that complete once the nodes, including an existing witness, are tagged and have key expiry disabled. */
+  /** Resources that complete once all nodes that are already on the tailnet are tagged and have key expiry disabled. */
   readonly nodes: ITerraformDependable[];
   private readonly key?: TailnetKey;
   /** The device tag, DNS and auth key resources, which `changeDevicesAfter` makes depend on checks. */
@@ -96,8 +102,8 @@ export class Tailnet extends Construct {
       preauthorized: true,
       tags: witnessTags(environment),
       expiry: witnessKeyLife.seconds,
-      // Never recreate the auth key: it counts as invalid once used, and recreating it would replace the witness. For a
-      // new machine, a changed description creates a new key.
+      // Never recreate the auth key when it becomes invalid, which it does after one use: that would replace the
+      // witness (the third Nomad server). A new machine gets a new key because the key's description changes.
       recreateIfInvalid: "never",
       dependsOn: [policy],
     });
@@ -112,15 +118,18 @@ export class Tailnet extends Construct {
     return this.requireKey().key;
   }
 
-  /** Terraform address of the witness's auth key, for resources that must be replaced with it. */
+  /**
+   * Terraform address of the Tailscale auth key of the witness (the third Nomad server), for resources that must be
+   * replaced with the key.
+   */
   get witnessKey(): string {
     const key = this.requireKey();
     return `${key.terraformResourceType}.${key.friendlyUniqueId}`;
   }
 
   /**
-   * Creation time of the witness's auth key, in RFC 3339 format. A device that joined earlier belongs to a previous
-   * witness.
+   * Creation time of the Tailscale auth key of the witness (the third Nomad server), in RFC 3339 format. A device that
+   * joined earlier belongs to a previous witness machine.
    */
   get witnessAuthKeyCreatedAt(): string {
     return this.requireKey().createdAt;
@@ -135,8 +144,8 @@ export class Tailnet extends Construct {
   }
 
   /**
-   * Makes the tags, split DNS and the witness's auth key depend on `checks`, because a new tag or nameserver can
-   * disconnect services that already run on a node.
+   * Makes the device tags, split DNS and auth key depend on `checks`, because a new tag or nameserver can disconnect
+   * services that already run on a node.
    */
   changeDevicesAfter(checks: readonly ITerraformDependable[]): void {
     for (const resource of this.deviceChanges)

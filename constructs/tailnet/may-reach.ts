@@ -37,8 +37,8 @@ export function portOf(target: string): number {
 }
 
 /**
- * Returns one entry for each tag and address of each device that has `tag`: `way` is that tag or address, which a grant
- * can match, and `name` is the device's name.
+ * Lists every selector by which a tailnet grant can match a device that has `tag`. In each entry, `way` is one of the
+ * device's tags or its address, and `name` is the device's name.
  */
 export function namesOfDevices(
   { devices }: Pick<TailnetPolicy, "devices">,

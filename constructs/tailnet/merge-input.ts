@@ -17,7 +17,10 @@ export interface MergeInput extends LivePolicy {
   readonly ownedTags: readonly string[];
   /** The platform's tags whose devices are approved as exit nodes. @default none */
   readonly exitNodes?: readonly string[];
-  /** Tags that the platform does not own, but that appear as destinations in its tailnet policy tests. */
+  /**
+   * Tags of other systems, such as Consul and Vault, that appear as destinations in the platform's tailnet policy
+   * tests.
+   */
   readonly peerTags: readonly string[];
   /** Tailnet addresses of the nodes, used to detect the operator's rules for an IP range that contains a node. */
   readonly nodeAddresses: readonly string[];
@@ -34,8 +37,8 @@ export type MergeLocals = Readonly<Record<keyof typeof MERGE, unknown>>;
 const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
 /**
- * Converts a `MergeInput` to the platform's entries for the tailnet policy merge (`MergeSubject`). Every port of the
- * platform's tags is treated as a platform port.
+ * Converts a `MergeInput` to a `MergeSubject`, the platform's input to the tailnet policy merge. All ports of the
+ * devices with the platform's tags count as used by the platform.
  */
 export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: MergeInput): MergeSubject {
   return {
@@ -53,8 +56,8 @@ export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: Merge
 }
 
 /**
- * Returns the Terraform locals `ipSets` and `wideRules` for a `MergeInput`. `wideRules` lists the operator's tailnet
- * rules that open any port of a node, as JSON strings.
+ * Returns two Terraform locals: `ipSets`, the node addresses in each of the tailnet policy's IP sets, and `wideRules`,
+ * the operator's rules that open any port of a node, as JSON strings.
  */
 export function anyPortLocals({ nodeAddresses }: MergeInput): Pick<MergeLocals, "ipSets" | "wideRules"> {
   const reach: Reach = { sections: local("sections"), addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]) };

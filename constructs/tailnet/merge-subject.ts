@@ -11,8 +11,8 @@ export interface MergeSubject extends RenderedPolicy {
   readonly sharedTags: readonly string[];
   readonly marker: string;
   /**
-   * The tailnet group of the app's users, if the environment lists no members for it. Grants refer to this group, so
-   * the merge defines it as empty if the live policy lacks it.
+   * The tailnet group of the app's users if the environment lists no members for it, otherwise an empty list. Grants
+   * refer to this group, so the policy merge creates it without members if the live policy lacks it.
    */
   readonly unlistedGroups: readonly string[];
   /**
@@ -29,8 +29,8 @@ export interface MergeSubject extends RenderedPolicy {
   readonly peers: readonly string[];
   readonly ports: readonly PortRange[];
   /**
-   * Source and destination tags of the grant from the legacy host to Postgres. The grant's only port is configurable,
-   * so the merge recognizes it by these tags after the port has changed.
+   * Source and destination tags of the tailnet grant from the legacy host to Postgres. The policy merge recognizes that
+   * grant by these tags, because its port is configurable and may have changed.
    */
   readonly postgresPath: readonly string[];
 }

@@ -177,8 +177,8 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
 
 /**
  * Returns the Terraform locals of the tailnet policy merge, for a caller that has policy entries but no `Environment`.
- * Every port of the caller's tags is treated as a platform port.
- * @deprecated Kept only because it was released.
+ * All ports of the devices with the caller's tags count as used by the platform.
+ * @deprecated Kept only for backward compatibility.
  */
 export function mergeLocals(input: MergeInput): MergeLocals {
   return { ...policyLocals(subjectOf(input), input), ...anyPortLocals(input) } as MergeLocals;

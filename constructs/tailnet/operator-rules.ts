@@ -66,8 +66,9 @@ const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), tar
   || anytrue([for address in node.addresses : ${holds("target.host", "address", local("ipSets"), reach)}])`;
 
 /**
- * HCL condition: the platform allows every source of the operator's `rule` to reach `port`. An empty group passes only
- * if the platform allows that group by name, because it may gain members or be synced from an identity provider.
+ * HCL condition: every source in the operator's `rule` is one that the platform allows on `port`. A group without
+ * members counts as allowed only if the platform allows it by name, because it may gain members or be synced from an
+ * identity provider.
  */
 const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allowed, source)
   || ${bind("names", expandSelector("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
@@ -125,8 +126,8 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
   });
   return {
     nodes,
-    // Map only the tags that the platform does not use to their devices' addresses. Tailscale's policy tests already
-    // check the tags that the platform uses, whichever devices have them.
+    // Map each tag that the platform does not use to its devices' addresses. The tags that the platform uses are
+    // skipped, because Tailscale's policy tests already cover them.
     carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${tagsOf("device")}])) :
       tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
         if contains(${tagsOf("device")}, tag)]

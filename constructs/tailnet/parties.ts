@@ -20,8 +20,8 @@ export interface Party {
 }
 
 /**
- * Returns each machine that the environment names, once. The witness is included only if its address is known before
- * the deploy.
+ * Returns the environment's machines, without duplicates. The witness (the third Nomad server) is included only if its
+ * address is known before the deploy.
  */
 export function tailnetMachines(environment: TailnetEnvironment): Party[] {
   const { consul, legacy, nodes, tailnet, vault, witness } = environment;

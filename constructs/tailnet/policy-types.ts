@@ -31,7 +31,7 @@ export interface AccessTest {
 
 /** An environment's tailnet tags, by role. A device's tags determine its access. */
 export interface TailnetTags {
-  /** Tag of the Nomad servers, including the witness. */
+  /** Tag of all three Nomad servers. */
   readonly server: string;
   /** Tag of the Nomad clients. It equals `app` unless `tailnet.tags` sets it. */
   readonly client: string;
@@ -42,8 +42,8 @@ export interface TailnetTags {
   /** Tag of the witness, the third voter, which runs no jobs. It also has the `server` tag. */
   readonly witness: string;
   /**
-   * Tag of the legacy host, if that is not one of the nodes. The operator applies it: tagging removes a device's user
-   * identity, which must not happen as a side effect on the machine that trades.
+   * Tag of the legacy host, unless that host is one of the nodes. The operator applies it manually: tagging removes a
+   * device's user identity, and a deploy must not do that to the machine that runs live trading.
    */
   readonly legacy: string;
   /**

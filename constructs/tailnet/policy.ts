@@ -81,14 +81,14 @@ export function tailnetPolicy(environment: TailnetEnvironment): TailnetPolicy {
 }
 
 /**
- * Placeholder port for the marker tag (`TailnetPolicy.marker`) when it is added to a deny test's targets. None of the
- * platform's grants uses this port.
+ * Placeholder port for the tag that marks a policy entry as the platform's (`TailnetPolicy.marker`), used when that tag
+ * is a deny test's target. None of the platform's grants uses this port.
  */
 const MARKER_PORT = 9;
 
 /**
- * Returns the policy entries as they are sent to Tailscale: without each grant's `purpose`, and with the marker tag
- * where it is needed.
+ * Returns the policy entries as they are sent to Tailscale. Each grant's `purpose` is removed, and entries that
+ * resemble the operator's get the tag that marks them as the platform's.
  */
 export function renderedPolicy(policy: TailnetPolicy): RenderedPolicy {
   const { tagOwners, groups, marker } = policy;
@@ -115,9 +115,9 @@ export function needsMarker({ sharedTags }: Pick<TailnetPolicy, "sharedTags">, n
 }
 
 /**
- * Removes from a user's or group's policy test each deny target that a grant opens to some source address. The machine
- * at that address may belong to the tested user, such as the operator's laptop as the legacy host. The test would then
- * fail, and Tailscale would reject the entire policy, so these targets are checked only at synth.
+ * Removes deny targets from a user's or group's policy test if a grant opens them to a source IP address. The tested
+ * user may own the machine at that address, for example if the operator's laptop is the legacy host. The test would
+ * then fail, and Tailscale would reject the entire policy, so these targets are checked only at synth.
  */
 function dropOwnerDependentDenials(policy: TailnetPolicy, test: AccessTest): AccessTest[] {
   if (test.src.startsWith("tag:") || isAddress(test.src) || !test.deny) return [test];

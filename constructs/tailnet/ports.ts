@@ -18,7 +18,7 @@ export interface PortRange {
 /** A node with the platform ports that the operator's rules must not open to other sources. */
 export interface GuardedNode {
   readonly name: string;
-  /** The node's tailnet address. Empty for a witness that Vultr has yet to create. */
+  /** The node's tailnet address. Empty for the witness (the third Nomad server) until Vultr has created it. */
   readonly address: string;
   /** The platform's tags that can match the node. */
   readonly tags: readonly string[];
@@ -97,8 +97,9 @@ function splitIntoDisjointRanges(ranges: GuardedNode["ports"]): GuardedNode["por
 }
 
 /**
- * Returns grants that keep SSH, Nomad and Consul reachable when the operator narrows a rule before the first deploy.
- * They use only logins and addresses, since the platform's tags and groups do not exist yet.
+ * Returns temporary tailnet grants that keep SSH, Nomad and Consul reachable if the operator restricts an overly broad
+ * rule before the first deploy. They use only logins and addresses, since the platform's tags and groups do not exist
+ * yet.
  */
 export function interimGrants(
   environment: TailnetEnvironment,

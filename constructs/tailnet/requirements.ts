@@ -49,7 +49,10 @@ export function requiredTags(environment: TailnetEnvironment): DeviceTagging[] {
   ];
 }
 
-/** Returns whether the foundation stack creates a Tailscale auth key: only if the witness has yet to join. */
+/**
+ * Returns whether the foundation stack creates a Tailscale auth key, which it does only if the witness (the third Nomad
+ * server) is not yet on the tailnet.
+ */
 export function createsWitnessKey({ witness }: Pick<TailnetEnvironment, "witness">): boolean {
   return witness.tailnetName === undefined;
 }

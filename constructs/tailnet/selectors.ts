@@ -1,7 +1,7 @@
 /**
- * The selectors (tags and addresses) by which grants and tests name machines. A tag matches a device only after
- * foundation has tagged it, and devices are tagged one at a time. Services that already run on existing machines are
- * therefore also granted by address, which stays valid throughout.
+ * The selectors (tags and addresses) by which tailnet grants and tests name machines. A tag matches a device only after
+ * the foundation stack has tagged it, and devices are tagged one at a time. Grants for services that already run on
+ * existing machines therefore also name their addresses, which match throughout.
  */
 import { isIPv4 } from "node:net";
 import { CLUSTER_PORTS as P } from "../../contracts/services";
@@ -12,7 +12,10 @@ import { legacyIsTagged, tailnetTags } from "./tags";
 export const unique = <T>(values: readonly T[]): T[] => [...new Set(values)];
 export const isAddress = (selector: string): boolean => isIPv4(selector);
 
-/** Returns the nodes' tailnet addresses, omitting a witness that Vultr creates, whose address is not known yet. */
+/**
+ * Returns the nodes' tailnet addresses. The witness (the third Nomad server) is omitted if Vultr creates it, because
+ * its address is not known yet.
+ */
 export function nodeAddresses({ nodes, witness }: TailnetEnvironment): string[] {
   return [...nodes, witness].flatMap(({ tailnetAddress }) => tailnetAddress ?? []);
 }
@@ -66,8 +69,8 @@ export function consulServers(environment: TailnetEnvironment): string[] {
 }
 
 /**
- * Returns the policy selectors of the hosts whose Consul HTTP API is called by operators and by the legacy host's
- * worker lease: the Consul servers, and the node in `consul.address`.
+ * Returns the policy selectors of the hosts that serve Consul's HTTP API to operators and to the legacy host's worker:
+ * the Consul servers, and the node in `consul.address`.
  */
 export function consulApiHosts(environment: TailnetEnvironment): string[] {
   const { hostname } = new URL(environment.consul.address);

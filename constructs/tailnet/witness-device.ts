@@ -1,4 +1,4 @@
-/** Looks up the witness's tailnet device after it has joined. */
+/** Looks up the tailnet device of the witness (the third Nomad server) after it has joined. */
 import { ref, Token, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { DataTailscaleDevice } from "../../bindings/tailscale/data-tailscale-device";

@@ -10,8 +10,8 @@ import { DataVultrInstances } from "../../bindings/vultr/data-vultr-instances";
 import type { Environment } from "../../environments/schema";
 
 /**
- * Maximum length of the witness's hostname before its timestamp. The full hostname must fit a Tailscale device name (63
- * characters), and is also used as the auth key's description (50).
+ * Maximum length of the witness machine's hostname, excluding its timestamp suffix. The full hostname must fit the
+ * limits of a Tailscale device name (63 characters) and of an auth key's description (50).
  */
 const MAX_HOSTNAME_PREFIX_LENGTH = 35;
 
@@ -49,7 +49,10 @@ export class WitnessName extends Construct {
   }
 }
 
-/** Returns the description of the witness's Tailscale auth key for when its hostname is fixed (`witness.name`). */
+/**
+ * Returns the constant description of the witness machine's Tailscale auth key, used when its hostname is
+ * `witness.name` instead of a generated one.
+ */
 export function lastingKeyDescription({ name }: Pick<Environment, "name">): string {
   return `${name} witness`.slice(0, 50);
 }

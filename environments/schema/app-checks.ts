@@ -18,13 +18,16 @@ import { findConditional, formatAsShellCommand } from "./shell-syntax";
 import { checkSchedule } from "./schedule-checks";
 import { findTuningError } from "./tuning-checks";
 
-/** Variables that control the lease, the preload or the task itself. */
+/**
+ * Environment variables that `app` may not declare, because they control the worker's lease, runtime/app-preload or the
+ * Nomad task.
+ */
 const RESERVED_KEY = /^(GVFX|NOMAD|CONSUL|VAULT)_|^(BUN_OPTIONS|PATH|HOME)$/;
 /** The worker's entry point, or the package script that starts it. */
 const WORKER_COMMAND = /jobs\/worker(?![\w-])|\bbun (run )?jobs(?![\w/:-])/;
-/** The job runner and the script are one Bun process each. */
+/** Minimum memory of a job in `app.jobs`. It must fit two Bun processes: the job runner and the job's script. */
 const MIN_MEMORY_MIB = 128;
-/** Longer timers overflow in JavaScript. */
+/** Maximum `timeout` of a job in `app.jobs`. A longer delay overflows a JavaScript timer. */
 const MAX_TIMEOUT_DAYS = 24;
 
 type Message = string | false | undefined;

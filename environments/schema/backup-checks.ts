@@ -8,8 +8,8 @@ import type { ValidationFinding } from "./finding";
 /** Minimum backup interval. With a shorter one, a backup would still be running when the next one starts. */
 const SHORTEST_INTERVAL = Duration.minutes(5);
 /**
- * Time allowed for the run after a failed backup, before the backup is late. If the backup interval is longer, it is
- * used instead: the steps after the copy may take one interval.
+ * Time allowed for the backup run that follows a failed one, when validating `lateAfter`. A longer backup interval
+ * replaces this value, because a run's steps after copying the data may take a whole interval.
  */
 const RETRY_RUN_ALLOWANCE = Duration.minutes(10);
 /**

@@ -7,14 +7,14 @@ import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fie
 const disabledSnapshotSchema = (reason: string) =>
   z.strictObject({
     permitted: z.literal(false),
-    /** Why the snapshot is not permitted. */
+    /** Why backups may not include a snapshot of this cluster. */
     reason: nonEmpty(reason),
   });
 
 export const backupSchema = z.strictObject({
   /**
-   * Time between runs that store the continuous backup and copy it to S3: 5m, 6m or 10m. The RPO for losing
-   * both app nodes is this plus one run (docs/guides/backup.md).
+   * Time between backup runs, which store the continuous backup (WAL and new objects) and copy it to S3: 5m, 6m or 10m.
+   * The RPO for losing both app nodes is this interval plus the duration of one run (docs/guides/backup.md).
    */
   interval: duration("10m"),
   /** Backup age that triggers an alert. At least twice `interval` plus 10m, so that one failed run does not alert. */
@@ -24,25 +24,31 @@ export const backupSchema = z.strictObject({
   /** Point-in-time recovery window. At least `baseEvery`. */
   keepWal: duration("7d"),
   /**
-   * WAL retained for a stopped receiver (`max_slot_wal_keep_size`). Beyond it, the WAL chain breaks and a new
-   * base backup is taken.
+   * Maximum WAL that Postgres retains while the backup's WAL receiver is stopped (`max_slot_wal_keep_size`). Beyond it,
+   * the WAL chain breaks and a new base backup is taken.
    */
   maxSlotWal: size("4GiB"),
   /** Age of the continuous backup's newest recovery point that triggers an alert. */
   maxLag: duration("2m"),
-  /** Base backups without a WAL stream to keep. Must cover a day at one per `interval`. */
+  /**
+   * Number of recent base backups to keep among those that have no continuous WAL backup. Must be at least one day
+   * divided by `interval`.
+   */
   keepLast: count(144),
   /** Daily base backups to keep. */
   keepDaily: count(14),
   /** Weekly base backups to keep. */
   keepWeekly: count(8),
-  /** How long the object store keeps deleted objects, in whole days, for slow backups and for undoing a deletion. */
+  /**
+   * How long the object store keeps deleted objects, in whole days, so that a slow backup can still copy them and a
+   * deletion can be undone.
+   */
   objectRetention: duration("30d"),
   /** Time between repository integrity checks. Each reads part of the data. */
   checkEvery: duration("24h"),
   /**
-   * Time between restore rehearsals from S3, each of which downloads a whole backup. The local repository is rehearsed
-   * after every base backup.
+   * Time between test restores (rehearsals) from S3, each of which downloads a whole backup. The local repository gets
+   * a test restore after every base backup.
    */
   rehearseS3Every: duration("7d"),
   /** CPU limit of a restore rehearsal, in MHz. Nomad reserves it on the backup node while one runs. */
@@ -66,13 +72,19 @@ export const backupSchema = z.strictObject({
       ),
       /** Region of the bucket. */
       region: withExample(z.string().regex(/^[a-z0-9-]+$/, "must be the name of a region"), "us-east-1"),
-      /** Limit of the upload rate, which leaves room for orders on the same link. At least 256KiB. If omitted, there is none. */
+      /**
+       * Maximum upload rate to S3, per second, so that trading orders keep enough bandwidth. At least 256KiB. If
+       * omitted, unlimited.
+       */
       uploadPerSecond: size("1MiB")
         .refine(({ bytes }) => bytes >= 256 * 1_024, "must be at least 256KiB, or a short run uploads nothing")
         .optional(),
     })
     .optional(),
-  /** Dead man's switch, requested after each successful run. If omitted, no heartbeat is sent. */
+  /**
+   * URL of a dead man's switch, which gets a heartbeat after each successful backup run. If omitted, no heartbeat is
+   * sent.
+   */
   deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx-backup", "BACKUP_DEAD_MAN_URL").optional(),
   clusterSnapshots: z.strictObject({
     consul: z.discriminatedUnion("permitted", [

@@ -15,8 +15,8 @@ export const caCertificateSchema = withExample(
         ),
     }),
     /**
-     * Path of the certificate, for a lab, whose CA is generated after its environment is defined. No server is
-     * contacted until the file exists.
+     * Path of the CA certificate file. Only for a lab, whose CA is generated after its environment is defined. No
+     * server is contacted until the file exists.
      */
     z.strictObject({ file: nonEmpty(".gvfx/lab/ca/lab.pem") }),
   ]),

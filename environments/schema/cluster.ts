@@ -32,7 +32,10 @@ const programVersionSchema = (name: string, version: string) =>
 export const versionsSchema = z.strictObject({
   nomad: programVersionSchema("nomad", "2.0.5"),
   consul: programVersionSchema("consul", "1.21.4"),
-  /** Tailscale package version for a witness that Vultr creates. A deploy upgrades an older one. */
+  /**
+   * Tailscale package version for the third Nomad server (witness), if Vultr creates it. A deploy upgrades an older
+   * version.
+   */
   tailscale: semver("1.90.6"),
 });
 
@@ -44,8 +47,8 @@ export const sshSchema = z.strictObject({
   /** SSH address. If omitted, the tailnet address. */
   host: nonEmpty("127.0.0.1").optional(),
   /**
-   * Pinned public host key. Terraform compares only one: ECDSA, else RSA, else Ed25519. Omit it in a lab and
-   * for a witness that Vultr creates.
+   * The machine's public SSH host key. Terraform checks only one key type, preferring ECDSA, then RSA, then Ed25519.
+   * Omit it in a lab and for a third Nomad server (witness) that Vultr creates.
    * @default required
    */
   hostKey: withExample(
@@ -86,9 +89,12 @@ export const appNodeSchema = z.strictObject({
 export const witnessSchema = z.strictObject({
   /** Node name of the third Nomad server, which runs no jobs. */
   name: machineName("witness"),
-  /** Tailnet address of an existing machine. Omit it only if Vultr creates the witness. */
+  /** Tailnet address of the third Nomad server (witness). Omit it only if Vultr creates that machine. */
   tailnetAddress: tailnetAddress("100.64.0.13").optional(),
-  /** Full device name of an existing machine, used to tag it. If omitted, its tags are unchanged. */
+  /**
+   * Full tailnet device name of an existing witness (the third Nomad server), used to tag it. If omitted, its tags are
+   * unchanged.
+   */
   tailnetName: nonEmpty("witness.example-tailnet.ts.net").optional(),
   /** SSH login. */
   ssh: sshSchema,
@@ -96,13 +102,16 @@ export const witnessSchema = z.strictObject({
 
 export const vultrSchema = z.discriminatedUnion("enabled", [
   z.strictObject({
-    /** Creates the witness as a Vultr instance. */
+    /** Creates the third Nomad server (witness) as a Vultr instance. */
     enabled: z.literal(true),
     /** Vultr plan id. */
     plan: withExample(z.string().regex(/^v[a-z0-9]+(-[a-z0-9]+)+$/, "must be a Vultr plan id"), "vc2-1c-2gb"),
     /** Vultr region id. */
     region: dnsLabel("fra"),
-    /** Operating system, exactly as Vultr lists it. A change applies only to the next witness. */
+    /**
+     * Operating system of the Vultr instance, exactly as Vultr lists it. A change takes effect only when the instance
+     * is recreated.
+     */
     os: nonEmpty("Debian 12 x64 (bookworm)"),
     /** Public keys that may log in over the tailnet. */
     sshAuthorizedKeys: z
@@ -111,7 +120,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
   }),
   z.strictObject({
     enabled: z.literal(false),
-    /** Why it is disabled. */
+    /** Why the third Nomad server (witness) is not created on Vultr. */
     reason: nonEmpty("the lab's witness is a container"),
   }),
 ]);
@@ -154,8 +163,8 @@ export const nomadSchema = z.strictObject({
   /** Records the key generations in use. `gvfx rotate` writes it; commit it. */
   rotationFile: nonEmpty("environments/production.rotation.json"),
   /**
-   * Nomad's public CA certificate. `gvfx ca` writes it; commit it. With it, the other stacks plan
-   * without reading foundation's state and its secrets.
+   * Path of Nomad's public CA certificate. `gvfx ca` writes the file; commit it. The other stacks can then plan without
+   * reading the foundation stack's state, which contains secrets.
    */
   caFile: nonEmpty("environments/production.ca.pem"),
   /**
@@ -171,7 +180,9 @@ export const nomadSchema = z.strictObject({
 export const consulSchema = z.strictObject({
   /** Consul's HTTP API, for Terraform and the CLI. */
   address: url("https://100.64.0.21:8501"),
-  /** Tailnet addresses of the existing servers. A node listed here keeps its own agent and configuration. */
+  /**
+   * Tailnet addresses of the existing Consul servers. A node listed here keeps its own Consul agent and configuration.
+   */
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
   /**
    * Nodes that already run a Consul client agent, which is left unchanged.
@@ -227,8 +238,8 @@ export const vaultSchema = z.strictObject({
     "gvfx",
   ),
   /**
-   * Uses an existing mount, which foundation never changes or removes. Otherwise foundation creates the mount,
-   * and deploy refuses one that it did not create.
+   * Whether the Vault KV mount already exists, in which case the foundation stack never changes or removes it. If
+   * false, that stack creates the mount, and a deploy fails if a mount that it did not create is at that path.
    * @default false
    */
   existingKvMount: z.boolean().optional(),

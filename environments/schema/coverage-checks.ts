@@ -3,7 +3,8 @@ import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
 
 /**
- * Reports each feed whose checked window is not longer than its allowed gap, because an empty table would then pass.
+ * Reports each market data feed whose coverage window is not longer than its `maxSilence`, because even an empty table
+ * would then pass the coverage check.
  */
 export function validateCoverageWindows({
   coverage: { history, live, maxSilence },

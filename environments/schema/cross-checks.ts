@@ -42,7 +42,7 @@ function requiredPostgresConnections(
     api: appPool * env.replicas.api * 2,
     worker: appPool,
     ...(env.binance ? { binance: BINANCE_POOL * (1 + BINANCE_BACKFILLS.length) } : {}),
-    // Each run also holds its lock on a connection.
+    // Each run of a job in `app.jobs` uses one extra Postgres connection to hold its lock.
     ...(env.app?.jobs ? { jobs: (BACKEND_JOB_POOL + 1) * Object.keys(env.app.jobs).length } : {}),
     ...(env.metrics ? { metrics: 1 } : {}),
     backup: backupConnections,

@@ -5,8 +5,8 @@ import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
 
 /**
- * Time beyond its grace period that stopping a leased worker takes: the kill and two Consul requests. A 20 s grace
- * period thus means up to 27 s (docs/guides/legacy-lease.md).
+ * Extra time, beyond `lease.stopGrace`, needed to stop a worker that holds the Consul lease: killing its processes, and
+ * two Consul requests. With a 20 s grace period, a stop takes up to 27 s (docs/guides/legacy-lease.md).
  */
 const STOP_TIME_AFTER_GRACE = Duration.seconds(7);
 

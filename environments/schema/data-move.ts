@@ -27,7 +27,10 @@ export const dataMoveSchema = z.strictObject({
           "16f2e8d2b00e7963fdeb675e231c44c0663cb754",
         ),
       }),
-      /** Reads the app's Convex functions from this repository. Only for a lab, which never runs them. */
+      /**
+       * Reads the app's Convex functions from a folder of the platform's repository. Only for a lab, whose Convex test
+       * double never runs them.
+       */
       z.strictObject({
         from: z.literal("folder"),
         /** Directory in this repository. */
@@ -44,16 +47,18 @@ export const dataMoveSchema = z.strictObject({
   envFiles: withExample(z.array(checkoutPathSchema("backend/.env")).min(1), ["backend/.env", ".env.local"]),
   /** Free disk space required for exports, both on the operator's machine and on the legacy host. */
   room: size("20GiB"),
-  /** Time for open orders to settle after the kill switch is set, before legacy is stopped. */
+  /**
+   * Time allowed for open orders to settle after the app's kill switch is turned on, before the legacy app is stopped.
+   */
   ordersWithin: duration("10m"),
   /** Time from SIGTERM to SIGKILL for legacy processes. At least `lease.stopGrace` plus 7s. */
   stopGrace: duration("40s"),
   /**
-   * How long legacy's Convex must stay unchanged after its writers stop. To detect a missed writer, it must
-   * exceed that writer's shortest scheduler interval.
+   * How long legacy's Convex must stay unchanged after the processes that write to it are stopped. To detect a process
+   * that is still running, it must exceed that process's shortest scheduler interval.
    */
   quietFor: duration("75s"),
-  /** Timeout for the restarted worker to begin a run in the new Convex. */
+  /** Time allowed for the restarted worker to begin an ingestion run in the platform's Convex. */
   writesWithin: duration("5m"),
   /** Tables that must not become empty in the move. The report lists them. */
   criticalTables: withExample(
@@ -61,13 +66,13 @@ export const dataMoveSchema = z.strictObject({
     ["trades", "model_artifacts"],
   ),
   /**
-   * Archives Convex's `bingx_*` tables on the app nodes instead of importing them, which shortens the halt. Requires
-   * market data in Postgres. If omitted, everything is imported.
+   * Archives Convex's `bingx_*` tables on the app nodes instead of importing them, which shortens the data move's
+   * downtime. Requires market data in Postgres. If omitted, everything is imported.
    */
   archiveMarketData: z.boolean().optional(),
   /**
-   * Legacy's Postgres for trading or market data. If omitted, the move is refused while a `TIMESCALE_*` switch
-   * is on.
+   * The legacy host's Postgres database, if it holds trading or market data. If omitted, the data move is refused while
+   * a `TIMESCALE_*` setting enables that database.
    */
   timescale: z
     .strictObject({

@@ -6,8 +6,9 @@ const ORIGIN = /^https?:\/\/([a-z0-9_-]+(\.[a-z0-9_-]+)*\.?|\[[0-9a-f:]+\])(:\d+
 
 export const gatewaySchema = z.strictObject({
   /**
-   * Further origins of the app's frontend, such as a DNS alias or an HTTPS proxy. The gateway refuses a browser's
-   * writes from any other. The frontend's Consul names and the app nodes' names and addresses are always allowed.
+   * Additional origins of the app's frontend, such as a DNS alias or an HTTPS proxy. The gateway refuses a browser's
+   * write requests from other origins. The frontend's Consul names and the app nodes' names and addresses are always
+   * allowed.
    */
   allowedOrigins: z.array(
     withExample(

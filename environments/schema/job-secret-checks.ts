@@ -3,8 +3,9 @@ import { ENV_CONTRACT } from "../../contracts/env";
 import { SECRETS } from "../../contracts/secrets";
 
 /**
- * Returns the error for a name that is not a secret of the app. It advises a declaration only if one would be accepted.
- * @param keyError why no secret may have this name, if that is so
+ * Returns the error message for a job that lists a name which is not one of the app's secrets. It suggests declaring
+ * the secret only if that declaration would be valid.
+ * @param keyError why the name is not allowed for any secret, if it is not
  */
 export function describeUnavailableSecret(key: string, keyError: string | false | undefined): string {
   if (keyError) return `${key} ${keyError}`;

@@ -57,11 +57,11 @@ export const labSchema = z.strictObject({
     .strictObject({
       /** headscale image. */
       control: image("gvfx-lab/control:lab"),
-      /** Tailscale sidecar image for single-process machines. */
+      /** Tailscale sidecar image, which connects the lab's single-process containers to the tailnet. */
       member: image("tailscale/tailscale:stable"),
       /** Address of the operator's device, which forwards the published ports. */
       operator: tailnetAddress("100.127.0.81"),
-      /** Address of a device that is neither an operator's nor a user's. */
+      /** Tailnet address of a guest device, which belongs to neither an operator nor a user of the app. */
       guest: tailnetAddress("100.127.0.82"),
       /** Address of an existing exit node. */
       exit: tailnetAddress("100.127.0.14"),
@@ -72,20 +72,23 @@ export const labSchema = z.strictObject({
     .strictObject({
       /** Address of an extra Nomad client. */
       client: tailnetAddress("100.127.0.15"),
-      /** Address of the double of HashiCorp's release site. */
+      /** Address of the test double that simulates HashiCorp's release download site. */
       releases: tailnetAddress("100.127.0.42"),
     })
     .optional(),
   /** Image pushed to the lab registry for `<key>`. */
   sources: imageSourcesSchema("postgres:17-bookworm"),
   exchange: z.strictObject({
-    /** Address of the exchange and alert receiver doubles. */
+    /** Address of the test doubles that simulate the exchange and the alert receiver. */
     tailnetAddress: tailnetAddress("100.127.0.51"),
     /** Port of the exchange double. */
     port: portNumber(8080),
     /** Port of the alert receiver double. */
     alertsPort: portNumber(8081),
-    /** Simulated public address, routed inside the lab. If omitted, tailnet only. */
+    /**
+     * Simulated public IP address of the exchange's test double, routed inside the lab. If omitted, it has only a
+     * tailnet address.
+     */
     publicAddress: withExample(z.ipv4(), "203.0.113.51").optional(),
   }),
   device: z.strictObject({

@@ -9,7 +9,7 @@ export function validateExistingConsulAgents({
   witness,
   consul,
 }: Machines & Pick<Environment, "consul">): ValidationFinding[] {
-  // A witness that Vultr creates has no agent yet.
+  // Exclude a third Nomad server (witness) that Vultr creates: it has no tailnet address, and no existing Consul agent.
   const names = [...nodes, witness].filter(({ tailnetAddress }) => tailnetAddress).map(({ name }) => name);
   return (consul.existingAgents ?? []).flatMap((name, i) =>
     names.includes(name)

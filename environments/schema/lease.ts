@@ -10,7 +10,7 @@ export const leaseSchema = z.strictObject({
   lockDelay: duration("12s"),
   /** Time between renewals, or between lease checks in standby. */
   renewEvery: duration("1s"),
-  /** Timeout of one request, across all endpoints. */
+  /** Timeout of one lease request to Consul, including the attempts at all Consul endpoints. */
   requestTimeout: duration("3s"),
   /** Time from sending the last successful renewal until the worker gets SIGTERM. */
   terminateAfter: duration("8s"),

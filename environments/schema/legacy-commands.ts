@@ -12,7 +12,9 @@ export const LEGACY_PID_FILES = {
 /** Joins lines into a `bash -c` command. The login shell may be zsh or fish, but backend/.env is written for bash. */
 const bashCommand = (...lines: readonly string[]): string => `bash -c ${quoted(lines.join("; "))}`;
 
-/** Replaces nohup, which fails on macOS in a session that launchd did not set up. */
+/**
+ * Shell code that ignores SIGHUP. Used instead of nohup, which fails on macOS in a session that launchd did not set up.
+ */
 const IGNORE_HANGUP = 'trap "" HUP';
 
 /** Returns shell code that exports one variable from an env file, if the file sets it. */
@@ -20,7 +22,8 @@ const exportFromEnvFile = (file: string, key: string): string =>
   `value=$(unset ${key}; . ./${file} >/dev/null 2>&1; printf %s "$${key}"); [ -z "$value" ] || export ${key}="$value"`;
 
 /**
- * Shell code that starts the worker under the lease if the app's own start script does (docs/guides/legacy-lease.md).
+ * Shell code that runs the worker under the Consul lease, if the app's own start script is set up to do so
+ * (docs/guides/legacy-lease.md).
  */
 const WRAP_IN_LEASE_IF_CONFIGURED = `if grep -qs worker-lease.mjs ${DAEMONIZE_SCRIPT}; then set -- bun ~/worker-lease/worker-lease.mjs ~/worker-lease/settings.json --; fi`;
 

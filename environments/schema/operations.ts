@@ -45,7 +45,8 @@ export const alertsSchema = z.strictObject({
   /** Heartbeat period that the receiver expects. The guardian sends twice per period. */
   deadManInterval: duration("60s"),
   /**
-   * Time between the reminders of an open critical page. A warning repeats daily, or at this interval if it is longer.
+   * Time between the reminders of an unresolved critical alert. A warning repeats daily, or at this interval if it is
+   * longer.
    * @default "1h"
    */
   repeatInterval: duration("1h")
@@ -60,7 +61,7 @@ const command = (example: string) => nonEmpty(example);
 
 export const legacyHostSchema = z.strictObject({
   host: z.strictObject({
-    /** The app node that also runs legacy. Omit it if legacy has its own machine. */
+    /** The app node that also runs the legacy app. Omit it if the legacy app has its own machine. */
     node: machineName("server-1").optional(),
     /** Tailnet address of the legacy host. */
     tailnetAddress: tailnetAddress("100.64.0.31"),
@@ -88,7 +89,10 @@ export const legacyHostSchema = z.strictObject({
     restart: command("scripts/daemonize-backend.sh restart"),
     /** Unused; accepted for compatibility. */
     status: command("scripts/daemonize-backend.sh status"),
-    /** Starts only the worker. The default keeps it under the lease if the app's script does. */
+    /**
+     * Command that starts only the legacy worker. The default runs it under the Consul lease if the app's own start
+     * script does.
+     */
     startWorker: command("scripts/start-worker.sh"),
     /** Starts the frontend. */
     startFrontend: command("systemctl --user start gvfx-frontend"),
@@ -96,7 +100,7 @@ export const legacyHostSchema = z.strictObject({
     stopFrontend: command("systemctl --user stop gvfx-frontend"),
     /** Stops the worker. If omitted, the process in its PID file is verified and sent SIGTERM. */
     stopWorker: command("systemctl --user stop gvfx-worker").optional(),
-    /** Starts only the API. Without it, `start` runs after `startWorker`. */
+    /** Command that starts only the legacy API. Without it, the `start` command is run instead, after `startWorker`. */
     startApi: command("systemctl --user start gvfx-api").optional(),
     /** Stops the API. If omitted, the process in its PID file is verified and sent SIGTERM. */
     stopApi: command("systemctl --user stop gvfx-api").optional(),
@@ -113,7 +117,10 @@ export const legacyHostSchema = z.strictObject({
     z.array(withExample(z.string().regex(/^[\w.-]+$/, "must be an environment key, without its value"), "TZ")),
     ["TZ"],
   ).optional(),
-  /** Permanently retires legacy and revokes its lease token. Requires a completed `cutover.watch`. */
+  /**
+   * Permanently retires the legacy host, and revokes its Consul token for the worker's lease. Requires that the
+   * monitoring period after the cutover (`cutover.watch`) is complete.
+   */
   retired: z.boolean(),
 });
 
@@ -126,20 +133,26 @@ const rollbackTriggerSchema = (threshold: number) =>
     window: duration("5m"),
     /** Count or ratio that fires the trigger. */
     threshold: withExample(z.number().nonnegative(), threshold),
-    /** Samples required in the window for a verdict. */
+    /** Minimum number of samples in the window for the rollback trigger to pass or fail. */
     minimumSamples: count(5),
-    /** Verdict when too few samples contain data. */
+    /** Result of the rollback trigger when too few samples contain data. */
     missingData: withExample(z.enum(["fail", "inconclusive"]), "inconclusive"),
   });
 
 export const cutoverSchema = z.strictObject({
-  /** How long the rollback triggers are watched after the cutover before legacy can be retired. */
+  /**
+   * How long the rollback triggers must be monitored after the cutover. The legacy host can be retired only after this
+   * period.
+   */
   watch: duration("48h"),
   /** Requests sent through the gateways to verify a traffic switch. All must reach the new destination. */
   trafficRequests: count(200),
   /** Highest accepted ratio of p95 latency to the baseline (`gvfx perf`). */
   perfAtMostRatio: withExample(z.number().positive(), 1.5),
-  /** When a rollback trigger fires, `"advise"` alerts; `"act"` also moves worker and traffic off Nomad. */
+  /**
+   * Response to a rollback trigger that fires: `"advise"` only alerts; `"act"` also moves the worker and the traffic
+   * off Nomad.
+   */
   guardianMode: withExample(z.enum(["advise", "act"]), "advise"),
   rollback: z.strictObject({
     /** Rollback trigger: overlapping runs of the app's data source monitor, which indicate two workers. */

@@ -43,7 +43,7 @@ export const imagesSchema = z.strictObject({
    */
   lockFile: nonEmpty(".gvfx/lab/images.lock.json").optional(),
   /**
-   * Size of all images on a node. `doctor` requires room for two versions.
+   * Total size of the container images on a node. `gvfx doctor` requires disk space for two versions of them.
    * @default "10GiB"
    */
   expectedSize: size("10GiB").optional(),
@@ -144,14 +144,16 @@ export const marketsSchema = z.strictObject({
 
 export const binanceSchema = z.strictObject({
   /**
-   * Time between backfills of missing data, back to the first day. Must divide an hour or a day. Runs never
-   * overlap.
+   * Time between runs of the Binance backfill, which fetches missing data back to the first day of the history. Must
+   * divide an hour or a day evenly. Runs never overlap.
    */
   backfillEvery: duration("5m"),
 });
 
 export const metricsSchema = z.strictObject({
-  /** Port of the metrics page, on the app node that is not the data node. Operators only. */
+  /**
+   * Port of the metrics dashboard, which runs on the app node that is not the data node. Only operators can reach it.
+   */
   port: portNumber(9090),
   /** Metrics retention. */
   keep: duration("30d"),
@@ -186,9 +188,15 @@ export const dataPlaneSchema = z.strictObject({
   /** Convex instance name. It also names Convex's Postgres database. */
   convexInstance: dnsLabel("tv-goldviewfx"),
   postgres: z.strictObject({
-    /** `max_connections`. Must cover all pools below, the API's twice during a canary. */
+    /**
+     * Postgres's `max_connections`. Must cover all connection pools in `dataPlane.postgres`, with the API's counted
+     * twice for a canary deployment.
+     */
     maxConnections: count(100),
-    /** Convex's pool size. Its own default, 128, exceeds a stock Postgres. */
+    /**
+     * Size of Convex's Postgres connection pool. Convex's own default, 128, exceeds Postgres's default
+     * `max_connections`.
+     */
     convexPool: count(48),
     /** `TIMESCALE_POOL_MAX` of each API allocation and the worker. */
     appPool: count(4),

@@ -13,7 +13,7 @@ const SHELL = /^(ba|da|a|z|k)?sh$/;
 const runsShell = (command: readonly string[]): boolean =>
   command.some((word, index) => SHELL.test(posix.basename(word)) && /^-\w*c/m.test(command.slice(index).join("\n")));
 
-/** Returns the command as one for `sh -c`, in the syntax of an environment file. */
+/** Rewrites a job's command to run through `sh -c`, and formats it as an array literal for an environment file. */
 export function formatAsShellCommand(command: readonly string[]): string {
   const words = command.map((word) => {
     if (OPERATOR.test(word) || /^[\w@%+=:,./-]+$/.test(word)) return word;
@@ -22,12 +22,15 @@ export function formatAsShellCommand(command: readonly string[]): string {
   return `["sh", "-c", ${JSON.stringify(words.join(" "))}]`;
 }
 
-/** Returns the `&&` or `||` after which the rest of the command would never run. */
+/** Returns the first `&&` or `||` in a job's command. Without a shell, the commands after it would never run. */
 export function findConditional(command: readonly string[]): string | undefined {
   return command.find((word) => CONDITIONAL.test(word));
 }
 
-/** Returns an operator or a variable that the program receives as text, which may be intended. */
+/**
+ * Returns a shell operator or `$VARIABLE` in a job's command that no shell evaluates. The program receives it
+ * literally, which may be intended.
+ */
 export function findShellSyntax(command: readonly string[]): string | undefined {
   const endsFindAction = (word: string): boolean => word === ";" && command.some((it) => /^-exec(dir)?$/.test(it));
   return (

@@ -1,4 +1,7 @@
-/** Refuses text that would not reach its reader as written. contracts/escaping.ts escapes the rest. */
+/**
+ * Rejects strings in an environment that cdktf, Terraform, Nomad or a script would alter or misread.
+ * contracts/escaping.ts handles the characters that can be escaped.
+ */
 import { quoteEnvFileValue } from "../../contracts/escaping";
 import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
@@ -7,9 +10,12 @@ import { formatFieldPath, isNonArrayObject, type FieldPath } from "./paths";
 /** Returns why a text is refused, or undefined if it is not. */
 type TextRule = (text: string) => string | undefined;
 
-/** Nomad's limit for a variable's items together, and for a line of an env file. */
+/** Nomad's size limit, both for the total of a variable's items and for one line of an env file. */
 const MAX_BYTES = 65_536;
-/** Leaves room for the key on a line of an env file. */
+/**
+ * Maximum size of an environment variable's value. It is below Nomad's limit for an env file line, to leave room for
+ * the key.
+ */
 const MAX_VALUE_BYTES = 65_000;
 
 /** Quotes printable ASCII, and names any other character by its code point. */
@@ -30,7 +36,7 @@ const PROCESS: readonly TextRule[] = [
   refuse(/\p{Cs}/u, "half of a surrogate pair, which UTF-8 cannot encode", "write the whole character"),
 ];
 
-/** cdktf encodes a reference to a number as a double of about -1.9e289. */
+/** Rejects text with a number near -1.9e289, because cdktf uses such numbers as tokens that refer to other values. */
 const findNumberToken: TextRule = (text) => {
   const found = text.match(/-[\d.]+e\+?\d+/g)?.find((number) => +number > -1.95e289 && +number < -1.88e289);
   return found && `has "${found}", which cdktf reads as a reference to another value. Fix: ${ENCODE}`;
@@ -44,13 +50,14 @@ const TERRAFORM: readonly TextRule[] = [
     text === text.normalize("NFC")
       ? undefined
       : 'is not in Unicode form NFC, to which Terraform would convert it. Fix: append .normalize("NFC") to the string',
-  // Go's normalizer counts the marks of a decomposed character too, and inserts U+034F after 30.
+  // Terraform's Unicode normalizer inserts U+034F after 30 consecutive combining marks. It counts the marks inside
+  // precomposed characters too, so decompose the text first.
   (text) =>
     /[\p{M}\u1160-\u11ff]{31}/u.test(text.normalize("NFKD"))
       ? "has more than 30 combining characters in a row, which Terraform would split. Fix: remove some"
       : undefined,
   refuse(/^\ufeff/, "a byte order mark, which Terraform would drop"),
-  // Unicode's Grapheme_Cluster_Break=Prepend.
+  // Matches the characters that Unicode joins with the following one (Grapheme_Cluster_Break=Prepend).
   refuse(
     /[\u0600-\u0605\u06dd\u070f\u0890\u0891\u08e2\u0d4e\u{110bd}\u{110cd}\u{111c2}\u{111c3}\u{113d1}\u{1193f}\u{11941}\u{11a3a}\u{11a84}-\u{11a89}\u{11d46}\u{11f02}]/u,
     "which Terraform joins with a quote after it, so that it cannot parse the stack",
@@ -92,14 +99,17 @@ const UNIT_WORD: readonly TextRule[] = [
   refuse(/["'\\$%]/, "which systemd would interpret in the agent's unit", "use another directory"),
 ];
 
-/** The rules for a field, by where its text goes. The first match applies; any other field must be a LINE. */
+/**
+ * Text validation rules by field path, chosen by where the field's value is used. The first matching pattern applies;
+ * other fields get the LINE rules.
+ */
 const RULES_BY_PATH: readonly (readonly [path: RegExp, readonly TextRule[]])[] = [
   [/^tuning\.|^app\.jobs\.[^.]+\.(command|tuning)\b/, ESCAPED],
-  // JSON in the templates of the guardian and the backup.
+  // These fields are embedded as JSON in the Nomad templates of the guardian and backup jobs.
   [/^alerts\.|^dataPlane\.backup\.(deadManUrl|.*\.reason)$/, JOB_FILE],
-  // Only the CLI reads these.
+  // Only the gvfx CLI reads these fields, so they need no rules for Terraform or Nomad.
   [/^legacy\.(commands|checkout|pidFiles)\b|^dataMove\.|\.(reason|file|rotationFile|caFile|lockFile)$/, PROCESS],
-  // These may end with a newline.
+  // PEM certificates and SSH keys may end with a newline, so control characters are allowed in them.
   [/\.pem$|^vultr\.sshAuthorizedKeys\b/, UNESCAPED],
   [/\.configDir$/, UNIT_WORD],
   [/\.ssh\.(user|host)$|\.tailnetName$|^egress\.addressServices\b/, WORD],

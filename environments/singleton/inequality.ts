@@ -20,7 +20,8 @@ export interface TimingInequality {
   /** Origin of the constants involved, such as a file in Consul's or Nomad's source. */
   readonly source: string;
   /**
-   * Path of the field to change first on a violation. `example` is a value that is valid in the example environment.
+   * Path of the environment field to change first if the inequality is violated. `example` is a value for that field
+   * that is valid in the example environment.
    */
   readonly field: string;
   readonly example: string;

@@ -1,4 +1,6 @@
-/** The app's functions that the preload calls in the worker, and where the app exports them. */
+/**
+ * The app's functions that runtime/app-preload calls inside the worker's process, and the app modules that export them.
+ */
 import { dirname, join } from "node:path";
 
 export interface CandleSeries {
@@ -110,7 +112,7 @@ export async function loadAppFunctions(load: ExportLoader): Promise<{ app: AppFu
     if (typeof app[name] === "function") continue;
     missing.push(`${name} in ${module}`);
     app[name] = (): never => {
-      throw new Error(`the app lacks ${name} in ${module}`);
+      throw new Error(`the app lacks the function ${name} in ${module}`);
     };
   }
   return { app: app as unknown as AppFunctions, missing };

@@ -7,7 +7,10 @@ import type { Fetch } from "./lock-tracker";
 
 const FEED_PATH = /\/openApi\/swap\/v\d\/quote\/(klines|depth|trades|fundingRate|openInterest|premiumIndex|ticker)\?/;
 const STREAM_PATH = "/swap-market";
-/** The app's exchange client tries a request four times, at most 1.5 s apart. More attempts mean an endless loop. */
+/**
+ * The app's exchange client normally tries a request four times, at most 1.5 s apart. More attempts than that show that
+ * it is stuck in an endless retry loop.
+ */
 const [APP_ATTEMPTS, MAX_ATTEMPT_GAP_MS] = [4, 3_000];
 /** Error text that ends the app's endless retry loop, which stops only for an error that contains "not exist". */
 const LOOP_ERROR = "gvfx: this request keeps failing, so its result does not exist yet";
@@ -17,7 +20,7 @@ const LOOP_ERROR = "gvfx: this request keeps failing, so its result does not exi
  * @param isCorrecting If false, the circuit breaker records the exchange's replies, but blocks no request.
  */
 export function wrapFetchWithCircuitBreaker(send: Fetch, gate: ExchangeCircuitBreaker, isCorrecting: boolean): Fetch {
-  /** URL, count and time of the latest consecutive failures of one request. */
+  /** The URL of the request that failed last, its number of consecutive failures, and the time of the last failure. */
   let failed = { href: "", count: 0, at: 0 };
   return async (input, init) => {
     if (input instanceof Request || !FEED_PATH.test(String(input))) return send(input, init);

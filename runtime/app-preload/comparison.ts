@@ -14,9 +14,15 @@ import { sleepUnref, toIso } from "./time";
 const FUNDING = "funding";
 /** Number of a series' newest closed candles that are compared. */
 const CANDLES_PER_SERIES = 2;
-/** Times that a repaired row must differ from the exchange again to be reported. Once may be just a delayed write. */
+/**
+ * Number of times that a repaired row must differ from the exchange again before it is reported. A single recurrence
+ * may be just a delayed write.
+ */
 const LASTING_RETURNS = 2;
-/** Limit of compare-and-repair passes per series. It includes a spare, because a candle may close between passes. */
+/**
+ * Maximum compare-and-repair passes per series. It allows one extra pass, because a new candle may close between
+ * passes.
+ */
 const MAX_ATTEMPTS = LASTING_RETURNS + 2;
 
 interface Reading {
@@ -38,7 +44,7 @@ export class MarketDataSampleComparer {
   private differing: CandleSeries[] = [];
 
   /**
-   * @param flushMs Time within which the app stores a frame of the stream.
+   * @param flushMs Time within which the app stores a WebSocket frame from the exchange.
    * @param isRepairing If false, no row is written, so every difference that lasts for a few attempts is reported.
    */
   constructor(

@@ -1,7 +1,8 @@
 /**
- * Polls each REST feed as soon as it is due. The app's scheduler first polls a full interval after the start. It then
- * skips every second tick, because a poll is due one interval after the previous one ended. With the default settings,
- * the data then reaches exactly the age at which the app pauses its trading agent.
+ * Polls each REST market data feed as soon as it is due, because the app's own scheduler polls too late. That scheduler
+ * waits a full interval after startup, and then skips every second tick, because a poll is due one interval after the
+ * previous one ended. With the default settings, the data then becomes old enough for the app to pause its trading
+ * agent.
  */
 import { FEED_NAMES } from "../../contracts/markets";
 import { describeError } from "../shared/errors";

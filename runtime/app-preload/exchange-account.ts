@@ -22,7 +22,7 @@ export class ExchangeAccountReader {
     const get = (path: string): Promise<unknown> => this.client.get(path, { recvWindow: this.recvWindow }, this.key);
     const mode = withMode ? ((await get(MODE_PATH)) as { dualSidePosition?: unknown } | null) : null;
     const rows = await get(POSITIONS_PATH);
-    if (!Array.isArray(rows)) throw new Error("the exchange answered without a list of positions");
+    if (!Array.isArray(rows)) throw new Error("the exchange's response contains no list of positions");
     return {
       positions: rows.map(parsePosition).filter(({ size }) => size > 0),
       isOneWay: String(mode?.dualSidePosition) === "false",

@@ -85,7 +85,7 @@ export class ExchangeClient {
 
   private async list<Row>(path: string, query: Query): Promise<Row[]> {
     const rows = (await this.get(path, query)) ?? [];
-    if (!Array.isArray(rows)) throw new Error("the exchange answered without a list");
+    if (!Array.isArray(rows)) throw new Error("the data in the exchange's response is not an array");
     return rows;
   }
 

@@ -9,7 +9,10 @@ import { MINUTE_MS, toIso } from "./time";
 /** BingX bans an endpoint, for all symbols, after as few as five errors in 15 minutes. */
 const ERROR_WINDOW_MS = 15 * MINUTE_MS;
 const MAX_ERRORS = 4;
-/** Recent errors of an endpoint at which rejected requests are no longer retried, to stay clear of a ban. */
+/**
+ * Once an exchange endpoint has returned this many recent errors, its rejected requests are not retried, to avoid a
+ * ban.
+ */
 const MAX_ERRORS_FOR_RETRY = 2;
 /** Backoff after each consecutive rejection by the exchange. The first is short: stale data pauses trading. */
 const HOLD_MINUTES = [1, 15, 30, 60];

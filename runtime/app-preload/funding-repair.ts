@@ -25,7 +25,10 @@ async function readFundingTimes(app: AppFunctions, pair: string, start?: string)
   return (await app.listBingxFundingRates({ pair, start })).map(({ funding_time }) => Date.parse(funding_time));
 }
 
-/** Returns the funding period that ended at `times[at]`. It varies by symbol, and the exchange can change it. */
+/**
+ * Returns the length of the funding period that ended at `times[at]`. It varies by symbol, and the exchange can change
+ * it.
+ */
 const findPeriod = (times: number[], at: number): number =>
   Math.min(LONGEST_PERIOD_MS, times[at] - (times[at - 1] ?? -Infinity));
 

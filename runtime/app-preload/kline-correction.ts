@@ -15,7 +15,10 @@ interface KlineFrame {
 }
 type FrameParser = (text: string, intervalMs: Map<string, number>) => { open_time?: string }[];
 
-/** A frame's `T` this far in the future is not clock skew, but a close time, as BingX's manual specifies. */
+/**
+ * If a candle frame's `T` field is this far in the future, it cannot be an open time with clock skew, so it is treated
+ * as the close time, as BingX's manual specifies.
+ */
 const MAX_CLOCK_ERROR_MS = 2 * MINUTE_MS;
 
 export class KlineCorrection {

@@ -31,8 +31,8 @@ export class IngestLockTracker {
       const mutation: Mutation = JSON.parse(init.body);
       const [args] = [mutation.args].flat();
       if (mutation.path.endsWith(":complete")) return this.release(args.id, () => send(input, init));
-      // Record ingests outside the worker as manual, although several API routes label them as scheduled. Otherwise a
-      // change of worker, which releases the locks of scheduled ingests, would release theirs too.
+      // Record ingestion runs that start outside the worker as manual, although several API routes label them as
+      // scheduled. Replacing the worker releases the locks of all scheduled runs, and must not release these.
       if (!this.isWorker) args.trigger = "manual";
       return this.acquire(args, () => send(input, { ...init, body: JSON.stringify(mutation) }));
     };

@@ -57,7 +57,9 @@ export class MarketDataRepair {
         while (Date.now() < deadline && (await attempt(nameOf(one), () => one.repairNextPage(search))));
     const failures = [...errors].filter(([, it]) => !(it instanceof ExchangeError && it.refusal.kind === "symbol"));
     if (failures.length > 0)
-      throw new Error(`${failures.length} series failed; ${describeSeriesError(...failures[0])}`);
+      throw new Error(
+        `${failures.length} market data series could not be repaired; ${describeSeriesError(...failures[0])}`,
+      );
   }
 
   /** Returns the progress of the history repair, or undefined until the size of the history is known. */

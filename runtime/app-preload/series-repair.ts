@@ -63,7 +63,10 @@ export class CandleSeriesRepairer {
     return { total: Math.max(0, this.firstPage - last + 1), left: Math.max(0, this.next.history - last + 1) };
   }
 
-  /** Fetches the candles that closed since the last call, because the app stores open candles and never rereads one. */
+  /**
+   * Fetches the candles that closed since the last call, because the app stores candles while they are still open, and
+   * never refetches them.
+   */
   async repairRecent(): Promise<void> {
     const now = Date.now();
     await this.trackOldest(now);
@@ -126,7 +129,8 @@ export class CandleSeriesRepairer {
     const writeTimes = await readWriteTimes(app, series, stored);
     const isFinal = (time: number): boolean =>
       !wasWrittenByStream(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
-    // A polled candle needs rechecking only OVERLAP_MS after its close. Until then, `repairRecent` refetches it anyway.
+    // Recheck a candle from a REST poll only once OVERLAP_MS has passed since its close. Until then, `repairRecent`
+    // refetches it anyway.
     const isDue = (time: number): boolean =>
       wasWrittenByStream(stored.get(time)) ||
       (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + CANDLE_FINALIZATION_DELAY_MS);

@@ -10,7 +10,9 @@ export function blockWorkerEntryPoint(): void {
     name: "refuse-worker",
     setup: (builder) =>
       builder.onLoad({ filter: /\/src\/jobs\/worker\.ts$/ }, () => {
-        throw new Error("a job may not start the worker, of which only one may run. Fix: call a service from a script");
+        throw new Error(
+          "this job may not start the trading worker, because only one worker may run. Fix: run a script that calls the app's service directly, without importing the worker module",
+        );
       }),
   });
 }

@@ -104,8 +104,8 @@ export async function runWorkerMarketDataTasks({
 }
 
 /**
- * Returns the app's pair for an exchange symbol. Catches the error of a missing app function, which would crash the
- * worker.
+ * Returns the app's trading pair for an exchange symbol. Returns undefined if the app lacks `toBingxSymbol`, because
+ * throwing would crash the worker.
  */
 function findPair(app: AppFunctions, pairs: readonly string[], symbol: string | undefined): string | undefined {
   try {

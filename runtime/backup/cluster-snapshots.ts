@@ -96,14 +96,14 @@ async function downloadSnapshot(source: SnapshotEndpoint, file: string): Promise
   const sum = hash.digest();
   const announcedDigest = source.digestHeader === undefined ? undefined : response.headers[source.digestHeader];
   if (typeof announcedDigest === "string" && announcedDigest !== `sha-256=${sum.toString("base64")}`)
-    throw new Error("the received data does not match the announced digest");
+    throw new Error("the downloaded snapshot does not match the digest in the response header");
   // Detect a truncated snapshot by decompressing it. All three clusters send gzip, which ends with a checksum.
   await pipeline(
     createReadStream(file),
     createGunzip(),
     new Writable({ write: (_chunk, _encoding, done) => done() }),
   ).catch((error) => {
-    throw new Error(`it sent an incomplete archive (${describeError(error)})`);
+    throw new Error(`the server sent an incomplete snapshot archive (${describeError(error)})`);
   });
   return { taken: true, bytes, sha256: sum.toString("hex") };
 }
@@ -142,7 +142,7 @@ function requestSnapshot(source: SnapshotEndpoint, redirects = MAX_REDIRECTS): P
         }
         reject(
           new Error(
-            `it answered ${response.statusCode}${response.statusCode === 403 ? ': its token lacks the permission; see docs/guides/backup.md, "Snapshots of the clusters"' : ""}`,
+            `the server answered ${response.statusCode}${response.statusCode === 403 ? ': the token may not take snapshots; see docs/guides/backup.md, "Snapshots of the clusters"' : ""}`,
           ),
         );
       },

@@ -129,7 +129,7 @@ async function waitForDump(
     }
     if (now() > until)
       throw new Error(
-        `no dump of Postgres after ${settings.stepMs / 1000} s, so its objects cannot be determined: see the log of the task database`,
+        `no dump of Postgres after ${settings.stepMs / 1000} s, so the MinIO objects to back up cannot be determined: see the log of the backup job's "database" task`,
       );
     await pause(POLL_INTERVAL_MS);
   }

@@ -1,6 +1,6 @@
 /**
- * Records the use of the backup disk and the data disk (contracts/disk-usage.ts). It measures the first through the
- * mounted volume, and the second through MinIO, so both figures are those of the volumes' own file systems.
+ * Records the usage of the backup disk and the data disk (contracts/disk-usage.ts). It measures the backup disk through
+ * the mounted volume, and the data disk through MinIO, so both figures are those of the volumes' own file systems.
  */
 import { statfsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -49,7 +49,10 @@ export class DiskUsageRecorder {
     return repeatForever("disk use cannot be recorded", recordAndPause, this.runtime.log);
   }
 
-  /** Measures the data and backup disks, and periodically writes both to Nomad. Throws afterwards if either failed. */
+  /**
+   * Measures the data and backup disks, and periodically writes the results to Nomad. If a measurement fails, throws
+   * after handling the other disk.
+   */
   async record(): Promise<void> {
     const { namespace, disks } = this.settings;
     const nomad = new NomadClient(this.nomad, namespace);

@@ -1,5 +1,6 @@
 /**
- * Stores mirrored objects in a stream's folder, and records in `objects-until` the time up to which none is missing.
+ * Stores mirrored MinIO objects in a backup stream's folder. The file `objects-until` records the time up to which all
+ * objects are mirrored.
  */
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, rmSync, statfsSync, statSync } from "node:fs";
@@ -42,8 +43,8 @@ export class MirrorFolder {
     const until = Date.parse(readTrimmedFile(this.folder, "objects-until") ?? "");
     // If `objects-until` is missing or invalid, use the stream's start time. The base backup holds all older objects.
     const fileAge = Date.now() - statSync(join(this.folder, until ? "objects-until" : "stream.json")).mtimeMs;
-    // After a backward clock step, unmirrored objects can be dated before `until`. So take the earlier of `until` and
-    // now minus the time without progress.
+    // If the system clock was set back, objects that are not mirrored yet can be dated before `until`. So also go back
+    // from `now` by the time for which the mirror made no progress, and return the earlier time.
     return Math.min(until || now, now - Math.max(fileAge, elapsedMs));
   }
 

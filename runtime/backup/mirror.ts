@@ -31,7 +31,10 @@ export class ObjectMirror {
    * backoff.
    */
   #listings = 0;
-  /** Monotonic start time of the last completed batch. Before the first, the time at which the mirror was created. */
+  /**
+   * Monotonic time at which the last fully mirrored batch of events began. Initially, the time at which the mirror was
+   * created.
+   */
   #completeAt = performance.now();
 
   constructor(

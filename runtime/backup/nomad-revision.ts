@@ -16,7 +16,7 @@ const STATUS_VARIABLES = /^gvfx\/(backup|guardian|cutover\/guardian)\//;
 /** Nomad state tables in which any change alters the revision. */
 const WATCHED_TABLES = /^(acl_|root_key|namespaces$|node_pools$|scheduler_config$|host_volumes$|csi_volumes$)/;
 
-/** Record kinds that every snapshot has. One that lacks any of them is in an unknown format. */
+/** Record kinds that every Nomad snapshot contains. A snapshot that lacks any of them is in an unknown format. */
 const RECORD_KINDS = ["table", "variable", "job", "node"];
 
 /** Returns the revision of a Nomad snapshot file. @throws Error if the file is not in the expected format */

@@ -139,7 +139,7 @@ export async function copyObjects(
       const unsafe = findUnsafeKeyReason(key);
       if (unsafe)
         throw new Error(
-          `the object ${JSON.stringify(key)} of ${bucket} cannot be kept as a file: ${unsafe}; Convex writes no such key, so find out who did, and delete or rename it`,
+          `the object ${JSON.stringify(key)} of ${bucket} cannot be backed up as a file: ${unsafe}; Convex never writes such a key, so find out which client wrote the object, and delete or rename it`,
         );
       batch.push(object);
       if (batch.length >= BATCH_SIZE) {
@@ -186,7 +186,8 @@ async function downloadObject(
     },
   });
   await pipeline(response, hashingStream, createWriteStream(file, { mode: 0o600 }));
-  if (size !== version.size) throw new Error(`MinIO listed ${version.size} bytes and gave ${size}`);
+  if (size !== version.size)
+    throw new Error(`MinIO listed the object's size as ${version.size} bytes, but sent ${size} bytes`);
   const contentType = response.headers["content-type"];
   return { sha256: hash.digest("hex"), contentType };
 }

@@ -1,4 +1,7 @@
-/** Repeats a failed backup or rehearsal once an outage or a reboot is over, instead of leaving it to the schedule. */
+/**
+ * Retries a failed backup or test restore (rehearsal) as soon as an outage or a reboot is over, without waiting for its
+ * next scheduled run.
+ */
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { REHEARSAL_JOB } from "../../contracts/backup-rehearsal";
@@ -21,7 +24,9 @@ export function recordRunOutcome(volume: string, subject: "backup" | `rehearsal-
 }
 
 export class FailedBackupRunRetrier {
-  /** The jobs (backup, rehearsal) still to be checked for a failed run since the continuous backup recovered. */
+  /**
+   * The jobs (backup, test restore) that have not been checked for a failed run since the continuous backup recovered.
+   */
   #unchecked = [...SUBJECTS];
 
   constructor(
@@ -34,7 +39,7 @@ export class FailedBackupRunRetrier {
   async retryIfDue(): Promise<void> {
     const { backupJob, streamsFolder } = this.settings;
     const { problem, base } = this.readStream();
-    // If the continuous backup has no base backup yet, skip the retry: a new backup and rehearsal start anyway.
+    // If the continuous backup has no base backup yet, skip the retry: a new backup and test restore start anyway.
     if (problem !== undefined || base === undefined) {
       this.#unchecked = problem === undefined ? [] : [...SUBJECTS];
       return;

@@ -1,4 +1,7 @@
-/** Publishes the outcome of a backup run or a rehearsal in its status variable, from which the guardian pages. */
+/**
+ * Publishes the outcome of a backup run or a test restore (rehearsal) in a Nomad variable, which the guardian
+ * (monitoring job) reads to send alerts.
+ */
 import { sendAlert } from "../shared/alert-destination";
 import type { AlertSecrets } from "../shared/alert-formats";
 import { describeError } from "../shared/errors";
@@ -24,8 +27,8 @@ interface RunOutcome {
 }
 
 /**
- * Updates a job's status variable with check-and-set. If Nomad does not store it, the guardian cannot page for the run,
- * so its alert is sent directly.
+ * Updates a job's status variable with check-and-set. If that write fails, sends the run's alert directly, because the
+ * guardian (monitoring job) cannot see the outcome.
  * @throws Error if the status was not stored, so that the run fails
  */
 export async function publishBackupRunOutcome<Outcome extends RunOutcome>(

@@ -42,7 +42,7 @@ export async function reportRehearsal(
     replaceFileAtomically(join(settings.volume, prefix + plan.repository), [Buffer.from(`${line}\n`)]);
   if (outcome.state === "passed") await record(VERIFIED_FILE_PREFIX, plan.run);
   if (outcome.state !== "empty") await publishVerdict(outcome, plan, settings, access, context);
-  // Record the rehearsal as done only after publishing its result, so that it is repeated if publishing fails.
+  // Record the test restore as done only after publishing its result, so that it is repeated if publishing fails.
   await record(REHEARSED_FILE_PREFIX, `${plan.began} ${plan.run} ${outcome.state}`);
 }
 

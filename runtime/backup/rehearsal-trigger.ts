@@ -1,4 +1,4 @@
-/** Starts a rehearsal as soon as a base backup is stored, or the operator requests one. */
+/** Starts a test restore (rehearsal) as soon as a base backup is stored, or the operator requests one. */
 import { statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { REHEARSAL_DUE_FILE, REHEARSAL_JOB, REHEARSED_FILE_PREFIX } from "../../contracts/backup-rehearsal";

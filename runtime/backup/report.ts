@@ -15,7 +15,10 @@ import {
   findGapFreeRecoveryStart,
 } from "./snapshot-table";
 
-/** Tolerated clock skew. A recovery point further in the future dates from before the clock stepped back. */
+/**
+ * Tolerated clock skew. A recovery point further in the future than this was recorded before the system clock was set
+ * back.
+ */
 const MAX_CLOCK_SKEW_MS = 120_000;
 const MAX_REASON_LENGTH = 400;
 /** Placeholder for a restic repository id that an earlier release did not record in the status. */

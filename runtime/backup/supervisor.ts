@@ -1,6 +1,6 @@
 /**
- * Supervises the current backup stream: publishes its status, from which the guardian pages, and starts
- * a base backup if the stream has none.
+ * Supervises the current backup stream: publishes its status, which the guardian (monitoring job) reads to send alerts,
+ * and starts a base backup if the stream has none.
  */
 import { tryParseJson } from "../shared/http";
 import type { MirrorSettings } from "./mirror-settings";
@@ -95,8 +95,8 @@ export class StreamSupervisor {
   }
 
   /**
-   * Writes the stream's status to its Nomad variable every STREAM_STATUS_INTERVAL_MS, and immediately when a stream begins,
-   * breaks, lags, or gets its first recovery point or a base backup.
+   * Writes the backup stream's status to its Nomad variable every STREAM_STATUS_INTERVAL_MS. Writes it immediately when
+   * a stream begins, its WAL chain breaks, it lags, or it gets its first recovery point or a base backup.
    */
   async publishStatus(): Promise<void> {
     const { statusVariable } = this.settings;

@@ -3,7 +3,7 @@ import type { Panel } from "../../contracts/dashboard";
 import { FORMATTERS_BY_UNIT, formatTimeAxisLabels } from "./format";
 import type { PrometheusRangeSeries, TimelineEvent, TimeWindow } from "./timeline";
 
-/** Upper limit for the axis font, in pixels. */
+/** Maximum width of one character of an axis label, in pixels. */
 const AXIS_CHARACTER_WIDTH = 8;
 const SERIES_COLOURS = [
   "#2f6fde",

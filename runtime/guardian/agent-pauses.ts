@@ -9,8 +9,8 @@ import type { PageStore } from "./paging/store";
 import type { PersistedMonitorState } from "./state";
 
 /**
- * How long a trading agent's pause must last before it pages, by who paused it. The app writes the audit event of an
- * operator's pause only after it has stored the pause.
+ * How long a pause of the trading agent must last before an alert is sent, by who paused it. The delay lets the app
+ * write the audit event that identifies an operator's pause, which it does only after storing the pause.
  */
 const PAGE_AFTER_MS = { app: 10_000, unknown: 60_000 };
 
@@ -26,7 +26,8 @@ export function reportTradingAgentPauses(
     const { id, pair, pause } = run;
     const resumedAt = Date.parse(pause?.resumedAt ?? "") || 0;
     const known = memory.pauses?.[id];
-    // A stored pause is outdated if the agent's run was resumed and paused again between two checks.
+    // Ignore the guardian's record of an earlier pause if the agent's run was resumed and paused again between two
+    // checks.
     const isKnown = known && !known.paged && resumedAt <= Date.parse(known.since);
     if (!pause)
       pages.resolve(`agent:${id}`, `Resolved: the agent's ${formatTradingAgentRunName(run)} is ${run.status}.`);

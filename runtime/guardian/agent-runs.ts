@@ -12,7 +12,10 @@ export interface TradingAgentRun {
   mode: string;
   status: string;
   pause?: TradingAgentPause;
-  /** Set if a running trading agent has made no decision for IDLE_AFTER_MS. It has been idle since at least then. */
+  /**
+   * Time since which a running trading agent is known to have made no decision. Set only after IDLE_AFTER_MS without
+   * one.
+   */
   idleSince?: string;
 }
 
@@ -23,7 +26,10 @@ export interface TradingAgentPause {
   cause: string;
   /** When the operator last resumed the run, if the audit log still has that event. */
   resumedAt?: string;
-  /** Trading pair of a newer run that blocks resuming this one: the app acts only on the newest run not stopped. */
+  /**
+   * Trading pair of a newer agent run that prevents resuming this one, because the app controls only the newest run
+   * that is not stopped.
+   */
   behind?: string;
 }
 
@@ -66,7 +72,7 @@ const THRESHOLDS_THAT_HOLD = "29400 s for funding, and 300 s for open interest, 
 async function readRows<Row>(read: AppApiGetter, path: string): Promise<Row[]> {
   const body = await read(path);
   const rows = (body as { data?: unknown } | undefined)?.data ?? body;
-  if (!Array.isArray(rows)) throw new Error(`GET ${path} answered without a list`);
+  if (!Array.isArray(rows)) throw new Error(`the response to GET ${path} contains no list`);
   return rows;
 }
 

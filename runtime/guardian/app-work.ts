@@ -1,6 +1,6 @@
 /**
- * Checks that the app works: its trading agent runs, no abandoned ingest lock stops its feeds, its market data equals
- * the exchange's, and its processes report no problem.
+ * Checks the app's health: its trading agent is running, no abandoned ingest lock blocks its feeds, its market data
+ * matches the exchange's, and its processes report no problem.
  */
 import { describeError } from "../shared/errors";
 import { reportTradingAgentPauses } from "./agent-pauses";
@@ -66,7 +66,8 @@ export class AppHealthMonitor {
   }
 
   private async checkLocks(): Promise<void> {
-    // Release no locks during planned downtime, because a data move and a restore verify that nothing writes to Convex.
+    // Do not release abandoned ingest locks during planned downtime: a release writes to Convex, and a data move or a
+    // restore verifies that nothing does.
     if (this.observer.claims.isInDowntime()) return;
     const released = await this.reaper.check();
     const { marketData: report } = this.reaper;

@@ -9,7 +9,10 @@ import type { PageStore } from "./paging/store";
  * every 4 s, which leaves room for a Nomad leader election.
  */
 const REPORT_STALE_AFTER_MS = 60_000;
-/** A healthy stream's recovery point is a few seconds old. */
+/**
+ * Maximum age of the recovery point at which the backup stream counts as caught up. In a healthy stream, it is a few
+ * seconds old.
+ */
 const CAUGHT_UP_WITHIN_MS = 10_000;
 
 export interface StreamMonitorSettings {
@@ -47,8 +50,8 @@ export class BackupStreamMonitor {
         delayMs: Math.max(maxLagMs, REPORT_STALE_AFTER_MS),
       });
     } else if (late) conditions.push({ ...common, key: "lag", summary: late });
-    // The stream's status keeps the latest WAL chain break indefinitely. Page if no base backup has followed it, or if
-    // it is recent.
+    // The backup stream's status keeps the latest WAL chain break indefinitely. So alert only if the break is recent,
+    // or no base backup has followed it.
     const brokeAt = Date.parse(brokenAt ?? "");
     const isRecoverable = base || brokeAt < Date.parse(this.variables.get(backupVariable)?.recoverableFrom ?? "");
     if (isFresh && brokenAt && (!isRecoverable || Math.abs(now - brokeAt) < REPORT_STALE_AFTER_MS)) {

@@ -4,7 +4,9 @@
  */
 import { tryParseJson } from "../shared/http";
 
-/** A claim is stale if it is not renewed for this long. A running command renews its claim every four seconds. */
+/**
+ * A command's lock (claim) is stale if it is not renewed for this long. A running command renews it every four seconds.
+ */
 const STALE_AFTER_MS = 13_000;
 /**
  * Commands whose lock (claim) blocks the guardian's actions until they finish, even if their process has exited,
@@ -34,7 +36,10 @@ export class ProcedureClaimTracker {
    */
   update(value: string): void {
     const list = value === "" ? [] : tryParseJson<ProcedureClaimRecord[]>(value);
-    /** A value that is not a JSON array is the data move's lock (claim), which an earlier release stored as text. */
+    /**
+     * A value that is not a JSON array comes from an earlier release, which stored only the lock (claim) of `gvfx data
+     * move`, as plain text.
+     */
     const claims: ProcedureClaimRecord[] = Array.isArray(list)
       ? list
       : [{ kind: "data-move", by: value, run: value, beat: null }];
@@ -64,7 +69,10 @@ export class ProcedureClaimTracker {
     return last > this.now() ? last : undefined;
   }
 
-  /** Returns why the guardian must not change switches or move replicas now, or undefined if it may. */
+  /**
+   * Returns why the guardian must not change the cutover switches (worker owner, traffic) or move replicas now, or
+   * undefined if it may.
+   */
   findConflict(): string | undefined {
     if (this.now() - this.readAt >= STALE_AFTER_MS) return "the claims cannot be read";
     const claim =

@@ -35,11 +35,14 @@ export interface GuardianConfig {
   sources: SamplerSettings;
   triggers: Record<RollbackTriggerName, RollbackTriggerRule>;
   keys: { workerOwner: string; workerLease: string; traffic: string; claims: string; tradingHalt: string };
-  /** Nomad variable path prefix for the guardian's ledger entries. */
+  /** Path prefix of the Nomad variables that hold the guardian's audit log (ledger). */
   ledger: string;
   /** Age at which routine entries, such as periodic summaries, are deleted from the guardian's audit log (ledger). */
   ledgerRetentionMs: number;
-  /** Alert severity for a failed run that did not publish its own failure, by periodic job. */
+  /**
+   * For each periodic job, the severity of the alert that the guardian sends if a run fails without reporting the
+   * failure itself.
+   */
   periodicJobs: Readonly<Record<string, Severity>>;
   declaredJobs?: DeclaredJobSettings;
   /**
@@ -60,8 +63,9 @@ export interface GuardianConfig {
   backupStream: StreamMonitorSettings;
   storage: StorageMonitorSettings;
   /**
-   * Settings for rescheduling system jobs. Like `givenUpJobs` (reverting failed deployments) and `spread` (rebalancing
-   * replicas), this runs in both `advise` and `act` mode, because it changes neither the worker's owner nor traffic.
+   * Settings for rescheduling system jobs. Rescheduling runs in both guardian modes (`advise` and `act`), because it
+   * changes neither the worker's owner nor the traffic. The same applies to `givenUpJobs` (reverting failed
+   * deployments) and `spread` (rebalancing replicas).
    */
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
@@ -70,7 +74,7 @@ export interface GuardianConfig {
    * Interval between rounds of the main loop, each of which probes the services and evaluates the rollback triggers.
    */
   probeIntervalMs: number;
-  /** Interval between reads of the ingestion runs and the retry queue. */
+  /** Interval between reads of the app's market data ingestion runs and of its retry queue. */
   readIntervalMs: number;
   /** Interval between status summaries in the guardian's audit log (ledger). */
   summaryIntervalMs: number;
@@ -78,7 +82,7 @@ export interface GuardianConfig {
 
 export interface AlertSettings extends DestinationSettings {
   deadManIntervalMs: number;
-  /** Time between the reminders of a critical page. */
+  /** Time between the reminders of an unresolved critical alert. */
   repeatIntervalMs: number;
 }
 

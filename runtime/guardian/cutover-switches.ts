@@ -72,7 +72,9 @@ export class CutoverSwitches {
     };
     while (owner.value === "nomad") {
       if ((tries += 1) > MAX_CAS_ATTEMPTS)
-        throw new Error(`${this.keys.workerOwner} changed ${MAX_CAS_ATTEMPTS} times while it was being moved`);
+        throw new Error(
+          `check-and-set of ${this.keys.workerOwner} conflicted with another client ${MAX_CAS_ATTEMPTS} times`,
+        );
       if (await this.checkAndSet(this.keys.workerOwner, owner, "nobody", GUARDIAN_ROLLBACK_KV_FLAGS))
         reportMove(this.keys.workerOwner, "nomad", "nobody");
       ({ owner, traffic } = await this.read());
@@ -81,7 +83,9 @@ export class CutoverSwitches {
     // Leave the traffic switch unchanged if another client has set either key since the guardian changed the owner.
     while (isRollbackUnfinished(owner, traffic)) {
       if ((tries += 1) > MAX_CAS_ATTEMPTS)
-        throw new Error(`${this.keys.traffic} changed ${MAX_CAS_ATTEMPTS} times while it was being moved`);
+        throw new Error(
+          `check-and-set of ${this.keys.traffic} conflicted with another client ${MAX_CAS_ATTEMPTS} times`,
+        );
       if (await this.checkAndSet(this.keys.traffic, traffic, "legacy", GUARDIAN_ROLLBACK_KV_FLAGS))
         reportMove(this.keys.traffic, "nomad", "legacy");
       ({ owner, traffic } = await this.read());
@@ -93,7 +97,7 @@ export class CutoverSwitches {
     const { status, text } = await this.request("GET", key, "consistent");
     if (status !== 200) throw new Error(`GET of ${key} answered ${status}`);
     const entry = tryParseJson<KvEntry[]>(text)?.[0];
-    if (typeof entry?.Value !== "string") throw new Error(`GET of ${key} answered without a value`);
+    if (typeof entry?.Value !== "string") throw new Error(`Consul returned no value for the key ${key}`);
     return {
       value: Buffer.from(entry.Value, "base64").toString("utf8").trim(),
       index: Number(entry.ModifyIndex),

@@ -47,7 +47,10 @@ export class AppBatchJobMonitor {
     for (const { id } of runs.flat().filter(({ isOverdue }) => isOverdue)) await this.nomad.stopRun(id);
   }
 
-  /** Reads the already reported runs from the separate Nomad variable in which release 1.2.0 kept them. */
+  /**
+   * Reads which job runs have already been alerted on, from the separate Nomad variable in which release 1.2.0 stored
+   * them.
+   */
   private async readEarlierRuns(): Promise<SeenRuns> {
     const stored = (await this.nomad.readVariable(REPORTED_RUNS_VARIABLE))?.Items?.jobs ?? "{}";
     const jobs = Object.entries<{ handled: number[]; open?: { lastRun: number } }>(JSON.parse(stored));
@@ -78,7 +81,8 @@ export class AppBatchJobMonitor {
       lastFailed = launchedAt;
       this.pages.raise(id, "failed-run", { key: fingerprintFailureCause(failure.cause), severity, summary, facts });
     }
-    // Keep a reported run in the list even while it shows no failure (such as during a stop), so it alerts only once.
+    // Keep an already reported run in `handled` even while Nomad shows no failure for it (as while it is stopping), so
+    // that it causes only one alert.
     const handled = runs.filter(({ failure, launchedAt }) => failure || seen?.handled.includes(launchedAt));
     return { handled: handled.map(({ launchedAt }) => launchedAt), lastFailed };
   }

@@ -14,7 +14,7 @@ const MAX_DETAIL_LENGTH = 300;
 export interface AppBatchJobAllocation extends PeriodicJobAllocation {
   DesiredStatus: string;
   DesiredDescription?: string;
-  /** In nanoseconds since the epoch. */
+  /** Creation time of the allocation, in nanoseconds since the epoch. */
   CreateTime: number;
 }
 

@@ -22,7 +22,10 @@ type KillSwitchActivator = "off" | "guardian" | "breaker" | "operator";
 
 export class DuplicateWorkerGuard {
   private readonly headers: Record<string, string>;
-  /** When the guardian last found the kill switch off and turned it on. Each new value pages again. */
+  /**
+   * When the guardian last found the app's kill switch off and turned it on. Each change of this value sends a new
+   * alert.
+   */
   private haltedAt = 0;
   /**
    * Whether the guardian is keeping the app's kill switch on: `held` until an operator clears the switch, `due` while

@@ -16,11 +16,14 @@ export interface PeriodicJobAllocation extends Allocation {
 
 export interface FinishedPeriodicJobRun {
   readonly job: string;
-  /** The failed task and its cause, from Nomad's events. Absent if Nomad saw no failure. */
+  /** Names the failed task and why it failed, from Nomad's task events. Absent if Nomad saw no failure. */
   readonly problem?: string;
   /** Whether the run's own `report` task has published the outcome. */
   readonly isReported: boolean;
-  /** Whether a task exited with its own error. Otherwise, only Nomad knows the cause. */
+  /**
+   * Whether the failed task exited with code 1, and so has its own error message. Otherwise, as after an out-of-memory
+   * kill, only Nomad's events show the cause.
+   */
   readonly hasOwnError: boolean;
 }
 
@@ -45,7 +48,8 @@ export function findLastFinishedPeriodicRuns(
 function assessRun(job: string, allocation: PeriodicJobAllocation): FinishedPeriodicJobRun {
   const tasks = allocation.TaskStates ?? {};
   const isReported = lastExitCode(tasks.report) === "0";
-  // Nomad does not fail a sidecar that exits with an error while it is being stopped.
+  // Check the `report` task's exit code, because Nomad does not mark a sidecar as failed if it exits with an error
+  // while being stopped.
   const hasLostReport = !isReported && lastExitCode(tasks.report) !== undefined;
   if (allocation.ClientStatus !== "failed" && !hasLostReport) return { job, isReported, hasOwnError: false };
 

@@ -6,7 +6,7 @@ import type { TriggerVerdict } from "./verdict";
 export interface OutageFinding {
   id: string;
   text: string;
-  /** Whether the condition has already lasted long enough to page immediately. */
+  /** Whether the condition has already lasted long enough to alert on immediately. */
   confirmed?: boolean;
 }
 
@@ -66,8 +66,8 @@ export function blocksMarketData({ id }: OutageFinding): boolean {
 }
 
 /**
- * Returns a verdict on whether Nomad's worker holds the lease and delivers fresh market data. The watch period after
- * the cutover requires this evidence.
+ * Returns a verdict on whether the worker on Nomad holds the lease and delivers fresh market data. The monitoring
+ * period after the cutover requires this result.
  */
 export function judgeNomadWorkerHealth(
   { errors, owner, fresh }: HealthCheckResults,

@@ -44,7 +44,7 @@ import { TriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
 import { AppHealthMonitor } from "./app-work";
 
-/** The kinds of alert that the ledger records too, for `gvfx status --since`. */
+/** The kinds of alert that are also written to the guardian's audit log (ledger), for `gvfx status --since`. */
 const RECORDED_KINDS = ["outage", "one-worker", "kill-switch", "trading-halt", "monitoring-gap"];
 /** Timeout for loading the open alerts that the previous guardian stored. The monitors start only afterwards. */
 const STATE_TIMEOUT_MS = 5_000;
@@ -155,7 +155,7 @@ export class Guardian {
     const repeat = (ms: number, action: () => Promise<unknown>): void =>
       void (this.isStopped || this.timers.push(setInterval(() => void action(), ms)));
     repeat(HALT_CHECK_INTERVAL_MS, () => this.tradingHalt.check());
-    // Read the stored state first, or the monitors would repeat the pages that the previous guardian has sent.
+    // Load the stored alerts first, or the monitors would resend those that the previous guardian has sent.
     await this.state.read();
     void Promise.all([this.checkOutages(), this.checkBackups()]);
     repeat(outages.checkIntervalMs, () =>
@@ -226,8 +226,8 @@ export class Guardian {
 
   /**
    * Sends the heartbeat to the dead man's switch, unless alerts cannot be delivered or Consul or Nomad cannot be read.
-   * A newly started guardian also waits until it has reported existing outages: it cannot know how long they have
-   * lasted, and an earlier heartbeat would silence the dead man's switch, their only other alarm.
+   * A newly started guardian sends none until it has reported any existing outages: they may have lasted long, and
+   * until then the dead man's switch is the only alarm for them.
    */
   private signalHeartbeat({ isTest = false }: { isTest?: boolean } = {}): Promise<void> {
     const ready = this.heartbeat.sent > 0 || (this.outages.caughtUp && this.outbox.backlog.waiting.length === 0);

@@ -49,14 +49,16 @@ export class IngestLockReaper {
   /** Releases the ingest locks whose holder is dead. @returns the ingestion runs that were released */
   async check(): Promise<IngestLock[]> {
     const { convex } = this.settings;
-    // List the ingestion runs before querying the allocations, so that each listed lock is in its holder's response.
+    // List the ingestion runs before querying the allocations. Otherwise a lock taken between the two requests would
+    // appear to have no holder.
     const runs = await listRecentIngestionRuns(convex);
     const dead = await this.findDead(runs.filter(({ status }) => status === "running"));
     // Release a lock only if it had no live holder in two consecutive checks: its run may just have finished.
     const released = dead.filter(({ id }) => this.suspects.has(id));
     this.suspects = new Set(dead.map(({ id }) => id));
     for (const run of released) await markIngestionRunAbandoned(convex, run, RELEASED_SUMMARY);
-    // Change the runs that the app's fix_locks.ts marked as failed to abandoned, which ends the five-minute backoff.
+    // The app's fix_locks.ts marks hung ingestion runs as failed, which starts a five-minute backoff. Mark them as
+    // abandoned instead, to end that backoff.
     for (const run of runs)
       if (run.status === "failed" && run.error_summary === FIX_LOCKS_ERROR_SUMMARY)
         await markIngestionRunAbandoned(convex, run, FIX_LOCKS_ERROR_SUMMARY);

@@ -61,7 +61,10 @@ export function findMarketDataFaults(report: MarketDataReport, gvfx = "gvfx"): M
   return faults;
 }
 
-/** Updates the market data pages. @param report undefined while no worker reports, which leaves them unchanged */
+/**
+ * Updates the market data alerts.
+ * @param report the worker's report, or undefined if no worker reports, which leaves the alerts unchanged
+ */
 export function updateMarketDataAlerts(
   pages: PageStore,
   { owner, report, now }: { owner: string | undefined; report: MarketDataReport | undefined; now: number },

@@ -1,8 +1,8 @@
 /**
  * Detects a second worker from the passes (periodic runs) of the app's data source monitor. Ingestion runs cannot
- * reveal one, because the app starts them under a lock. The monitor takes no lock, runs only on the worker's timer, and
- * first fires a full interval after the worker starts. Restarts and failovers therefore only lengthen the time between
- * passes, while two workers produce two interleaved series.
+ * reveal a second worker, because the app starts them under a lock. The monitor takes no lock, runs only on the
+ * worker's timer, and first fires a full interval after the worker starts. Restarts and failovers therefore only
+ * lengthen the time between passes, while two workers produce two interleaved series.
  */
 
 const MINUTE_MS = 60_000;

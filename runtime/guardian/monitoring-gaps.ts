@@ -1,6 +1,7 @@
 /**
- * Reports a time in which no guardian ran. No page can be sent during it, and the platform may have recovered by its
- * end. The guardian stores a checkpoint with its pages, and its successor measures the gap from that.
+ * Reports monitoring gaps: periods in which no guardian ran. No alert can be sent during a gap, so an outage may begin
+ * and end unnoticed. The guardian stores a timestamp (checkpoint) with its open alerts, and the next guardian measures
+ * the gap from it.
  */
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
@@ -20,10 +21,15 @@ const CHECKPOINT_INTERVAL_MS = 60_000;
 const MAX_ORDINARY_GAP_MS = CHECKPOINT_INTERVAL_MS + 30_000;
 /** Longest monitoring gap that a node-down alert accounts for. Includes the time Nomad needs to detect the loss. */
 const MAX_FAILOVER_GAP_MS = 180_000;
-/** How long the guardian waits after a failover for the node-down alert, which fires within 20 s of failed checks. */
+/**
+ * How long the guardian waits after a failover for the node-down alert. That alert fires after at most 20 s of failed
+ * health checks.
+ */
 const FAILOVER_PAGE_WAIT_MS = 40_000;
 
-/** The node that the guardian runs on. Unlike its clock, its uptime is never stepped. */
+/**
+ * Boot information of the node that the guardian runs on. Unlike the system clock, the node's uptime is never adjusted.
+ */
 export interface NodeBootInfo {
   node: string;
   /** Changes with each boot. Undefined if the kernel does not provide it. */
@@ -33,7 +39,7 @@ export interface NodeBootInfo {
 
 export interface GuardianCheckpoint extends NodeBootInfo {
   at: number;
-  /** End of the planned downtime that was in effect. */
+  /** When the planned downtime ends, if one was in effect at this checkpoint. */
   downtimeUntil?: number;
   /** Whether the guardian had received its stop signal. */
   stopped?: boolean;
@@ -57,7 +63,10 @@ export function createNodeBootInfoReader(node: string): () => NodeBootInfo {
 }
 
 export class MonitoringGapMonitor {
-  /** The liveness checkpoint to persist. Not advanced until a monitoring gap is evaluated, so no restart hides one. */
+  /**
+   * The liveness checkpoint to persist. It is updated only after the last monitoring gap is evaluated, so that another
+   * restart cannot hide that gap.
+   */
   checkpoint: GuardianCheckpoint | undefined;
   /** Whether the stored checkpoint has been read, and may therefore be overwritten. */
   hasRead = false;
@@ -76,7 +85,8 @@ export class MonitoringGapMonitor {
   }
 
   /**
-   * Reads the stored checkpoint if that is still needed. Otherwise evaluates the last gap and renews the checkpoint.
+   * Loads the stored liveness checkpoint if it has not been loaded yet. Otherwise evaluates the last monitoring gap,
+   * and renews the checkpoint.
    */
   async check(): Promise<void> {
     const current = this.sample();
@@ -117,7 +127,10 @@ export class MonitoringGapMonitor {
     }
   }
 
-  /** Reports a monitoring gap unless it is short or has a known cause. Returns false to await a node-down alert. */
+  /**
+   * Reports a monitoring gap unless it is short or has a known cause. Returns false to postpone the decision, because a
+   * node-down alert may still explain the gap.
+   */
   private judgeGap(before: GuardianCheckpoint, after: GuardianCheckpoint, waitedMs: number): boolean {
     const { gapMs, rebooted } = measureGap(before, after);
     const isPatched = before.node === after.node && this.pages.hasSilence(`${OUTAGE_PAGE}:node:${after.node}`);
@@ -149,8 +162,8 @@ export class MonitoringGapMonitor {
 }
 
 /**
- * Returns whether a checkpoint must be renewed. It must after a clock step, which a guardian on another node would
- * mistake for a gap.
+ * Returns whether the stored liveness checkpoint must be renewed. That includes after a jump of the system clock, which
+ * a guardian on another node would mistake for a monitoring gap.
  */
 function isOutdated(stored: GuardianCheckpoint, current: GuardianCheckpoint): boolean {
   const ages = [current.uptimeMs - stored.uptimeMs, Math.abs(current.at - stored.at)];

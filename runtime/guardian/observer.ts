@@ -181,7 +181,7 @@ export class HealthObserver {
     if (owner !== "nomad" || this.claims.isInDowntime()) {
       this.latest.killSwitch = undefined;
       if (owner !== "legacy")
-        throw new Error("the kill switch is read only while Nomad owns the worker and no downtime is planned");
+        throw new Error("the kill switch is not checked unless Nomad owns the worker and no downtime is planned");
       return;
     }
     const config = await this.readApi<TradingAgentConfig>("/agent/config");

@@ -20,7 +20,10 @@ import type { AlertSuppressingPlannedState } from "./paging/inhibition";
 import type { PageStore } from "./paging/store";
 import type { PersistedMonitorState } from "./state";
 
-/** The kill switch has its own page, because the operator may leave it on for days. */
+/**
+ * ID of the kill switch alert. It is separate from the outage alert, because the operator may leave the switch on for
+ * days.
+ */
 const KILL_SWITCH_PAGE = "outage:kill-switch";
 /** Time for a rebooted node's jobs to start, and for a lost node's jobs to move. */
 const NODE_RECOVERY_MS = 180_000;
@@ -33,7 +36,7 @@ export interface OutageContext {
   isHalted(): boolean;
   readNode(): NodeBootInfo;
   findDataNode(): string | undefined;
-  /** Returns the text about open trading positions for an outage page, if there is any. */
+  /** Returns a description of the open trading positions for an outage alert, or undefined if there is none. */
   describePositions(): string | undefined;
 }
 
@@ -54,7 +57,10 @@ export class OutageMonitor {
   private hasStopped = false;
   /** When each recently down node went down, and was last seen down, by finding ID. */
   private readonly reboots = new Map<string, { since: number; seenAt: number }>();
-  /** Whether this guardian has, since it started, seen the platform either healthy or with all faults reported. */
+  /**
+   * Whether this guardian has, at least once since it started, found the platform healthy or had alerted on every
+   * existing fault.
+   */
   caughtUp = false;
 
   constructor(
@@ -63,7 +69,8 @@ export class OutageMonitor {
   ) {
     this.settings = context.observer.settings.outages;
     this.now = now;
-    // Allow for a check's duration, up to a quarter interval, so that a slow first check does not delay the page.
+    // Shorten the alert delay by a quarter of the check interval, so that the time that the first failed check took
+    // does not postpone the alert by another interval.
     this.delayMs = this.settings.pageAfterMs - this.settings.checkIntervalMs / 4;
     this.dataExpectedSince = this.legacyUnleasedSince = now();
   }
@@ -77,7 +84,7 @@ export class OutageMonitor {
     const silentMs = now - Math.max(seen.dataChangedAt, this.dataExpectedSince);
     this.findings = listOutageFindings(seen, this.settings, { ...expected, silentMs });
     // While market data is not expected or cannot arrive, keep restarting the no-data timer, so that the worker later
-    // gets the full time limit to reconnect. If missing data has paged, only new data ends that page.
+    // gets the full time limit to reconnect. Once the no-data alert has fired, only new data resolves it.
     if ((downtime || seen.owner !== "nomad" || this.findings.some(blocksMarketData)) && !this.isOpen("data"))
       this.dataExpectedSince = now;
     pages.setPlannedStates([
@@ -86,7 +93,8 @@ export class OutageMonitor {
       ...this.trackReboots(now),
     ]);
     const complete = observer.hasAllResults();
-    // Without the worker's owner key, the state of the worker and the gateway is unknown, so nothing can resolve.
+    // Resolve no outage until the `worker-owner` key has been read from Consul, because the state of the worker and the
+    // gateway is unknown without it.
     this.reportOutage(complete && seen.owner !== undefined);
     this.reportKillSwitch(seen.killSwitch, complete && !seen.errors["kill-switch"]);
     const isPending = [OUTAGE_PAGE, KILL_SWITCH_PAGE].some((id) => pages.hasPending(id));
@@ -97,7 +105,7 @@ export class OutageMonitor {
     this.trading = trading;
   }
 
-  /** Returns the IDs of the findings that have paged, and are not resolved. */
+  /** Returns the IDs of the outage findings that have been alerted on, and are not resolved. */
   listOpenFindings(): string[] {
     const { pages } = this.context;
     return [...pages.listOpenKeys(OUTAGE_PAGE), ...pages.listOpenKeys(KILL_SWITCH_PAGE).map(() => "kill-switch")];
@@ -166,8 +174,9 @@ export class OutageMonitor {
   }
 
   /**
-   * Returns the states that suppress alerts during the reboot of a node whose alert the operator has silenced. They
-   * last NODE_RECOVERY_MS, or for the data node's whole downtime, because its jobs cannot move to the other node.
+   * Returns the planned states that suppress other alerts while a node reboots, if the operator has silenced that
+   * node's alert. They last NODE_RECOVERY_MS. For the data node they last its whole downtime, because its jobs cannot
+   * move to the other node.
    */
   private trackReboots(now: number): AlertSuppressingPlannedState[] {
     const own = this.context.readNode();

@@ -1,4 +1,4 @@
-/** Pages for each position whose size in the app differs from the exchange's, and for each unsettled order. */
+/** Alerts on each trading position whose size in the app differs from the exchange's, and on each unsettled order. */
 import {
   describePositionMismatch,
   describeUnsettledOrder,
@@ -13,7 +13,10 @@ import type { PageStore } from "./paging/store";
 import { isPositionComparisonComplete } from "./position-readings";
 
 const BOOKS_PAGE = "positions:books";
-/** How long a size difference must last before it pages. The exchange's positions may lag behind a fill. */
+/**
+ * How long a position's size must differ between the app and the exchange before an alert is sent. The exchange may
+ * report a filled order late.
+ */
 const CONFIRM_AFTER_MS = 60_000;
 const MAX_NAMED = { differences: 6, orders: 3, symbols: 12 };
 
@@ -40,7 +43,7 @@ function formatFaults(conditions: readonly AlertCondition[]): string {
 }
 
 /**
- * Updates the page for position differences and unsettled orders.
+ * Updates the alert for position mismatches and unsettled orders.
  * @param exclude the symbols that are not compared, and must therefore not be reported as resolved
  */
 export function reportPositionMismatches(
@@ -58,7 +61,7 @@ export function reportPositionMismatches(
     severity: "critical",
     summary: describeUnsettledOrder(order),
   }));
-  // A position with an order in flight does not count as equal, so its condition stays open.
+  // A position with an order in flight does not count as matching the exchange, so its alert condition stays open.
   const unequal = positions.filter(({ verdict }) => verdict !== "equal").map(({ symbol, side }) => `${symbol} ${side}`);
   const hasEnded = (key: string): boolean => {
     if (isOrder(key)) return errors.app === undefined;

@@ -24,7 +24,7 @@ const CHECK_INTERVAL_MS = 30_000;
 const WARN_AFTER_MS = 300_000;
 /** Interval at which unchanged trading positions are stored again, so that outage alerts quote a recent timestamp. */
 const STORE_TIME_EVERY_MS = 600_000;
-/** Maximum number of positions listed in a page: long and short for the eight default pairs. */
+/** Maximum number of trading positions listed in an alert: long and short for the eight default pairs. */
 const MAX_NAMED_POSITIONS = 16;
 const MAX_ERROR_LENGTH = 200;
 
@@ -117,7 +117,7 @@ export class PositionMonitor {
     return this.replicas;
   }
 
-  /** Closes the open position pages as "no longer checked", and forgets the known positions. */
+  /** Resolves the open position alerts as "no longer checked", and forgets the known positions. */
   private stop(reason: string): void {
     for (const id of this.pages.listIds("positions:"))
       this.pages.resolve(id, `No longer checked: ${reason}. The fault (${id}) may remain.`);
@@ -160,7 +160,10 @@ export class PositionMonitor {
     this.pages.raise("positions:unread", "positions", { severity: "warning", summary, facts, delayMs: WARN_AFTER_MS });
   }
 
-  /** Returns the sentences about open positions for an outage page, or undefined if nothing is compared. */
+  /**
+   * Describes the open trading positions for an outage alert. Returns undefined if positions are not compared with the
+   * exchange's.
+   */
   describeKnownPositions(): string | undefined {
     if (!this.settings || this.lacksTrades || this.state.hasKey === false) return undefined;
     const known = this.known ?? this.state.known;

@@ -1,4 +1,7 @@
-/** Reports that the exchange rejects a replica's key, address or clock. It would reject an order for the same reason. */
+/**
+ * Alerts if the exchange rejects an API replica's position requests because of the API key, the source IP address or
+ * clock skew. It would reject an order for the same reason.
+ */
 import type { Rejection } from "../../contracts/positions";
 import { EXCHANGE_REJECTION_FIX_HINTS } from "../shared/position-comparison";
 import type { AlertCondition } from "./paging/conditions";
@@ -6,7 +9,10 @@ import type { PageStore } from "./paging/store";
 import type { ReplicaPositionsResult } from "./position-readings";
 
 const SUBJECTS: Readonly<Record<Rejection, string>> = { key: "API key", address: "public address", clock: "clock" };
-/** Time without an API replica on a node after which other nodes' results can resolve its alert. Exceeds a deploy. */
+/**
+ * How long a node must run no API replica before successful requests from other nodes can resolve its alert. Longer
+ * than a deploy takes.
+ */
 const NODE_VACATED_AFTER_MS = 300_000;
 /** Delay before an exchange rejection alerts. Below the check interval, so the second consecutive rejection alerts. */
 const CONFIRM_AFTER_MS = 10_000;

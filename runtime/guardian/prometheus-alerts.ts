@@ -1,15 +1,23 @@
-/** Reports Prometheus' alerts as conditions. The alerts of one rule that differ only in feed and pair form one page. */
+/**
+ * Converts Prometheus alerts to the guardian's alert conditions. Alerts of one rule that differ only in market data
+ * feed and trading pair are grouped into one incident.
+ */
 import { tryParseJson } from "../shared/http";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-/** How long a stale-feed alert waits to be grouped with others: two of Prometheus' evaluations. */
+/**
+ * How long an alert about a stale market data feed waits to be grouped with others: two Prometheus evaluation
+ * intervals.
+ */
 const GROUP_WAIT_MS = 30_000;
-/** Shortest time between two pages about stale feeds. In one outage, the feeds exceed their limits one by one. */
+/**
+ * Minimum time between two notifications about stale market data feeds, because one outage makes them stale one by one.
+ */
 const GROUP_INTERVAL_MS = 300_000;
 /** Time within which Prometheus resends a firing alert: twice its longest interval of 75 s, plus a margin. */
 const RESENT_WITHIN_MS = 160_000;
-/** Longest time between scrapes for which Prometheus counts as running. It scrapes the guardian every 15 s. */
+/** Prometheus counts as running if its scrapes of the guardian are at most this far apart. It scrapes every 15 s. */
 const MAX_SCRAPE_GAP_MS = 50_000;
 
 export interface PrometheusRuleSettings {
@@ -22,7 +30,10 @@ export interface PrometheusRuleSettings {
 /** An alert in the format that Prometheus posts to /api/v2/alerts. */
 interface PrometheusAlert {
   labels: Record<string, string>;
-  /** `worse_at` lists the values at which the alert pages again, from bad to worst. */
+  /**
+   * `worse_at` lists the thresholds of `value` at which the operator is notified again, in order of increasing
+   * severity.
+   */
   annotations?: { summary?: string; help?: string; group_summary?: string; value?: string; worse_at?: string };
   endsAt?: string;
 }
@@ -50,7 +61,7 @@ export class PrometheusAlertMonitor {
   receive(body: string): boolean {
     const alerts = tryParseJson<PrometheusAlert[]>(body);
     if (!Array.isArray(alerts) || alerts.some((alert) => typeof alert?.labels?.alertname !== "string")) return false;
-    // Ignore Prometheus' Outage alert, which duplicates the guardian's own page.
+    // Ignore Prometheus' Outage alert, which duplicates the guardian's own outage alert.
     for (const alert of alerts.filter(({ labels }) => labels.alertname !== "Outage")) {
       const { alertname, node, disk, feed, pair } = alert.labels;
       const [page, key] = [

@@ -73,8 +73,8 @@ export class ReplicaRebalancer {
       const now = this.now();
       const since = this.colocatedSince.get(id) ?? now;
       this.colocatedSince.set(id, since);
-      // Count only the replica moves since the last change of a node's status or eligibility. Earlier moves did not
-      // fail: losing or draining a node put the replicas on one node again.
+      // Count only the replica moves since a node last changed its status or eligibility. An earlier move is no failed
+      // attempt: the loss or drain of a node is what put the replicas on one node again.
       const attempts = (this.attempts.get(id) ?? []).filter(
         (earlier) => earlier.nodes === nodes && now - earlier.at < longestPauseMs,
       );

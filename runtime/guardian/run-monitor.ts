@@ -6,9 +6,12 @@ import type { NomadClient } from "../shared/nomad";
 import { fingerprintFailureCause, type Severity } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-/** Interval between checks. Well below the two minutes within which a failed backup must page. */
+/** Interval between checks. Well below the two minutes within which the operator must be alerted to a failed backup. */
 const CHECK_INTERVAL_MS = 30_000;
-/** Time that a run may wait for placement. Covers a deploy, whose canaries may hold the memory that the run needs. */
+/**
+ * Time that a periodic job's run may wait for placement. It allows for a deploy, whose canaries may occupy the memory
+ * that the run needs.
+ */
 const PLACEMENT_TIMEOUT_MS = 600_000;
 
 export class PeriodicRunMonitor {

@@ -30,7 +30,8 @@ export interface SamplerSettings {
 }
 
 /**
- * The API's maximum page size. At most `MAX_PAGES` pages are read, because no worker produces 1,000 runs in one window.
+ * The API's maximum page size for ingestion runs. At most `MAX_PAGES` pages are read, because no worker starts 1,000
+ * runs within a rollback trigger's time window.
  */
 const PAGE_SIZE = 250;
 const MAX_PAGES = 4;
@@ -85,7 +86,7 @@ export class RollbackTriggerSampler {
     this.passes = new DataSourceMonitorTracker(settings.monitorIntervalMs);
   }
 
-  /** Probes the API twice: its health endpoint, and an endpoint that reads from its store. */
+  /** Probes two endpoints of the app's API: /health, and /data-sources/status, which reads from the database. */
   async probeApi(): Promise<{ samples: TriggerSample[]; fresh: boolean }> {
     const { api, probeTimeoutMs, readTimeoutMs } = this.settings;
     const [health, status] = await Promise.all([

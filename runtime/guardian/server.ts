@@ -1,4 +1,7 @@
-/** The guardian's HTTP server. Serves /healthz, /metrics and the open pages, and receives alerts from Prometheus. */
+/**
+ * The guardian's HTTP server. Serves /healthz, /metrics and the list of open incidents, and receives alerts from
+ * Prometheus.
+ */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { Guardian } from "./guardian";
 import { formatMetrics } from "./metrics";

@@ -1,6 +1,7 @@
 /**
- * The state that survives a guardian's restart, in one Nomad variable: the pages, the undelivered alerts and the
- * monitors' state. One write stores them together, so no event is marked as reported without its alert being stored.
+ * The state that survives a guardian's restart, in one Nomad variable: the incidents (pages), the undelivered alerts
+ * and the monitors' state. One write stores them together, so no event is recorded as reported unless its alert is
+ * stored too.
  */
 import type { Position } from "../../contracts/positions";
 import type { Alert } from "../shared/alert-formats";
@@ -29,21 +30,22 @@ export interface LastKnownExchangePositions {
  */
 export interface PersistedMonitorState {
   /**
-   * Whether the legacy worker has ever been seen holding the lease (`lease`) and delivering market data (`data`). It
-   * may run without the lease, so the absence of either is an outage only if it was present before.
+   * Whether the legacy worker has ever been seen holding the worker lease (`lease`) and delivering market data
+   * (`data`). The absence of either counts as an outage only if it was seen before, because the legacy worker may run
+   * without the lease.
    */
   legacy?: { lease: boolean; data: boolean };
   /** The last trading halt or resume that was announced. */
   announced?: { since: string; resumed: boolean };
   /**
-   * When the operator paused each run of the trading agent, by run ID, because the event ages out of the app's audit
-   * log. Only releases up to 1.2.0 set `paged`.
+   * When the operator paused each run of the trading agent, by run ID. Stored here because the pause event ages out of
+   * the app's audit log. Only releases up to 1.2.0 set `paged`.
    */
   pauses?: Record<string, { since: string; paged?: boolean }>;
   positions?: { isLive?: boolean; known?: LastKnownExchangePositions; hasKey?: boolean };
   /**
    * For each batch job in `app.jobs`, the launch times of the failed runs that were already reported, and of the last
-   * one that alerted. Nomad garbage-collects a run after hours.
+   * run that raised an alert. Stored here because Nomad garbage-collects a run within hours.
    */
   runs?: Record<string, { handled: readonly number[]; lastFailed?: number }>;
 }
@@ -113,8 +115,8 @@ export class GuardianState {
   }
 
   /**
-   * Serializes the state within MAX_STATE_BYTES. Shortens the pages if they take more than half of that, and drops the
-   * alerts that do not fit: notices first, then the oldest.
+   * Serializes the state within MAX_STATE_BYTES. Shortens the stored incidents (`pages`) if they take more than half of
+   * that, and drops the undelivered alerts that do not fit: one-time notices first, then the oldest.
    */
   private serialize(checkpoint: object | undefined): string {
     const paging = { pages: this.pages.toStored(), alerts: [...this.outbox.backlog.waiting] };
@@ -134,7 +136,7 @@ export class GuardianState {
     return JSON.stringify(state);
   }
 
-  /** Logs a failure only when it changes. */
+  /** Runs `action`, and logs its error unless the previous attempt had the same error. */
   private async attempt(failure: string, action: () => Promise<void>): Promise<void> {
     const error = await action().then(() => "", describeError);
     if (error && error !== this.errors.get(failure)) this.runtime.log("warning", `${failure}: ${error}`);

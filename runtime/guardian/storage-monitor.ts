@@ -1,4 +1,7 @@
-/** Reports a restore rehearsal that failed or is overdue, and a disk that is full soon. Neither is an outage. */
+/**
+ * Reports a test restore (rehearsal) that failed or is overdue, and a disk that will soon be full. Neither counts as an
+ * outage.
+ */
 import { REHEARSAL_JOB, REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE, type Disk } from "../../contracts/disk-usage";
 import type { BackupStatusCache } from "./backup-variables";
@@ -16,8 +19,8 @@ import {
 import { assessRehearsals, REHEARSAL_GUIDE, type RehearsalAssessment, type RehearsalIntervals } from "./rehearsals";
 
 /**
- * Delays alerts about an overdue restore rehearsal or disk measurement after an outage or the guardian's start, long
- * enough for the next hourly job run and a restore.
+ * After an outage or the guardian's start, delays alerts about an overdue restore rehearsal or disk measurement until
+ * the hourly job has had time to run and to finish a restore.
  */
 const AFTER_CATCHING_UP = { ageMs: Infinity, delayMs: 2 * 3_600_000 };
 /** A disk's alert resolves once it is more than this many days from full. The extra two days prevent flapping. */
@@ -82,8 +85,8 @@ export class StorageMonitor {
   }
 
   /**
-   * Returns the data node's name from the disk usage reports. It is not in the settings, because the guardian is not
-   * redeployed when it changes.
+   * Returns the data node's name from the disk usage reports. The guardian's settings omit it, because the guardian is
+   * not redeployed when the data moves to another node.
    */
   findDataNode(): string | undefined {
     return this.assessDisks().find(({ disk }) => disk === "data")?.node;

@@ -17,7 +17,8 @@ const STUCK_AFTER_MS = 20_000;
 
 /**
  * Returns whether an allocation is stuck: Nomad lists one of its tasks as running, although the task's last event is
- * "Received". A healthy task is still pending at that event, or never gets it if the agent restored the task.
+ * "Received". A healthy task with that last event is still pending, and a task that the Nomad agent restored gets no
+ * such event.
  */
 function isStuck({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boolean {
   const receivedWhileRunning = Object.values(TaskStates ?? {}).some(

@@ -18,7 +18,10 @@ export interface SystemJobSettings {
   nodes?: readonly string[];
   /** Minimum time between checks. */
   checkIntervalMs: number;
-  /** Delay between the first and second evaluations for a node. It doubles after each evaluation. */
+  /**
+   * Delay between the first and second forced evaluations of a job that is not running on a node. It doubles after each
+   * evaluation.
+   */
   firstPauseMs: number;
   longestPauseMs: number;
   /** Number of unsuccessful evaluations after which the operator is alerted. */

@@ -1,6 +1,6 @@
 /**
- * Enforces a trading halt. Completes a halt that reached only Consul or only the app's kill switch, keeps the kill
- * switch on, and announces each halt and resume. Never ends a halt.
+ * Enforces a trading halt, which is recorded both in Consul and in the app's kill switch. Sets whichever of the two is
+ * missing, keeps the kill switch on, and notifies the operator of each halt and resume. Never ends a halt.
  */
 import {
   FALLBACK_AGENT_CONFIG_ID,
@@ -64,8 +64,9 @@ export class TradingHaltEnforcer {
     const problems: string[] = [];
     const note = (error: unknown) => void problems.push(describeError(error));
     try {
-      // Read the kill switch before Consul. A resume writes them in the opposite order, so the guardian never sees a
-      // cleared switch with an outdated halt record, and never undoes a resume.
+      // Read the kill switch before the halt record in Consul. Resuming trading writes them in the opposite order, so
+      // the guardian never sees a cleared kill switch with an outdated halt record, and never halts trading again by
+      // mistake.
       const killSwitch = await this.readKillSwitch().catch(note);
       const index = await this.readRecord().catch(note);
       // While the API is down and the kill switch cannot be read, keep the last known halt, which may not be recorded
@@ -83,7 +84,10 @@ export class TradingHaltEnforcer {
     }
   }
 
-  /** Sends one notice for each halt, and one for its resume. A halt does not page, because the operator ordered it. */
+  /**
+   * Notifies the operator once when trading is halted, and once when it resumes. A halt is not a critical alert,
+   * because the operator ordered it.
+   */
   announce(): void {
     const { record, memory } = this;
     // Without an active halt, use the halt record from Consul, because a halt may have been ordered and resumed between
@@ -93,7 +97,7 @@ export class TradingHaltEnforcer {
     const notify = (resumed: boolean, summary: string): void => {
       const [kind, facts] = ["trading-halt", { since: halt.since, reason: halt.reason }];
       memory.announced = { since: halt.since, resumed };
-      // Include a page ID, so that a destination such as PagerDuty resolves the halt's incident on resume.
+      // Include an incident ID, so that a destination such as PagerDuty resolves the incident when trading resumes.
       const update = { change: resumed ? "resolved" : "new", pages: [{ id: kind, revision: 1 }] } as const;
       this.pages.notify({ kind, severity: resumed ? "info" : "warning", summary, facts }, update);
     };

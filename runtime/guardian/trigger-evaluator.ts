@@ -16,7 +16,10 @@ import {
 } from "./verdict";
 
 export class TriggerEvaluator {
-  /** The triggers that have passed at least once. Until then, too few samples are normal, not a fault. */
+  /**
+   * The rollback triggers that have passed at least once. Before a trigger first passes, having too few samples is
+   * normal.
+   */
   private readonly passed = new Set<RollbackTriggerName>();
   readonly judgements: Partial<Record<RollbackTriggerName, TriggerResult>> = {};
 
@@ -63,7 +66,7 @@ export class TriggerEvaluator {
     const facts = { ...result, previous };
     if (verdict === "pass") this.passed.add(name);
     if (verdict === "pass") return this.pages.resolve(id, { summary, facts });
-    // Nomad's services are not sampled while traffic goes to legacy.
+    // Resolve the error ratio's alert: the services on Nomad are not probed while traffic goes to the legacy host.
     if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.switches.last?.traffic.value === "legacy")
       return this.pages.resolve(id, { summary: `No longer checked: ${name}, because traffic goes to legacy.`, facts });
     const conditions: AlertCondition[] = [];
@@ -72,7 +75,8 @@ export class TriggerEvaluator {
     // Errors caused by a database (data plane) outage require no rollback, and the outage has its own alert.
     if (this.requiresRollback(name)) {
       const advice = this.switches.last?.owner.value === "nomad" ? this.rollback.formatAdvice() : "";
-      // Use the key "rollback" for a failure that a rollback can fix, because no inhibition rule matches that key.
+      // Give the alert the key "rollback" if a rollback can fix the failure. No inhibition rule matches that key, so
+      // other alerts cannot suppress this one.
       const key = advice || open.includes("rollback") ? "rollback" : "fail";
       conditions.push({ key, severity: "critical", summary: `${summary} ${advice}`.trim(), facts });
     }
@@ -104,7 +108,10 @@ export class TriggerEvaluator {
     return combineVerdicts(ROLLBACK_TRIGGER_NAMES.map((name) => this.judgements[name]?.verdict ?? "inconclusive"));
   }
 
-  /** Returns "<verdict>: <reason>" by trigger, for the ledger's summary entry. */
+  /**
+   * Returns "<verdict>: <reason>" for each rollback trigger, for the summary that the guardian writes to the cutover's
+   * event log (ledger).
+   */
   summarize(): Record<string, string> {
     return Object.fromEntries(
       ROLLBACK_TRIGGER_NAMES.map((name) => [

@@ -1,6 +1,6 @@
 /**
  * Reports a node whose public address is not on the exchange's allowlist. The worker's lease program exits within a
- * second of finding that, before Prometheus scrapes it, so its exit code is the only evidence.
+ * second of detecting such an address, before Prometheus can scrape it, so its exit code is the only evidence.
  */
 import { EXIT_IP_NOT_ALLOWLISTED } from "../worker-lease/public-address";
 import type { ClockAndLogger } from "./clock-and-logger";
@@ -10,7 +10,10 @@ import type { PageStore } from "./paging/store";
 import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 20_000;
-/** Age above which a task event is ignored. Nomad keeps events for days, and a new guardian must not page for them. */
+/**
+ * Maximum age of a task event that raises an alert. Nomad keeps events for days, and a newly started guardian must not
+ * alert on old ones.
+ */
 const MAX_EVENT_AGE_MS = 300_000;
 /** The alert resolves this long after the worker last exited for an unlisted IP address, as no event shows a fix. */
 const CLOSE_AFTER_MS = 3_600_000;

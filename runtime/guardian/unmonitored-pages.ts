@@ -1,4 +1,7 @@
-/** Closes a previous guardian's pages about jobs, rules or features that were removed from the environment. */
+/**
+ * Resolves the incidents that a previous guardian opened for jobs, rules or features that were since removed from the
+ * environment.
+ */
 import type { GuardianConfig } from "./config";
 import type { PageStore } from "./paging/store";
 

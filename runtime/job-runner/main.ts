@@ -59,7 +59,8 @@ function exitAfterCommand(code: number | null, signal: NodeJS.Signals | null): n
 }
 
 async function runJob([command, ...args]: readonly string[]): Promise<void> {
-  // Skip the run while legacy owns the worker, because a data move may be filling and comparing the data stores.
+  // Skip the job's run while the worker is assigned to the legacy host, because `gvfx data move` may be copying data
+  // into the databases and verifying it.
   if (process.env.GVFX_JOB_OWNER === "legacy") {
     const { status, cause } = RUNNER_FAILURES.legacyOwnsWorker;
     exit(process.env.GVFX_JOB_SCHEDULED === "true" ? 0 : status, `the run ${cause}`);

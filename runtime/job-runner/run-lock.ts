@@ -2,7 +2,10 @@
 import type { PostgresSession } from "./session";
 
 const POLL_MS = 2_000;
-/** Time without a response from Postgres after which the holder gives up, well before Postgres frees its lock. */
+/**
+ * Time without a response from Postgres after which the job runner treats its advisory lock as lost. Well below the
+ * idle session timeout at which Postgres releases the lock.
+ */
 const HOLDER_TIMEOUT_MS = 30_000;
 const SERVER_TIMEOUT_MS = 90_000;
 

@@ -4,7 +4,10 @@
  */
 import type { PostgresSession } from "./session";
 
-/** Table of started job runs. Its schema is not named after the database role, to keep it off the app's search path. */
+/**
+ * Table of started job runs. Its schema name differs from the app's database role, so that the default search path
+ * ("$user") does not expose the table to the app.
+ */
 const TABLE = "gvfx_jobs.starts";
 /** How long a run's start is recorded. Longer than any run may last. */
 const RETENTION = "30 days";
@@ -21,7 +24,7 @@ export async function hasRunStarted(session: PostgresSession, run: string): Prom
   return (await session.unsafe(`SELECT run FROM ${TABLE} WHERE run = $1`, [run])).length > 0;
 }
 
-/** Returns false if the run had already started. */
+/** Records that a job's run has started. Returns false if its start was already recorded. */
 export async function recordRunStart(session: PostgresSession, run: string): Promise<boolean> {
   await session.unsafe(`DELETE FROM ${TABLE} WHERE started_at < now() - interval '${RETENTION}'`);
   const insert = `INSERT INTO ${TABLE} (run) VALUES ($1) ON CONFLICT DO NOTHING RETURNING run`;

@@ -74,7 +74,10 @@ export function escapeAndTruncate(
   return end < 0 ? parts.join("") : `${parts.slice(0, end).join("")}…`;
 }
 
-/** Markup and mentions are disabled in every format, because summaries quote other programs' errors. */
+/**
+ * Builds the HTTP requests that deliver an alert. Disables markup and @-mentions in every format, because an alert's
+ * summary may quote another program's error.
+ */
 export function buildAlertRequests(
   format: AlertFormat,
   destination: URL,

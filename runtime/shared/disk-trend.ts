@@ -12,7 +12,10 @@ export const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 /** Sudden growth is reported only if it fills the disk within this many days. Slower growth may be a data import. */
 const SUDDEN_GROWTH_DAYS = 2;
-/** Finished backup cycles needed for a forecast. Six peaks give five differences, of which two may be outliers. */
+/**
+ * Finished backup cycles needed for a forecast. The peak disk usage of six cycles gives five differences, so one
+ * remains after two outliers are dropped from each end.
+ */
 const MIN_CYCLES = 6;
 /** Number of finished backup cycles whose peak disk usage is kept. More would make the forecast slower to adapt. */
 const KEPT_CYCLES = 9;
@@ -27,7 +30,10 @@ export const DISK_FULL_FIX_HINT =
 export const DISK_TITLES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
 
 export interface DiskLimits {
-  /** The node that has the disk. The guardian omits it, because it is not redeployed when the data node changes. */
+  /**
+   * The node that has the disk. The guardian leaves this unset, because the guardian is not redeployed when the data
+   * moves to another node.
+   */
   readonly node?: string;
   /** Disk space that must remain free at peak usage. */
   readonly reserveBytes: number;

@@ -6,7 +6,9 @@ import { tryParseJson } from "./http";
 export type ExchangeFault = NonNullable<MarketDataReport["exchangeFaults"]>[number];
 
 export interface ExchangeRefusal extends Pick<ExchangeFault, "kind" | "message"> {
-  /** Set if the exchange would refuse an order for the same reason. */
+  /**
+   * Set if the error's cause, such as an invalid API key or a wrong clock, would also make the exchange reject orders.
+   */
   readonly rejected?: Rejection;
   /** The end of a ban, in epoch milliseconds. */
   readonly until?: number;
@@ -23,7 +25,10 @@ const CODES: Readonly<Record<Exclude<ExchangeRefusal["kind"], "unknown">, readon
   // The request has a wrong path, method or parameter, or lacks a signature.
   request: [400, 404, 80014, 100400, 100404, 100412, 109400],
 };
-/** Codes for a wrong signature, a missing permission, an unknown API key, an unlisted address and a wrong clock. */
+/**
+ * BingX's error codes for a wrong signature, a missing permission, an unknown API key, an IP address that is not on the
+ * allowlist, and a wrong clock.
+ */
 const REJECTIONS: Readonly<Record<number, Rejection | undefined>> = {
   401: "key",
   100001: "key",
@@ -32,7 +37,10 @@ const REJECTIONS: Readonly<Record<number, Rejection | undefined>> = {
   100419: "address",
   100421: "clock",
 };
-/** Length of a ban whose message gives no end, by code. BingX counts errors over 15 minutes. */
+/**
+ * Assumed duration of a ban, by error code, if BingX's message states no end time. BingX counts a client's errors over
+ * a 15-minute window.
+ */
 const BAN_MINUTES: Readonly<Record<number, number | undefined>> = { 418: 5, 109403: 5, 109429: 15 };
 const [MIN_BAN_MS, MAX_BAN_MS] = [60_000, 86_400_000];
 

@@ -2,7 +2,7 @@
 import * as http from "node:http";
 import * as https from "node:https";
 
-/** Response size limit. The app's responses are smaller: a page of 250 rows is a tenth of this. */
+/** Response size limit. An API response with 250 rows, the app's maximum page size, is a tenth of this. */
 const MAX_BODY_BYTES = 8 * 2 ** 20;
 
 interface HttpRequestOptions {

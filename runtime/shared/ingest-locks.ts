@@ -22,7 +22,10 @@ export const WORKER_INGESTION_TRIGGERS: readonly string[] = ["schedule", "retry"
 export const FIX_LOCKS_ERROR_SUMMARY = "manually cleared hung lock";
 
 const TIMEOUT_MS = 5_000;
-/** The app's maximum page size. The worker starts this many ingestion runs in 30 minutes, a lock's default lifetime. */
+/**
+ * The app's maximum page size for ingestion runs. The worker starts about this many runs in 30 minutes, the default
+ * lifetime of an ingest lock.
+ */
 const PAGE_SIZE = 250;
 
 async function callConvex<Value>(url: string, path: string, args: object): Promise<Value> {
@@ -43,8 +46,8 @@ export async function listRecentIngestionRuns(
 }
 
 /**
- * Releases an ingest lock by marking its run as "abandoned". After "failed", the app would not poll the exchange for
- * five minutes.
+ * Releases an ingest lock by setting its ingestion run's status to "abandoned". The status "failed" would make the app
+ * stop polling the exchange for five minutes.
  */
 export async function markIngestionRunAbandoned(convex: string, run: IngestLock, summary: string): Promise<void> {
   await callConvex(`${convex}/api/mutation`, "ingestion_runs:complete", {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 interface RetryOptions {
-  /** Maximum number of attempts. @default no limit, so `retryIf` must end them */
+  /** Maximum number of attempts. @default no limit, so `retryIf` must eventually return false */
   readonly attempts?: number;
   /** @default every error is retried */
   readonly retryIf?: (error: Error) => boolean;

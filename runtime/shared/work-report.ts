@@ -7,9 +7,12 @@ import { join } from "node:path";
 import type { MarketDataReport } from "../../contracts/market-data-report";
 
 export const WORK_REPORT_PATH = "/.gvfx/work";
-/** Environment variable that names the folder of the records. */
+/** Environment variable that names the folder in which each of the app's processes writes its work report file. */
 export const WORK_REPORT_DIR_ENV_VARIABLE = "GVFX_WORK_FOLDER";
-/** Environment variable that names the worker's entry point. Only the worker's job may contain that path. */
+/**
+ * Environment variable that holds the path of the worker's entry point. The path is not hard-coded, because a guardrail
+ * rejects any other job that contains it.
+ */
 export const WORKER_ENTRY_POINT_ENV_VARIABLE = "GVFX_WORKER_ENTRY";
 /** Environment variable that turns the repair of stored market data off when it is "off". */
 export const MARKET_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
@@ -17,9 +20,9 @@ export const MARKET_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
 const DEAD_RECORD_RETENTION_MS = 3_600_000;
 
 export interface WorkReport {
-  /** The ingests that are in progress, as named by `formatIngestId`. */
+  /** IDs (see `formatIngestId`) of the market data ingestions that are in progress and hold their locks. */
   held: string[];
-  /** The ingests that ended without releasing their locks. */
+  /** IDs of the market data ingestions that ended without releasing their locks. */
   dropped: string[];
   /** Data source types whose ingest lock was requested, and may already be granted. */
   acquiring: string[];
@@ -29,7 +32,10 @@ export interface WorkReport {
   marketData?: MarketDataReport;
 }
 
-/** Returns the ID shared by the runs of one data ingestion, which has one run (lock) per feed, all started together. */
+/**
+ * Returns the ID of one market data ingestion. Its runs (one per feed, each acting as a lock) start together, and so
+ * share this ID.
+ */
 export function formatIngestId(run: { source_type: string; started_at: string }): string {
   return `${run.source_type}/${run.started_at}`;
 }

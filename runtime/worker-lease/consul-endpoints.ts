@@ -7,8 +7,8 @@ import { describeError } from "../shared/errors";
 import { startHttpRequest, type HttpResponse } from "../shared/http";
 
 /**
- * Delay before an unanswered request is also sent to the next endpoint. An agent responds in about 10 ms, and a renewal
- * has only a few seconds in total.
+ * Delay before an unanswered request is also sent to the next Consul endpoint. An agent responds in about 10 ms, and a
+ * lease renewal must finish within a few seconds.
  */
 const HEDGE_DELAY_MS = 400;
 /**
@@ -18,8 +18,8 @@ const HEDGE_DELAY_MS = 400;
 const FAILURE_PENALTY_MS = 10_000;
 
 /**
- * Delay before a failed endpoint's old connections are closed. It exceeds any request timeout, which is less than half
- * of Consul's maximum lock-delay.
+ * Delay before a failed Consul endpoint's old connections are closed. Requests in flight have ended by then, because a
+ * request's timeout is always less than half of Consul's maximum lock-delay (60 s).
  */
 const OLD_CONNECTION_CLOSE_MS = 60_000;
 

@@ -176,7 +176,10 @@ export class ConsulLeaseClient {
     return { type: "renewed", session, sentAt, owner };
   }
 
-  /** Reads the owner key and the lock's holder in one consistent transaction. */
+  /**
+   * Reads the owner key (whether Nomad or the legacy host may run the worker) and the lock's holder in one consistent
+   * transaction.
+   */
   private async readSnapshot(): Promise<OwnerAndLeaseState> {
     const keys = [this.settings.keys.owner, this.settings.keys.lease];
     const { status, text } = await this.send(

@@ -63,7 +63,10 @@ export function createContainerContainment(log: LeaseLogger): WorkerProcessConta
 
   const problem = () => (cachedCheck ??= { problem: findContainerProblem() }).problem;
 
-  /** Exits this program, and with it the init. The kernel then kills every process, regardless of its user. */
+  /**
+   * Exits this program, which makes the container's init process exit too. The kernel then kills every process in the
+   * container, regardless of its user.
+   */
   const terminateContainer = (unkillable: string) => {
     log(
       "error",

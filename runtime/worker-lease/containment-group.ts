@@ -50,7 +50,8 @@ const PS_ARGUMENTS = [
  */
 function parseLiveWorkerPids(listing: string, group: number, mark: string): number[] {
   const rows = listing.split("\n").map((line) => line.trim().split(/\s+/));
-  if (!rows.some(([pid]) => Number(pid) === process.pid)) throw new Error("ps does not list this process");
+  if (!rows.some(([pid]) => Number(pid) === process.pid))
+    throw new Error("the output of ps is unreliable: it does not list this process");
   return rows
     .filter(
       ([, pgid, state = "Z", ...words]) => !state.startsWith("Z") && (Number(pgid) === group || words.includes(mark)),

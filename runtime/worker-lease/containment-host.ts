@@ -136,7 +136,7 @@ class NamespacedWorker {
     );
     if (!init && !this.unshareExited && !this.#killed)
       throw new Error(
-        `its PID namespace did not appear within ${NAMESPACE_TIMEOUT_MS} ms, or /proc hides it (mounted with hidepid?)`,
+        `the worker's PID namespace did not appear within ${NAMESPACE_TIMEOUT_MS} ms, or /proc hides it (mounted with hidepid?)`,
       );
     if (!init) return;
     const namespace = readPidNamespace(init.pid);

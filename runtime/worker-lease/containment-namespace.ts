@@ -47,9 +47,11 @@ export function findUnshareCommand({
         `${[setpriv ? "" : "setpriv", unshare ? "" : "unshare"].filter(Boolean).join(" and ")} not found. ` +
         `Without them the worker could outlive this program. Install ${UTIL_LINUX_REQUIREMENT}`,
     };
-  // Root first tries without a user namespace, which would prevent switching users. In a container, root may need one.
+  // As root, first try without a user namespace, because the worker could not switch users inside one. Fall back to a
+  // user namespace, which root may need in a container.
   const users = [...(root ? [[]] : []), ["--user", "--map-current-user"]];
-  // A private /proc matches the worker's own PIDs. It is optional, because containers often forbid mounting it.
+  // Mount a separate /proc, so that it shows the PIDs of the worker's namespace. Fall back to none, because containers
+  // often forbid that mount.
   const mounts = [["--mount-proc", "--propagation", "slave"], []];
   let lastError = "";
   for (const user of users) {

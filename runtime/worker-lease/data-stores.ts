@@ -1,9 +1,9 @@
 /**
- * Coordinates the lease with the worker's data stores, Postgres and Convex, which its environment names. The app never
- * recovers if its first Postgres connection fails, and it starts no ingestion while a run of the previous worker counts
- * as running (30 minutes). So the lease is acquired only once both stores respond, and the new holder closes those
- * runs. A holder also closes its own worker's runs before a release, because the next worker may be a legacy worker
- * without a lease program.
+ * Coordinates the worker lease with the worker's data stores, Postgres and Convex, whose URLs are in its environment
+ * variables. The app never recovers if its first Postgres connection fails, so the lease is acquired only once both
+ * stores respond. The app also starts no ingestion while a previous worker's ingestion run counts as running (30
+ * minutes), so the new lease holder closes those runs. A holder also closes its own worker's runs before it releases
+ * the lease, because the next worker may be a legacy worker without a lease program.
  */
 import { connect } from "node:net";
 import type { ProtocolEventWithoutTimestamp, LeaseClient } from "./consul";
@@ -59,8 +59,9 @@ export function withDataStoreChecks(
         ),
     );
   /**
-   * Whether this program acquired the lease, so that unfinished ingestion runs may belong to its own worker. A release
-   * request does not prove that: it is also sent after a refused acquisition, while another worker runs.
+   * Whether this program acquired the lease, in which case unfinished ingestion runs may belong to its own worker. A
+   * release request alone does not show this, because one is also sent after a refused acquisition, while another
+   * worker runs.
    */
   let heldLease = false;
   return {

@@ -26,14 +26,14 @@ const POLL_INTERVAL_MS = 250;
 const FIRST_POLL_INTERVAL_MS = 5;
 /** Size of struct sigevent in bytes, and the offset of its signal number. SIGEV_SIGNAL is 0, so it need not be set. */
 const [SIGEVENT_SIZE, SIGEV_SIGNO] = [64, 8];
-/** Size of the buffer for reading kill deadlines from the lease program. It holds more than are ever queued. */
+/** Size of the buffer for reading kill deadlines from the lease program. Large enough for all queued deadlines. */
 const READ_BUFFER_BYTES = 64 * 1024;
 
 type FfiDeclarations<Name extends string> = Record<Name, { args: string[]; returns: string }>;
-/** C functions loaded through FFI. Each function that the fence uses returns an `int`. */
+/** C functions loaded through FFI. Each function that the kill timer uses returns an `int`. */
 type FfiFunctions<Name extends string> = Record<Name, (...args: (number | bigint | null)[]) => number>;
 
-/** The part of the `bun:ffi` module that the fence uses. */
+/** The part of the `bun:ffi` module that the kill timer uses. */
 interface BunFfi {
   dlopen<Name extends string>(library: string, symbols: FfiDeclarations<Name>): { symbols: FfiFunctions<Name> };
   ptr(view: ArrayBufferView): number;
@@ -46,9 +46,9 @@ interface BunFfi {
  */
 export async function armKillTimerFence(program: string, descriptor: string) {
   const fd = Number(descriptor);
-  // Do not arm the fence in a process without the socket that delivers deadlines. This is normally a child of the
-  // worker, which inherited the fence's environment variable (in some Bun versions) and which the lease program kills
-  // anyway. If the worker itself lacks the socket, the lease program kills it for never reporting an armed fence.
+  // Do not set the kill timer in a process that lacks the socket for deadlines. Such a process is normally a child of
+  // the worker that inherited FENCE_ENV_VARIABLE (in some Bun versions), and the lease program kills it anyway. If the
+  // worker itself lacks the socket, it never confirms its kill timer, so the lease program kills it.
   if (!isSocket(fd)) return;
   delete process.env[FENCE_ENV_VARIABLE];
   const options = (process.env.BUN_OPTIONS ?? "").replace(bunPreloadOption(program), "").trim();
@@ -63,7 +63,9 @@ export async function armKillTimerFence(program: string, descriptor: string) {
     thread
       .once("message", armed)
       .once("error", failed)
-      .once("exit", () => failed(new Error("the lease program has closed the fence's channel")));
+      .once("exit", () =>
+        failed(new Error("the lease program has closed the channel that sets the worker's kill timer")),
+      );
   });
   // The thread that updates the kill timer must not keep an otherwise finished worker alive.
   thread.unref();
@@ -110,7 +112,8 @@ export async function watchDeadlines(fd: number) {
   let armed = false;
   const pollDeadlines = () => {
     const length = poll(ptr(pollFd), 1n, 0) > 0 ? readAvailable(fd, bytes) : undefined;
-    // EOF: the lease program has exited. The kernel kills the worker with it, or at the last deadline at the latest.
+    // EOF: the lease program has exited. The kernel then kills the worker too, at the latest when the kill timer
+    // expires.
     if (length === 0) return;
     const lines = length === undefined ? [] : (rest + bytes.toString("latin1", 0, length)).split("\n");
     if (length !== undefined) rest = lines.pop() ?? "";

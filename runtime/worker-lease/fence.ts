@@ -21,8 +21,8 @@ export const FENCE_ARMED_MESSAGE = "armed";
 /** Time that the worker has to set its kill timer (fence) before it is killed. Bun normally needs less than 0.2 s. */
 const ARMING_TIMEOUT_MS = 30_000;
 /**
- * Added to each deadline: twice the 10 ms resolution of /proc/uptime. The protocol requires that the timer never fires
- * early.
+ * Added to each kill deadline: twice the 10 ms resolution of /proc/uptime. The lease protocol requires that the kill
+ * timer never fires early.
  */
 const ROUNDING_MARGIN_MS = 20;
 
@@ -85,7 +85,7 @@ export class KillTimerFence {
    */
   guard(started: StartedWorker, deadline: number, onArmingTimeout: (why: string) => void) {
     const { channel } = started;
-    if (!channel) throw new Error("the worker has no channel for its deadlines");
+    if (!channel) throw new Error("the worker was started without the channel that sets its kill timer");
     this.channel = channel;
     this.state = "arming";
     const isCurrentWorker = () => this.channel === channel;

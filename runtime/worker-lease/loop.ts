@@ -15,8 +15,8 @@ import { describeError } from "../shared/errors";
 import type { PublicAddressMonitor } from "./public-address";
 
 /**
- * Interval between deadline checks. A single timer for the deadline would fire late, because timers stop during a
- * suspend.
+ * Interval between checks of the worker's kill deadline. One timer set to that deadline could fire late, because timers
+ * stop while the machine is suspended.
  */
 const TICK_MS = 100;
 /** The loop is unhealthy if it has not ticked for this long, or if a kill takes this long. */
@@ -105,8 +105,8 @@ export class LeaseLoop {
   private scheduleTick() {
     clearTimeout(this.timer);
     if (this.broken || this.state.phase === "done") return;
-    // Without a Consul session there is no deadline to check, so sleep until the next poll of the lease, which avoids
-    // nine of ten wake-ups. Sleep for at most a second, or the health check could consider the loop stalled.
+    // Without a Consul session there is no kill deadline to check, so sleep until the next poll of the lease, which
+    // saves 90 % of the wake-ups. Sleep for at most a second, or the health check could consider the loop stalled.
     const waitMs =
       this.state.session === null ? Math.min(Math.max(this.state.dueAt - this.now(), TICK_MS), 1_000) : TICK_MS;
     this.timer = setTimeout(() => this.run(), waitMs);

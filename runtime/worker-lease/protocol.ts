@@ -21,7 +21,10 @@ export interface ProtocolTiming {
   stopGraceMs: number;
 }
 
-/** The protocol's settings. This program may run the worker only while the owner key's value equals `owner`. */
+/**
+ * The lease protocol's settings. This program may run the worker only while the Consul key that assigns the worker to
+ * Nomad or to the legacy host (the owner key) equals `owner`.
+ */
 export interface ProtocolSettings {
   readonly owner: string;
   readonly timing: ProtocolTiming;
@@ -42,13 +45,16 @@ export interface ProtocolState {
   renewedAt: number;
   /** Time of the next poll or renewal. */
   dueAt: number;
-  /** ModifyIndex of the owner key when the lease was seen to be free. */
+  /**
+   * ModifyIndex of the owner key (the Consul key that says where the worker may run) when the lease was seen to be
+   * free.
+   */
   ownerIndex: number;
   /** Whether the worker, or any process that it started, may be alive. */
   running: boolean;
   /** Whether the worker was sent a signal to stop. */
   signalled: boolean;
-  /** Why the lease is not active, or no longer active. */
+  /** Why this program is waiting for the lease, or giving it up. */
   reason: string | null;
   /** The code with which the program will exit, or null if it is to keep running. */
   exitCode: number | null;
@@ -145,7 +151,10 @@ export function applyProtocolEvent(
     if (state.exitCode === null) enterPhase("standby", reason);
     else enterPhase("done", reason, { type: "exit", code: state.exitCode });
   };
-  /** Releases the lock while no worker runs. Destroying the session first would block the lock for the lock-delay. */
+  /**
+   * Releases the Consul lock once no worker runs. Destroying the session first would keep others from acquiring the
+   * lock for Consul's lock-delay.
+   */
   const release = (reason: string | null) => {
     if (state.session === null) standby(reason);
     else enterPhase("releasing", reason, { type: "release", session: state.session });
@@ -241,8 +250,8 @@ export function applyProtocolEvent(
       if (holding) kill("the command cannot be started");
       break;
     case "child-exited":
-      // Exit with the worker's exit code, unless the worker was stopped for an owner change or a missed renewal
-      // deadline, or killed by the fence. In those cases the lease program keeps running.
+      // Exit with the worker's exit code, unless the worker was stopped because the owner key changed or the lease was
+      // not renewed in time, or was killed by its kernel kill timer. In those cases the lease program keeps running.
       if (
         state.exitCode === null
           ? holding && !state.signalled && !killedByFence(event.code)

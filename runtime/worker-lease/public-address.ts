@@ -11,17 +11,21 @@ import { describeError } from "../shared/errors";
 
 const LOOKUP_TIMEOUT_MS = 2_000;
 /**
- * Interval between lookups while the address is on the allowlist. It is long because they go to third-party services.
+ * Interval between lookups of the public address while it is on the exchange's allowlist. The interval is long because
+ * the lookups use third-party services.
  */
 const CHECK_INTERVAL_MS = 10_000;
 const RETRY_INTERVAL_MS = 500;
 /**
- * How long the public address must stay off the exchange's allowlist before the lease program exits. This requires two
- * consecutive lookups, which are just under a second apart. Nomad then restarts the task on this node five more times
- * before it tries another node.
+ * How long the public address must stay off the exchange's allowlist before the lease program exits. It spans two
+ * consecutive lookups, which are just under a second apart. After the exit, Nomad restarts the task on this node five
+ * more times before it tries another node.
  */
 const MISMATCH_GRACE_MS = 600;
-/** Longest time that an unknown address delays the worker's start. Trading must not depend on the lookup services. */
+/**
+ * Maximum delay of the worker's start while the node's public IP address cannot be determined. Trading must not depend
+ * on the third-party lookup services.
+ */
 const UNKNOWN_ADDRESS_WAIT_MS = 15_000;
 /** Exit code if the public address is not on the allowlist (EX_TEMPFAIL in sysexits.h). */
 export const EXIT_IP_NOT_ALLOWLISTED = 75;
@@ -34,7 +38,7 @@ export class PublicAddressMonitor {
   private readonly shutDown: (why: string) => void;
   /** The public address from the latest lookup, or null if it is unknown. */
   address: string | null = null;
-  /** Time at which the address last changed between listed, unlisted and unknown. */
+  /** When the public address last changed state: on the allowlist, off the allowlist, or unknown. */
   private since: number;
   private dueAt = -Infinity;
   private pendingLookup: Promise<void> | undefined;

@@ -2,9 +2,12 @@
 import type { ProtocolTiming } from "./protocol";
 
 export interface LeaseSettings {
-  /** This program may run the worker only while the owner key has this value. */
+  /** This program may run the worker only while the Consul key `keys.owner` has this value. */
   owner: "nomad" | "legacy";
-  /** Paths of the owner key and the lease key in Consul's KV store. */
+  /**
+   * Paths of two Consul KV keys: `owner` says whether Nomad or the legacy host may run the worker, and `lease` is the
+   * lock.
+   */
   keys: { owner: string; lease: string };
   /** The Consul node on which the session is created. */
   node: string;

@@ -6,7 +6,7 @@ import { EXIT_CODE, readExitCodes } from "./exit-codes";
 import { withInterruptSignal } from "./interrupt";
 import type { ResolvedCommandIo } from "./io";
 
-/** A handler's result: the command's exit code. @default EXIT.ok */
+/** A handler's result: the command's exit code. @default EXIT_CODE.ok */
 export type HandlerResult = number | undefined | void | Promise<number | undefined | void>;
 
 export interface ActionOptions<Context> {

@@ -16,9 +16,8 @@ export const EXIT_CODE = {
 
 interface ExitCodes {
   /**
-   * Exit code after an unexpected error. Commands that exited with 1 on such errors in an earlier release still do,
-   * because scripts rely on that code.
-   * @default the parent command's, or 2
+   * Exit code after an unexpected error. Some commands set it to 1 for backward compatibility with scripts.
+   * @default the parent command's exit code for errors, or 2
    */
   readonly onError?: number;
   /** Description of the exit codes, for the reference page. @default the standard meanings */

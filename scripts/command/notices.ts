@@ -1,6 +1,6 @@
 /**
- * Shows urgent messages to the operator. While a task list is animated on the terminal, it buffers all other output, so
- * it subscribes to these messages and displays them itself.
+ * Shows urgent messages to the operator. An animated task list buffers all other terminal output, so the task list
+ * subscribes to these messages and displays them itself.
  */
 
 type NoticeListener = (text: string) => void;

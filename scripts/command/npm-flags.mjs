@@ -8,7 +8,10 @@ import { join } from "node:path";
 
 /** @typedef {Readonly<Record<string, string | undefined>>} Variables */
 
-/** Maps the text in npm's log to the flag that was typed. npm expands these flags as single-letter shorthands. */
+/**
+ * Maps options in npm's debug log back to the flag that was typed. npm reads each letter of these flags as a shorthand,
+ * so `--plan` is logged as `--parseable --long --all --no-yes`.
+ */
 const EXPANSIONS = [
   ['"--parseable" "--long" "--all" "--no-yes"', '"--plan"'],
   ['"--force"', '"-f"'],
@@ -26,7 +29,8 @@ const NPM_FLAGS = / "--(?:loglevel|prefix)" "[^"]*"| "--(?:if-present|(?:no-)?(?
  * @returns {string[] | undefined}
  */
 export function recoverFlagsConsumedByNpm(program, args, flags, variables) {
-  // Match only an npm script that ends with the program's name and subcommands. Other scripts add their own arguments.
+  // Match only an npm script whose command ends with the program's name and any subcommands. Any other script adds
+  // arguments that could not be told apart from the typed ones.
   const script = new RegExp(`(?:^|[ /"'])${program}(?:\\.\\w+)?["']?((?: [\\w-]+)*)$`).exec(
     variables.npm_lifecycle_script ?? "",
   );

@@ -5,7 +5,7 @@ export interface PollOptions {
   /** Total timeout in milliseconds. `everyMs` is the pause between two polls. */
   readonly ms: number;
   readonly everyMs: number;
-  /** Aborts the polling with an error. */
+  /** Aborts the polling, which then throws. */
   readonly signal?: AbortSignal;
   /** Source of the time and of delays. @default the system clock */
   readonly clock?: { now(): Date | number; wait(ms: number, signal?: AbortSignal): Promise<void> };

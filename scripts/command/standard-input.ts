@@ -1,4 +1,4 @@
-/** Reads all of standard input, however late it arrives. */
+/** Reads standard input to its end, even if the writer is slow to send it. */
 import { readSync } from "node:fs";
 
 const RETRY_MS = 20;

@@ -14,7 +14,10 @@ export interface WriteGuard {
   readonly revoked: AbortSignal;
   /** Renews the procedure's claim (its lock in Consul), unless that was done recently. @throws ClaimRevokedError */
   check(): Promise<void>;
-  /** Renews the claim (lock), and returns how many times this process was suspended or could not reach Consul. */
+  /**
+   * Renews the procedure's lock in Consul, and returns how often it went unrenewed because this process was suspended
+   * or Consul was unreachable.
+   */
   countLapses(): Promise<number>;
 }
 

@@ -1,4 +1,4 @@
-/** Holds a claim (the lock that excludes conflicting procedures) while Terraform applies a stack. */
+/** Holds the Consul lock (claim) that blocks conflicting gvfx commands while Terraform applies a stack. */
 import { acquireDeployClaim, openConsulOnlyClaimClient, type ClaimingCommandContext } from "../procedure/open-claims";
 import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { restartCausesDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
@@ -7,7 +7,7 @@ import type { Connection } from "../systems/connection";
 import { currentWriteGuard } from "../command/write-guard";
 
 /**
- * Runs `apply` while holding the deploy's claim (its lock against conflicting procedures). `apply` passes each line of
+ * Runs `apply` while holding the Consul lock that blocks conflicting gvfx commands. `apply` passes each line of
  * Terraform's output to `onLine`.
  */
 export type LockedApplyRunner = (
@@ -19,7 +19,8 @@ export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApp
   return (stack, apply) =>
     withLocks({ claim: () => acquireDeployClaim(task, [stack]) }, ({ claim }) => {
       const fence = currentWriteGuard();
-      // Stop Terraform only if the claim (lock) is revoked, not if renewal fails: this deploy may be repairing Consul.
+      // Stop Terraform only if the deploy's Consul lock is revoked, not if renewing it fails: this deploy may be
+      // repairing Consul.
       claim?.lost.addEventListener("abort", () => {
         if (!fence?.revoked.aborted)
           task.logError(
@@ -31,8 +32,8 @@ export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApp
 }
 
 /**
- * Returns a handler for Terraform's output lines that records expected downtime on the deploy's claim (lock) while the
- * worker or a data-plane job is being replaced. The rest of the rollout, which can take much longer, does not count as
+ * Returns a handler for Terraform's output lines. While the worker or a data-plane job is being replaced, it announces
+ * planned downtime in the deploy's Consul lock. The rest of the rollout, which can take much longer, does not count as
  * downtime.
  */
 export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
@@ -49,8 +50,8 @@ export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "e
 }
 
 /**
- * Throws before planning if a running restore holds a claim (lock) that blocks these stacks. A failure to read the
- * claims is reported later, when the deploy acquires its own claim.
+ * Throws before planning if a running restore holds a Consul lock that blocks deploying these stacks. A failure to read
+ * the locks is reported later, when the deploy acquires its own lock.
  */
 export async function refuseDuringRestore(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {

@@ -163,8 +163,8 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
 }
 
 /**
- * Writes the permit files that let jobs initialize empty data volumes. Throws if a volume has lost its data. Other
- * errors, such as no SSH access, are only printed: without the file, a job refuses to start on an empty volume.
+ * Writes the marker files that permit jobs to initialize empty data volumes. Throws if a volume has lost its data.
+ * Other errors, such as no SSH access, are only printed: without the file, a job refuses to start on an empty volume.
  */
 async function tryPermitFirstBoot(
   env: Environment,

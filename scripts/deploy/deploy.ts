@@ -19,11 +19,11 @@ interface DeployOptions {
   /** Receives the plan, as printed by `terraform show -json`, and returns whether to apply it. @default always apply */
   readonly confirm?: (plan: unknown) => Promise<boolean>;
   /**
-   * Runs the apply under a claim (a lock against conflicting procedures).
-   * @default no claim, because `lab up` creates Consul itself and applies stacks in parallel
+   * Runs the apply while holding the Consul lock that blocks conflicting gvfx commands.
+   * @default no lock, because `lab up` creates Consul itself and applies stacks in parallel
    */
   readonly underClaim?: LockedApplyRunner;
-  /** Receives progress. Terraform's full output goes to a log file. */
+  /** Receives progress messages. Terraform's full output goes to a log file. */
   readonly say: (line: string) => void;
   /** Receives messages that must stay on screen: Terraform's warnings and the log's path. @default `say` */
   readonly notify?: (line: string) => void;
@@ -91,7 +91,7 @@ async function confirmAndApply(
   if (jobs.length > 0 && !nomad && env.backend.kind === "hcp")
     warn("Failing tasks are not shown during this deploy: that needs NOMAD_TOKEN and Nomad's CA file on this machine.");
   await underClaim(stack, async (track) => {
-    // Check for an interrupt here, because acquiring the claim can take seconds.
+    // Check for an interrupt here, because acquiring the deploy's Consul lock can take seconds.
     if (signal?.aborted) throw new Error(`interrupted before ${stack} was applied`);
     if (nomad) {
       const operator = new NomadOperatorClient(nomad.endpoint);

@@ -15,7 +15,7 @@ const POLL_INTERVAL_MS = 2_000;
 const PROBLEM_INTERVAL_MS = 5_000;
 
 interface DeploymentOutput {
-  /** Receives progress, which a display may replace or drop. */
+  /** Receives progress messages, which a live display may overwrite or skip. */
   readonly say: (line: string) => void;
   /** Receives each problem once. It must be shown immediately. */
   readonly warn: (text: string) => void;

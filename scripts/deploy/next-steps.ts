@@ -7,8 +7,8 @@ export const DISABLE_VOLUME_INIT_INSTRUCTION =
   "set dataPlane.initializeEmptyVolumes to false: from now on, an empty volume means lost data";
 
 /**
- * Returns whether a stack has never been deployed. Foundation counts as deployed only once its state has Nomad
- * resources, because a deploy that fails a node's checks already leaves keys and certificates in the state.
+ * Returns whether a stack has never been deployed. The foundation stack counts as deployed only once its state has
+ * Nomad resources, because a deploy that fails while checking a node already leaves keys and certificates in the state.
  */
 export function isFirstDeploy(stack: StackId, deployed: readonly string[]): boolean {
   return stack === "foundation" ? !deployed.some((address) => address.startsWith("nomad_")) : deployed.length === 0;

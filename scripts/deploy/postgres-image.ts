@@ -17,7 +17,10 @@ import type { RegistryClient } from "../systems/registry";
 import { readPlan } from "./diff/plan";
 import { parseImageLocation } from "./images/reference";
 
-/** Timeout for pulling the new Postgres image: enough for the official one at 5 Mbit/s. Postgres keeps running. */
+/**
+ * Timeout for pulling the new Postgres image: enough for the official image at 5 Mbit/s. The current Postgres keeps
+ * running during the pull.
+ */
 const PULL_TIMEOUT = Duration.minutes(5);
 
 /** References of the deployed image and of the planned one. */
@@ -66,7 +69,8 @@ export async function checkPostgresImageCompatibility(
     const lines = await clients.onDataNode(buildVersionsScript(env, change.to));
     if (lines[0] === "stopped") return "Postgres is not running. Its job compares the image with the data as it starts";
     [current, planned] = [0, 2].map((at) => ({ major: lines[at], collation: lines[at + 1] }));
-    if (lines.length !== 4) throw new Error("the Postgres image does not report its versions");
+    if (lines.length !== 4)
+      throw new Error("the Postgres image does not report its major version and collation version");
   } catch (error) {
     obstacle = errorMessage(error).split("\n")[0];
     const read = (image: string): Promise<Versions> =>

@@ -9,8 +9,9 @@ const STOP_TIMEOUT = Duration.minutes(25);
 const POLL_INTERVAL = Duration.seconds(1);
 
 /**
- * Stops each system job among `jobs`, and waits until its tasks have exited. Terraform registers the new job while the
- * old tasks still hold their ports, and Nomad never reschedules a system job's allocation that failed for that reason.
+ * Stops each system job among `jobs`, and waits until its tasks have exited. Otherwise Terraform would register the new
+ * job while the old tasks still hold their ports, and Nomad never reschedules a system job's allocation that failed for
+ * that reason.
  * @throws Error if a task is still running after the timeout
  */
 export async function stopReplacedSystemJobs(

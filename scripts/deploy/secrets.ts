@@ -20,7 +20,8 @@ export async function describeMissingSecrets(connection: Connection, jobs: reado
   if (!paths) return [];
   const stored = computeSecretsState(connection.env, paths);
   return missingSecretsByJob(stored).flatMap(({ job, lacks, without }) => {
-    // With Vault, an optional secret also blocks its job if the whole path is missing: the template waits for it.
+    // With Vault, even an optional secret blocks its job if the secret's Vault path does not exist, because the job's
+    // template waits for that path.
     const awaited = without.filter(({ secret }) => connection.env.vault && stored.missingPaths.includes(secret.path));
     const fields = [...lacks, ...awaited].flatMap(({ secret, state }) => (state === "missing" ? [secret.field] : []));
     return jobs.includes(job) && fields.length > 0 ? [`${job} lacks ${fields.join(", ")}`] : [];

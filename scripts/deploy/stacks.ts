@@ -42,7 +42,10 @@ export interface DeployStacksOptions {
   readonly reviewFoundation?: () => Promise<string | undefined>;
   /** Describes a Postgres image change before the confirmation prompt. Throws to block the deploy. @default nothing */
   readonly reviewPostgresImage?: (change: ImageChange) => Promise<string>;
-  /** Permits initializing empty volumes, once a plan that creates a job with a volume is confirmed. @default nothing */
+  /**
+   * Allows jobs to initialize empty data volumes. Called once a plan that creates a job with a volume is confirmed.
+   * @default does nothing
+   */
   readonly permitFirstBoot?: () => Promise<void>;
   /** Prompts the operator for confirmation. @default plans are applied without confirmation */
   readonly ask?: (question: string) => Promise<string>;
@@ -74,7 +77,7 @@ export async function deployStacks(
     if (!(await planAndApply(env, stack, made, ids, options))) return false;
     if (!first || isDisposableEnvironment(env)) continue;
     steps.push(...stepsAfterFirstDeploy(env, stack));
-    // Stop after foundation's first deploy: the later stacks need secrets that do not exist yet.
+    // Stop after the foundation stack's first deploy: the later stacks need secrets that do not exist yet.
     if (stack === "foundation") break;
   }
   const advisory = describeImageAdvisory(imageLock(env), gvfxInvocation(env.name));

@@ -17,6 +17,7 @@ import {
  * `dead-after`: from the last lease renewal until all worker processes were dead.
  * `take-over`: from the last renewal until another worker held the lease.
  * `detection`: from the loss of a node until the replacement worker was in standby.
+ * `detection-leader`: the same, when the lost node was Nomad's leader.
  */
 export type TimingMarginId = TimingGuaranteeId | "dead-after" | "take-over" | "detection" | "detection-leader";
 
@@ -79,8 +80,8 @@ function parseDurationMs(text: string | undefined): number {
 const NO_RENEWAL_PATTERN = /^no renewal for (\d+) ms/;
 
 /**
- * Maximum delay from a worker's death to a "releasing" log entry that counts as the release of that worker's lease. A
- * later such entry comes from a standby's failed attempt to acquire the lease.
+ * A "releasing" log entry within this time of a worker's last heartbeat means that the worker's lease was released. A
+ * later entry comes from a standby's failed attempt to acquire the lease.
  */
 const LEASE_RELEASE_WINDOW_MS = 2_000;
 
@@ -109,10 +110,10 @@ export function measureShutdownTimes({ phases, stretches }: DrillCaseRun): numbe
 
 /**
  * Returns, for each lease that expired instead of being released, the milliseconds from its last renewal until the next
- * worker acquired it. If the old lease wrapper logged no renewal, its worker's last heartbeat tick is used instead,
- * which is up to a second later.
- * @param expiryMs time after which Consul expires a session; a successor that entered standby later than that is not
- * sampled
+ * worker acquired it. If the renewal time was not logged, the old worker's last heartbeat is used, which is up to a
+ * second later.
+ * @param expiryMs time after which Consul expires a session. A takeover is skipped if the next worker began to wait for
+ * the lease only after that time
  */
 export function measureTakeoverTimes({ phases, stretches }: DrillCaseRun, expiryMs: number): number[] {
   const inOrder = phases.toSorted((a, b) => a.at - b.at);
@@ -151,7 +152,7 @@ function groupPhasesByAllocation(phases: readonly LeasePhase[]): LeasePhase[][] 
   return names.map((name) => phases.filter(({ allocation }) => allocation === name).sort((a, b) => a.at - b.at));
 }
 
-/** Returns the interval in which a leased worker was running on the given node at the given time. */
+/** Returns the running interval of the platform's worker (the one with a lease) that covers the given node and time. */
 function findLeasedIntervalAt(
   stretches: readonly WorkerRunningInterval[],
   node: string,

@@ -38,9 +38,9 @@ export function parseHeartbeatTicks(text: string): ParsedHeartbeatTicks {
 }
 
 /**
- * Groups the heartbeat ticks of one worker job on one node into intervals of continuous running, ordered by start. A
- * single tick counts as one millisecond, so that it still shows as an overlap if another worker was running.
- * @param frozenAfterMs a longer pause between two ticks ends an interval
+ * Groups the heartbeat lines (ticks) of one worker job on one node into intervals of continuous running, ordered by
+ * start. A single tick counts as one millisecond, so that it still shows as an overlap if another worker was running.
+ * @param frozenAfterMs longest pause between two ticks that does not end an interval
  */
 export function groupTicksIntoIntervals(
   policy: WorkerJobPolicy,

@@ -103,8 +103,8 @@ function runningIntervals(policy: WorkerJobPolicy, { stretches, ...window }: Run
 }
 
 /**
- * Returns the longest intervals in which workers may have run. A worker is assumed to have run for one tick interval
- * after its last heartbeat tick, and through any pause too short to be an injected freeze.
+ * Returns an upper bound on the intervals in which workers ran. A worker is assumed to have run for one heartbeat
+ * interval after its last heartbeat, and through any pause too short to be an injected freeze.
  */
 function upperBoundIntervals(
   policy: WorkerJobPolicy,

@@ -50,8 +50,8 @@ export type CaseStep =
       readonly at: FaultTarget;
       readonly for: FaultDuration;
       /**
-       * Waits for a replacement worker before the case's next step, even if the worker starts only after the fault is
-       * reverted.
+       * Makes the drill wait for a replacement worker before the next step, even if that worker starts only after the
+       * fault is reverted.
        */
       readonly replaces?: true;
     }
@@ -61,8 +61,7 @@ export type CaseStep =
       readonly replaces?: true;
       /**
        * Time until the operator action is reverted.
-       *
-       * @default until a replacement worker runs if `replaces` is set, otherwise 0
+       * @default 0, or, if `replaces` is set, until a replacement worker runs
        */
       readonly for?: Duration;
     }
@@ -91,8 +90,8 @@ export interface CaseExpectations {
   /** The original worker process must keep running. */
   readonly undisturbed?: true;
   /**
-   * Allows the worker either to keep running or to be replaced within `gap`. A replacement then cannot prove that the
-   * fault took effect, so the drill confirms the fault directly.
+   * Allows the worker either to keep running or to be replaced within the downtime limit `gap`. Because no replacement
+   * is required as proof that the fault took effect, the drill checks the fault directly.
    */
   readonly mayRunOn?: true;
   /**

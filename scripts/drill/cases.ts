@@ -62,9 +62,9 @@ const BRIEF_PARTITION = Duration.seconds(4);
  */
 const BRIEF_PARTITION_MIN_SILENCE = Duration.seconds(3);
 /**
- * Wait after a brief partition. Its effects show within 6 s of its end: Nomad detects a missed heartbeat after a 6 s
- * grace, and an unrenewed lease stops its worker 8 s after the partition began. The rest is margin for a busy machine.
- * If there is an effect, the case then waits until the lab is healthy.
+ * Time to keep observing after a brief partition. Any effect shows within 6 s of its end: Nomad detects a missed
+ * heartbeat after a 6 s grace period, and a worker that cannot renew its lease is stopped 8 s after the partition
+ * began. The rest is margin for a busy machine. If there is an effect, the drill then waits until the lab is healthy.
  */
 const WAIT_AFTER_BRIEF_PARTITION = Duration.seconds(10);
 /**
@@ -77,7 +77,10 @@ const WAIT_AFTER_AGENT_KILL = Duration.seconds(20);
  * session that is not renewed.
  */
 const WAIT_AFTER_CONSUL_ELECTION = Duration.seconds(20);
-/** How long the worker jobs stay scaled to two: enough for a second lease-less worker to start and run. */
+/**
+ * How long the drill keeps the worker jobs at a count of two: enough for the lease-less comparison job to start and run
+ * a second worker.
+ */
 const DOUBLE_COUNT_DURATION = Duration.seconds(15);
 
 const partitionCase = (seconds: number, leader: boolean): DrillCase => ({

@@ -72,7 +72,9 @@ export function drillCommand(io: DrillDependencies = {}): Command {
         if (flags.again && !flags.continue)
           throw new Error("--again repeats runs of the newest drill, so it needs --continue");
         if (cases.length === 0)
-          throw new Error("all chosen cases are long, and --skip-long skips them; remove --skip-long");
+          throw new Error(
+            "--skip-long skips all the selected drill cases, because they are long-running; remove --skip-long",
+          );
         const progress = createDrillProgressDisplay({
           terminal,
           write,

@@ -29,8 +29,8 @@ export interface DrillCaseEvidence {
   /** Times at which orders from the platform's workers reached the exchange's test double. */
   readonly workerOrders: readonly number[];
   /**
-   * Upper bound on the time in which two of the platform's workers ran at once before this drill run, counted from the
-   * end of the previous run or from the drill's start.
+   * Upper bound on how long two of the platform's workers ran at once between the previous drill run (or the drill's
+   * start) and this run.
    */
   readonly overlapBeforeMs: number;
   /**

@@ -64,7 +64,10 @@ export function selectWorkerConnections(record: z.output<typeof connectionsSchem
 const isLeasedWorkerOrder = (id: string | null): boolean => new RegExp(`^worker-${JOBS.worker}-\\d+$`).test(id ?? "");
 const isPlainWorkerOrder = (id: string | null): boolean => id?.startsWith(`worker-${LEASELESS_WORKER_JOB}-`) ?? false;
 
-/** Returns the arrival times of the lease-holding workers' orders in a time range. Each sends one per second. */
+/**
+ * Returns when orders from the platform's workers (those with a lease) reached the exchange, within a time range. Each
+ * worker sends one order per second.
+ */
 export function leasedWorkerOrderTimes(
   { orders }: Pick<RecordedOrders, "orders">,
   window: { readonly from: number; readonly to: number },

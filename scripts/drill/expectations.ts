@@ -6,7 +6,7 @@ import type { DrillCaseRun, ExpectationResult } from "./result";
 export type RunMeasurements = Pick<DrillCaseRun, "measures" | "duplicates" | "recoveredMs"> & {
   /** Nomad's error message if it rejected the operator's request; otherwise undefined. */
   readonly refused: string | undefined;
-  /** Upper bound on the time in which two of the platform's workers ran at once between the last drill run and this. */
+  /** Upper bound on how long two of the platform's workers ran at once between the previous drill run and this run. */
   readonly overlapBeforeMs: number;
   /** Number of market data ingestion runs recorded by the last worker to hold the lease. */
   readonly lastWorkerRuns: number;
@@ -30,8 +30,8 @@ export function evaluateExpectations(
   const { gap, bound } = expected;
   const at = (measuredMs: number, ofMs: number): Pick<ExpectationResult, "bound"> =>
     bound ? { bound: { id: bound, measuredMs, ofMs } } : {};
-  // A drill case that pauses a node tests two guaranteed limits: the limit with id "frozen" on how long two workers run
-  // at once, and the case's own limit (`bound`) on downtime.
+  // A drill case that pauses a node tests two guaranteed limits: "frozen", which limits how long two workers run at
+  // once, and the case's `bound`, which limits worker downtime.
   const frozen: Pick<ExpectationResult, "bound"> =
     allowed > 0 ? { bound: { id: "frozen", measuredMs: lease.overlapAtMostMs, ofMs: allowed } } : {};
   return [

@@ -119,8 +119,8 @@ export function buildLeaselessWorkerJob(leased: RegisteredJob, env: Environment,
 }
 
 /**
- * Returns the lease-less worker's environment variables. The job has no workload identity for Vault, Consul or Nomad
- * variables, so it gets literal values, and the default key of the exchange's test double.
+ * Returns the environment variables of the lease-less comparison worker. Its job cannot read Vault, Consul or Nomad
+ * variables, so it gets literal values, including the default API key of the exchange's test double.
  */
 function plainEnvironment(env: Environment): Record<string, string> {
   const values = Object.entries(appEnvironment(env, "worker")).flatMap(([key, source]): [string, string][] =>

@@ -16,7 +16,7 @@ import { LEASELESS_WORKER_JOB } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
 interface FaultTargetLocator {
-  /** Returns the node on which the leased worker runs. */
+  /** Returns the node that runs the platform's worker (the one with a lease). */
   readonly workerNode: () => LabMachineDefinition;
   /** Returns the name of the machine that is Nomad's leader. */
   readonly nomadLeader: () => Promise<string>;
@@ -59,7 +59,7 @@ export class LabFaultInjector {
 
   /**
    * Confirms that Nomad elected a new leader.
-   * @throws Error if it did not, because an uninterrupted worker would then prove nothing
+   * @throws Error if it did not: the fault then had no effect, so the drill run would prove nothing
    */
   private async confirmNewLeader(lost: string, mark: TimelineEventRecorder): Promise<void> {
     const leader = await this.at.nomadLeader();
@@ -101,7 +101,7 @@ export class LabFaultInjector {
 
   /**
    * Kills a systemd unit's main process with SIGKILL.
-   * @throws Error if it was not running or survives, because an uninterrupted worker would then prove nothing
+   * @throws Error if it was not running or survives: the fault then had no effect, so the drill run would prove nothing
    */
   private async killUnit(
     node: LabMachineDefinition,

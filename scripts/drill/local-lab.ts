@@ -37,7 +37,10 @@ import { WorkerJobs } from "./worker-jobs";
 /** A lab that is prepared for a drill, and the function that restores it afterwards. */
 export interface OpenedDrillLab {
   readonly scene: DrillLab;
-  /** Returns the total time with two platform workers running, and the longest with none, in ms after `since`. */
+  /**
+   * Returns the total time in which two of the platform's workers ran at once, and the longest time in which none ran.
+   * Both are in milliseconds, and count from `since`.
+   */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
   /** Reverts all faults and the drill's other changes, and removes the lease-less comparison job. Idempotent. */
   readonly close: () => Promise<void>;
@@ -265,7 +268,7 @@ async function prepareLab(
 }
 
 /**
- * Waits for the leased worker's first heartbeat ticks.
+ * Waits for the first heartbeats of the platform's worker.
  * @throws Error if none arrive, for example because the lab does not run the current version of the worker's test
  * double
  */

@@ -110,6 +110,6 @@ async function readLeasePhases(
     .flatMap((log) => (log ? parseLeasePhases(log, (wall) => clock.fromWall(wall)) : []))
     .filter(({ at }) => at >= from && at <= to);
   if (phases.length === 0 && logs.every((log) => log === undefined))
-    say("no worker task's log could be read, so the report will lack the lease phases");
+    say("no worker task's log could be read, so the report will not show when each worker acquired or lost the lease");
   return phases.sort((a, b) => a.at - b.at);
 }

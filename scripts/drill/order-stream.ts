@@ -5,7 +5,7 @@
  */
 import { startLoadTest } from "../lab/load/generator";
 
-/** Order rate per gateway: enough to cover every second, with negligible load. */
+/** Test order rate per gateway: enough to have an order in every second of a fault, with negligible load. */
 const ORDERS_PER_SECOND = 1;
 const DECISION_PATH = "/agents/gold-rl-agent/runs/drill/decisions";
 

@@ -20,7 +20,10 @@ interface DrillProgressProps {
 }
 
 const SECOND_MS = 1_000;
-/** Minimum time between progress lines. With a 15 s request timeout in between, they are about 30 s apart. */
+/**
+ * Minimum time between progress lines. A request that blocks for its 15 s timeout can stretch the interval to about 30
+ * s.
+ */
 const PROGRESS_INTERVAL_MS = 15_000;
 /** Longest time without output while a drill case runs, if no live status line is shown (as in CI). */
 const MAX_SILENCE_MS = 30_000;

@@ -120,8 +120,8 @@ export interface ExpectationResult {
   /** The actual result, for example "0 ms". */
   readonly found: string;
   /**
-   * The measured time and its limit, if the expectation checks a platform guarantee. The report's table of timing
-   * margins lists them.
+   * The measured time and its limit, if the expectation checks a time limit that the platform guarantees. Shown in the
+   * report's table of timing margins.
    */
   readonly bound?: { readonly id: TimingGuaranteeId; readonly measuredMs: number; readonly ofMs: number };
 }
@@ -150,8 +150,8 @@ export interface DuplicateCounts {
    */
   readonly runs: number;
   /**
-   * Order book rows with the same pair and time that two workers wrote. Always 0 if the rows are in Postgres, whose key
-   * rejects duplicates.
+   * Duplicate order book rows (same trading pair and timestamp) written by two workers. Always 0 if the rows are in
+   * Postgres, where a key constraint rejects duplicates.
    */
   readonly rows: number;
 }

@@ -43,8 +43,8 @@ export function keepRunsValidAfterResume(
   );
   const runs = report.runs.filter(({ caseId }) => !again.has(caseId));
   const differing = Object.fromEntries(changed.map((name) => [name, then[name] ?? "unset"]));
-  // Runs kept from earlier resumes also ran under the old values of the changed settings, so record those values for
-  // them too. A value that is already recorded for those runs takes precedence.
+  // Drill runs kept by earlier resumes also used the previous values of the settings that changed, so record those
+  // values for them too, unless a value is already recorded.
   const older = (report.earlier ?? []).map((it) => ({
     ...it,
     values: Object.fromEntries(
@@ -92,8 +92,8 @@ export function mayLoseNomadLeader({ given, steps }: DrillCase): boolean {
 }
 
 /**
- * Removes the drill cases that will be repeated from each group of carried-over runs, and drops groups that become
- * empty.
+ * Removes the drill cases that will be repeated from each list of runs that an earlier resume kept, and drops lists
+ * that become empty.
  */
 function withoutRepeatedCases(earlier: readonly RunsKeptOnResume[], again: ReadonlySet<string>): RunsKeptOnResume[] {
   return earlier
@@ -101,7 +101,10 @@ function withoutRepeatedCases(earlier: readonly RunsKeptOnResume[], again: Reado
     .filter(({ runs }) => runs.length > 0);
 }
 
-/** Removes duplicates from the newest list of runs kept across a resume: the runs that an older list has too. */
+/**
+ * Returns `newest`, the drill runs that this resume keeps, without those that an earlier resume already lists in
+ * `older`.
+ */
 function withoutAlreadyListedRuns(newest: RunsKeptOnResume, older: readonly RunsKeptOnResume[]): RunsKeptOnResume {
   const known = (caseId: string, repetition: number): boolean =>
     older.some(({ runs }) => runs.some((it) => it.caseId === caseId && it.repetitions.includes(repetition)));

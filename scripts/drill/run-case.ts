@@ -21,8 +21,8 @@ const MIN_HEALTHY_TIME = Duration.seconds(3);
 const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_WORKER_STALL_MS));
 const POLL_INTERVAL = Duration.ms(500);
 /**
- * Time allowed for the lab to become healthy after a fault, as in scripts/lab/outages: twice a Nomad template's longest
- * retry interval, plus time for the rest of the recovery.
+ * Time allowed for the lab to become healthy after a fault: twice the longest retry interval of a Nomad template, plus
+ * time for the rest of the recovery. `gvfx lab outages` allows the same.
  */
 export const RECOVERY_TIMEOUT = Duration.minutes(3);
 /** Time allowed for a replacement worker to start. After that, the fault is healed and the run is evaluated anyway. */

@@ -20,8 +20,8 @@ interface SingletonDrillOptions {
   readonly leftOut?: readonly DrillCase[];
   readonly repetitions: number;
   /**
-   * Resumes the newest drill. "its" keeps that drill's original cases and repetitions; "these" uses the ones given
-   * here, which may add repetitions.
+   * Resumes the newest drill. The value "its" keeps that drill's original cases and repetitions; "these" takes them
+   * from these options, which may add repetitions.
    * @default start a new drill
    */
   readonly resume?: "its" | "these";

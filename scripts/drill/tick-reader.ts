@@ -103,7 +103,7 @@ export class HeartbeatTickReader {
     );
     if (late.length > 0)
       throw new Error(
-        `the ticks on ${late.join(" and ")} cannot be read, so it is unknown whether a worker ran there; see: npm run gvfx -- lab status`,
+        `the worker's heartbeat files on ${late.join(" and ")} cannot be read, so it is unknown whether a worker ran there; see: npm run gvfx -- lab status`,
       );
   }
 

@@ -1,4 +1,4 @@
-/** `gvfx open`: prints the URLs of an environment's pages and APIs, and the token that each needs. */
+/** `gvfx open`: prints the URLs of an environment's web UIs and APIs, and the token that each needs. */
 import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";

@@ -20,8 +20,8 @@ export function findDeployProblems(seen: ObservedPlatform, hints: SuggestedComma
   const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
     "error" in part && part.unchecked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
   );
-  // While the legacy deployment runs the trading worker, this deploy does not affect it. Skip the worker check then,
-  // unless two workers are running.
+  // Skip the trading worker's health check while the worker still runs on the legacy host, because this deploy does not
+  // affect it there. Still report two workers running at once.
   const isLegacys = "value" in seen.lease && seen.lease.value.owner === "legacy" && seen.lease.value.verdict !== "two";
   const lease = isLegacys ? ({ error: "legacy owns the worker", unchecked: true } as const) : seen.lease;
   return [...findPlatformProblems({ ...seen, lease }, assessJobs(seen), hints), ...unchecked];

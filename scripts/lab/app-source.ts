@@ -23,8 +23,8 @@ export interface AppCheckoutSettings {
   /** Names of the images to build from the app's checkout. @default backend, frontend and rl-service */
   readonly only?: readonly string[];
   /**
-   * Image of the real Convex backend, which runs the checkout's functions.
-   * @default the test double of Convex, with its built-in functions
+   * Docker image of the real Convex backend, on which to run the Convex functions from the app's checkout.
+   * @default a test double of Convex with built-in functions
    */
   readonly convex?: string;
   /** PEM file of the CAs that the image build must trust behind a TLS-intercepting proxy. */
@@ -46,7 +46,7 @@ export function readAppCheckoutSettings(
       throw new ProblemError(
         "convex-without-app",
         {},
-        "GVFX_LAB_CONVEX selects the real Convex, which has no functions of its own\n" +
+        "GVFX_LAB_CONVEX selects the real Convex, which needs the app's Convex functions\n" +
           "Nothing was started.\nFix: also name a checkout of the app to take the functions from: GVFX_APP_SOURCE=CHECKOUT",
       );
     return undefined;
@@ -120,8 +120,8 @@ export async function buildAppImages(
 }
 
 /**
- * Installs the app's real start script on the lab's legacy host. Overwrites the file only while it is still the test
- * double's script, so later edits by the operator are kept.
+ * Copies the app's real start script to the lab's legacy host, in place of the stub script. If the stub has already
+ * been replaced, the file is left alone, so that an operator's edits are kept.
  */
 export async function installLegacyStartScript(
   { legacy }: Environment,

@@ -59,7 +59,7 @@ export async function tearDownLab(
   } catch (error) {
     throw stacks
       ? new Error(
-          `${(error as Error).message}\nFix: remove the lab's remaining machines and states: npm run gvfx -- lab down`,
+          `${(error as Error).message}\nFix: remove the lab's remaining machines and Terraform states: npm run gvfx -- lab down`,
           { cause: error },
         )
       : error;
@@ -67,8 +67,8 @@ export async function tearDownLab(
 }
 
 /**
- * Deletes all Nomad variables, because Nomad refuses to delete a namespace that holds any, and Terraform does not
- * manage those of the cutover's event log.
+ * Deletes all Nomad variables, because Nomad refuses to delete a namespace that has any. Terraform would leave those
+ * that store the cutover's event log, which it does not manage.
  */
 async function removeNomadVariables(env: Environment): Promise<string> {
   if (!readLabEndpointsAndCredentials(env).nomad) return "nothing to check";

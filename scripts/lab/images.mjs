@@ -29,7 +29,7 @@ async function prepareBuildContext(name) {
   mkdirSync(context, { recursive: true });
   cpSync(join(source, "Dockerfile"), join(context, "Dockerfile"));
   if (existsSync(join(source, "files"))) cpSync(join(source, "files"), context, { recursive: true });
-  // Generate the worker-lease bundle first, because the bundle.json of the legacy host's image includes it.
+  // Build the worker-lease script before the legacy host's image, which includes it through bundle.json.
   if (name === "legacy") bundleFile(root, "worker-lease");
   const bundles = join(source, "bundle.json");
   for (const [target, entry] of existsSync(bundles) ? Object.entries(JSON.parse(readFileSync(bundles, "utf8"))) : []) {
@@ -68,7 +68,8 @@ function contextHash(folder) {
  */
 export async function buildImage(name, report, { tag = "lab", buildArgs = {} } = {}) {
   const context = await prepareBuildContext(name);
-  // Include each base image's context in the hash, so that a changed base rebuilds the images derived from it.
+  // Add each base image's build context to this image's content hash, so that changing a base image also rebuilds the
+  // images derived from it.
   let contexts = contextHash(context);
   for (const [, base] of readFileSync(join(context, "Dockerfile"), "utf8").matchAll(/^FROM gvfx-lab\/([\w-]+):lab/gm)) {
     await buildImage(base, report);

@@ -19,7 +19,10 @@ interface LogOptions {
   readonly follow: boolean;
   /** Number of lines to show from the end of the log. */
   readonly tail: number;
-  /** systemd unit to show, on a node or the witness. @default the machine's entire log */
+  /**
+   * systemd unit whose log to show, on an app node or the witness (the third Nomad server).
+   * @default the machine's entire log
+   */
   readonly unit?: SystemdLogUnit;
   readonly signal?: AbortSignal;
 }

@@ -27,7 +27,8 @@ export async function deployConvexFunctions(
   onLine: (line: string) => void,
 ): Promise<void> {
   const access = createConvexAccess(connect(env, {}), side);
-  // Send a test query before running the Convex CLI: it waits for Convex to start, and explains a rejected admin key.
+  // Query Convex before running the Convex CLI. The query waits for Convex to start, and gives a clear error if the
+  // admin key is rejected.
   await new ConvexInstance(access).tables();
   await createConvexCli(access, { variables: process.env, onLine }).deploy(checkout);
 }

@@ -99,15 +99,16 @@ export class LabRegistry {
     if (missing.length > 0)
       throw new Error(
         `${missing.length} image${missing.length === 1 ? " is" : "s are"} neither in the Docker daemon nor ` +
-          `available from a registry: ${missing.join(", ")}\nOn a machine that reaches them: docker pull IMAGE && ` +
+          `available from a registry: ${missing.join(", ")}\nOn a machine with registry access: docker pull IMAGE && ` +
           `docker save IMAGE -o image.tar; here: docker load -i image.tar. To use other image names, set lab.sources ` +
           `and lab.images in environments/lab.ts`,
       );
   }
 
   /**
-   * Pushes the data-plane stack's images, has the data node pull them, and waits for the Postgres and MinIO images.
-   * Otherwise, on a busy machine, a slow pull could make a Nomad deployment miss its `healthy_deadline`.
+   * Pushes the data-plane stack's images, starts pulling them on the data node, and waits until it has the Postgres and
+   * MinIO images. Without that wait, a slow pull on a busy machine could make a Nomad deployment miss its
+   * `healthy_deadline`.
    */
   distributeDataPlaneImages(onLine: (line: string) => void): Promise<string> {
     return this.transfer(onLine, this.inLabRegistry(DATA_PLANE_IMAGES), [this.env.dataPlane.node], STORAGE_IMAGES);
@@ -124,7 +125,10 @@ export class LabRegistry {
     );
   }
 
-  /** Pushes the third-party images under their tested tags, like a registry mirror. Does not update the lock file. */
+  /**
+   * Pushes the third-party images to the lab's registry, under the version tags that the platform is tested with. Does
+   * not update the image lock file.
+   */
   async publish(onLine: (line: string) => void): Promise<void> {
     await this.waitForRegistry();
     for (const role of this.inLabRegistry(IMAGE_ROLES)) {
@@ -134,8 +138,9 @@ export class LabRegistry {
   }
 
   /**
-   * Returns which of `roles` to push to the lab's registry. Skips `runtime` if an older environment file still points
-   * it at Docker Hub, where the lab must not push. Jobs then use the backend image instead.
+   * Returns the image roles to push to the lab's registry. If the environment's `images.runtime` is in another
+   * registry, such as Docker Hub in older environment files, the `runtime` role is replaced with `backend`, because the
+   * lab must not push there.
    */
   private inLabRegistry(roles: readonly ImageRole[]): ImageRole[] {
     const { runtime, registry } = this.env.images;

@@ -67,8 +67,8 @@ export class LabSecrets {
   private readonly store: SecretStore;
 
   /**
-   * @param consul Consul endpoint whose token may create ACL tokens. It is used to create a separate token for Consul
-   * snapshots, which need ACL write access, so that no job gets the lab's own token
+   * @param consul Consul endpoint with a token that may create ACL tokens. It is used to create a dedicated token for
+   * the backup job's Consul snapshots, which need ACL write access, so that no job receives this endpoint's token
    */
   constructor(
     private readonly env: Environment,

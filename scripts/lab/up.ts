@@ -37,7 +37,10 @@ import { openProcedureClaims } from "../procedure/open-claims";
 import { requireNoCrashLoopingContainer } from "./crash-loops";
 
 interface LabDeployOptions {
-  /** Checkout of the app whose images run in place of the doubles. @default the doubles */
+  /**
+   * A checkout of the app, from which to build images that replace the lab's test doubles.
+   * @default the test doubles are used
+   */
   readonly appSource?: AppCheckoutSettings;
   /**
    * Where the worker should run: on Nomad or on the legacy host.
@@ -136,7 +139,8 @@ export async function deployLab(
           },
         ]
       : [];
-  // Each stack is synthesized when the digests of its images are known.
+  // The synth step runs again whenever new image digests are known, so that each stack is deployed with its images'
+  // digests.
   const synth = { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) };
   const existing: ProcedureStepSequence = [
     deploy("lab", "network, machines with Consul and Nomad, registry"),
@@ -163,13 +167,14 @@ export async function deployLab(
     allImages,
     synth,
     ...dataPlane,
-    // Run `terraform init` first: it rewrites providers in the shared cache, which fails while another stack uses them.
+    // Run `terraform init` for both stacks before deploying them in parallel. It rewrites providers in the shared
+    // plugin cache, which fails while another stack's Terraform is using them.
     ...(["app", "cutover"] as const).map((stack) => ({
       title: `${stack}: providers`,
       run: ({ report }: StepContext) => terraform.init(stack, { say: report }),
     })),
-    // Deploy the app and cutover stacks in parallel: they do not depend on each other until the next step assigns the
-    // worker's owner.
+    // Deploy the app and cutover stacks in parallel. Neither needs the other; only the next step, which hands the
+    // trading worker to Nomad, needs both.
     {
       parallel: [
         [deploy("app", "api, frontend, rl-service, worker, gateway")],

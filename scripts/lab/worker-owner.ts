@@ -16,8 +16,8 @@ import { formatDuration } from "../command/format";
 interface InitialHandoverOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {
   readonly commands: LeaseCommandHints;
   /**
-   * Value of `--owner`: "nomad" always hands the worker to Nomad, "legacy" keeps the current owner.
-   * @default hand over on the first run only
+   * Value of `--owner`: "nomad" always hands the trading worker to Nomad, and "legacy" skips the handover.
+   * @default hand the worker to Nomad only on the first `gvfx lab up`
    */
   readonly choice: CutoverSide | undefined;
   /**
@@ -43,7 +43,7 @@ export async function handWorkerToNomadOnFirstLabUp(
     throw new ProblemError(
       "no-owner-key",
       { key: sources.keys.owner },
-      `the key ${sources.keys.owner} does not exist although the cutover stack is deployed, so nobody may run the worker; deploy it again: ${commands.deploy}`,
+      `the key ${sources.keys.owner} does not exist although the cutover stack is deployed, so no worker may run; deploy that stack again: ${commands.deploy}`,
     );
   if (!shouldHandOverToNomad(owner, choice))
     return (

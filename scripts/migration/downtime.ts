@@ -1,6 +1,6 @@
 /**
- * Lets a data move's undo, when it runs inside a cutover rollback, declare planned worker downtime on the rollback's
- * lock (claim) in Consul, so that the guardian does not page.
+ * Lets a data move's undo that runs inside a cutover rollback declare planned worker downtime on the rollback's Consul
+ * lock, so that the downtime raises no alert.
  */
 import type { HeldClaim } from "../procedure/claims";
 

@@ -1,5 +1,6 @@
 /**
- * Hooks that the migration adds to other gvfx commands. They load the rest of migration/ only until legacy is retired.
+ * Hooks that the migration adds to other gvfx commands. Once legacy is retired, they do not load the other modules in
+ * migration/.
  */
 import type { Command } from "commander";
 import { requireNoClusterPlaceholders } from "../../environments/placeholders";

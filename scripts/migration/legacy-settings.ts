@@ -41,8 +41,8 @@ async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise
 }
 
 /**
- * Reads one env file on the legacy host. Variables of the app's env contract are read as the data move reads them, with
- * references to other variables expanded.
+ * Reads one env file on the legacy host. For the variables in `ENV_CONTRACT`, it expands references to other variables,
+ * as `gvfx data move` does.
  */
 async function readEnvFile(host: FileReader, path: string): Promise<AppEnvVariables> {
   const file = await host.readFile(path);

@@ -24,8 +24,8 @@ export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
 }
 
 /**
- * Returns the cutover settings for the runbooks. Replaces the command that logs in to the example's legacy host with
- * one that works for every operator.
+ * Returns the cutover settings for the runbooks. Replaces the SSH command that checks the legacy worker, which names
+ * the example's host, with the command that shows the worker lease.
  */
 function readRunbookSettings(env: Environment): CutoverSettings {
   const settings = cutoverSettings(env);

@@ -3,8 +3,8 @@
 interface ClaimRule {
   readonly label: string;
   /**
-   * The command that resumes interrupted work (`revert` undoes it instead). Without one, the claim (a lock in Consul)
-   * ends when its process exits.
+   * The command that resumes interrupted work; `revert` is the command that undoes it. If `resume` is unset, the claim
+   * (a lock in Consul) ends when its process exits.
    */
   readonly resume?: string;
   readonly revert?: string;
@@ -40,13 +40,16 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
     allowsSuspended: ["cutover", "roll-back"],
   },
   cutover: { label: "a cutover", resume: "cutover run", revert: "cutover roll-back" },
-  // The rollbacks to legacy ("roll-back" and "give-legacy") must not be blocked by a hanging deploy.
+  // A hanging deploy must not block either kind of rollback to the legacy host: the cutover's ("roll-back") or the
+  // worker's alone ("give-legacy").
   "roll-back": { label: "a cutover's roll-back", resume: "cutover roll-back", allows: ["deploy", "kit"] },
   "give-nomad": { label: "a handover of the worker to Nomad" },
-  // A handover to legacy may run during a data move, because legacy must own the worker before the move can be undone.
+  // The worker may be handed over to the legacy host during a data migration, because the migration can be undone only
+  // while that host owns the worker.
   "give-legacy": { label: "a handover of the worker to legacy", allows: ["data-move", "deploy", "kit"] },
   import: { label: "an import into a running Convex" },
-  // A backfill and a restart may run while a cutover is unfinished, because they may be needed to fix a failed gate.
+  // A backfill and a restart may run while a cutover is unfinished, because they may be needed to make one of its
+  // checks (gates) pass.
   backfill: { label: "a backfill", allows: ["cutover", "deploy"] },
   restart: { label: "a restart of jobs with new secrets", allowsSuspended: ["data-move", "cutover", "roll-back"] },
   // A deploy may be needed to fix a stuck procedure. `blocksDeploy` restricts deploys during a restore.
@@ -56,8 +59,8 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
     allowsSuspended: ["data-move", "restore", "cutover", "roll-back"],
   },
   drill: { label: "a drill" },
-  // Creating a recovery kit changes nothing, but needs a lock (claim) so that the Terraform states and the secrets that
-  // it reads are consistent with each other.
+  // Creating a recovery kit (a backup of the Terraform states and secrets) changes nothing, but needs a lock so that
+  // the states and secrets are consistent with each other.
   kit: {
     label: "the creation of a recovery kit",
     allows: ["backfill"],

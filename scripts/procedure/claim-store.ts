@@ -6,7 +6,10 @@ import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
 
 const claimSchema = z.object({
   kind: z.enum(Object.keys(CLAIM_RULES) as [ClaimKind, ...ClaimKind[]]),
-  /** Identifies the claimed work, such as one data move. A command that resumes the work uses the same id. */
+  /**
+   * Identifies the work that holds this lock, such as one data migration. A command that resumes the work uses the same
+   * id.
+   */
   id: z.string(),
   /** User and host that took the claim, for example "anna@laptop". */
   by: z.string(),
@@ -17,8 +20,8 @@ const claimSchema = z.object({
   /** Heartbeat counter, which changes every few seconds while the lock's holder runs. Null once it has stopped. */
   beat: z.number().nullable(),
   /**
-   * Planned downtime. While the heartbeat continues, the guardian neither pages nor restarts jobs before the ISO time
-   * `until`.
+   * Planned downtime. While the lock's heartbeat continues, the watchdog job (the guardian) neither alerts nor restarts
+   * jobs before the ISO time `until`.
    */
   downtime: z.object({ step: z.string(), until: z.string() }).optional(),
   /**
@@ -54,8 +57,8 @@ export async function updateClaims(
       if (next.length > 0 ? await kv.write(key, JSON.stringify(next), seen) : !seen || (await kv.remove(key, seen)))
         return true;
     } catch (error) {
-      // Retry after a failed write. It may have been applied despite the error, which the next read of the claims
-      // shows.
+      // Retry after a failed write. If the write was applied despite the error, the next read of the Consul key shows
+      // that.
       if (++failures > MAX_WRITE_FAILURES) throw error;
     }
   }
@@ -67,13 +70,14 @@ export async function updateClaims(
  */
 export function parseClaims(value: string | undefined): readonly ProcedureClaim[] {
   if (value === undefined || value === "") return [];
-  // Also accept an earlier release's format, a data move's claim as plain text: "20260101T120000Z on laptop".
+  // Also accept the plain-text format in which an earlier platform release stored a data migration's lock:
+  // "20260101T120000Z on laptop".
   const [, id, by] = /^(\d{8}T\d{6}Z\S*) on (.+)$/.exec(value) ?? [];
   if (id !== undefined) return [{ kind: "data-move", id, by, since: parseMoveTime(id), run: id, beat: null }];
   const claims = z.array(claimSchema).safeParse(parseJson(value)).data;
   if (!claims)
     throw new Error(
-      `the claims key in Consul has a value that this version cannot read (${value.slice(0, 100)}); use the newest gvfx`,
+      `the Consul key that lists running procedures (claims) has a value that this version cannot read (${value.slice(0, 100)}); use the newest gvfx`,
     );
   return claims;
 }

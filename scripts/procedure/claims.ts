@@ -14,8 +14,8 @@ export type { ProcedureClaim as Claim, ClaimKind, HeldClaim };
 
 export interface ProcedureClaimStatus extends ProcedureClaim {
   /**
-   * "running" while the claim's process is alive. After the process exits, a resumable claim is "half-done" and blocks
-   * other commands; any other claim is "stale".
+   * "running" while the process that holds the claim (a lock in Consul) is alive. After the process exits, a claim for
+   * resumable work is "half-done" and blocks other commands; any other claim is "stale".
    */
   readonly state: "running" | "half-done" | "stale";
   /** Command that resumes the work, if it is resumable. `revert` undoes the work instead. */
@@ -30,7 +30,10 @@ export interface ProcedureClaimClientOptions extends ClaimStore {
   readonly by: string;
   /** The gvfx invocation to use in messages, for example "GVFX_ENV=lab npm run gvfx --". */
   readonly gvfx: string;
-  /** Infers the claim of a procedure that an earlier release left unfinished without storing a claim. */
+  /**
+   * Infers the claim (lock) of an unfinished procedure that was started by an earlier platform release, which stored no
+   * claim in Consul.
+   */
   readonly readImplied?: () => Promise<ProcedureClaim | undefined>;
   readonly say?: (line: string) => void;
   readonly clock?: { now(): Date; wait(ms: number): Promise<void> };
@@ -90,16 +93,16 @@ export class ProcedureClaimClient {
   }
 
   /**
-   * Acquires a claim for deploying `stacks`.
-   * @throws UserError if another claim conflicts
+   * Acquires the claim (a cluster-wide lock in Consul) for deploying `stacks`.
+   * @throws UserError if another command holds a conflicting claim
    */
   takeForDeploy(stacks: readonly string[]): Promise<HeldClaim> {
     return this.acquire("deploy", randomUUID(), true, stacks);
   }
 
   /**
-   * Returns a function that detects from repeated reads whether a claim's process is running. It returns undefined
-   * until it can decide.
+   * Returns a function that detects, from repeated reads of a lock's heartbeat counter, whether its holder is running.
+   * That function returns undefined until it can decide.
    */
   private watchHeartbeats(): (claim: ProcedureClaim) => boolean | undefined {
     const watched = new Map<string, { readonly beat: number; readonly from: number }>();
@@ -137,7 +140,7 @@ export class ProcedureClaimClient {
         const running = isRunning(claim);
         if (running && resumable)
           throw new UserError(
-            `${formatClaim(claim)} is running, and ${CLAIM_RULES[kind].label} would conflict with it.\nFix: wait for it; or interrupt it, repeat this command, and resume it`,
+            `${formatClaim(claim)} is running, and ${CLAIM_RULES[kind].label} would conflict with it.\nFix: wait for it; or interrupt it, repeat this command, and then resume the interrupted procedure`,
           );
         if (running) throw this.refusal(claim);
         if (running === undefined) undecided.push(claim);
@@ -146,7 +149,7 @@ export class ProcedureClaimClient {
       if (undecided.length === 0) {
         let previous: ProcedureClaim | undefined;
         const taken = await updateClaims(this.options, (claims) => {
-          // Start over if another client has added or renewed a claim since the check for conflicts.
+          // Start over if another client has added or renewed a claim (lock) since the check for conflicts.
           if (claims.some((claim) => claim.id !== id && !found.some(({ run }) => run === claim.run))) return undefined;
           if (claims.some(({ run, beat }) => silent.has(run) && beat !== null && beat !== silent.get(run)))
             return undefined;
@@ -191,7 +194,7 @@ export class ProcedureClaimClient {
         ...(revert ? [`  or revert it${there}: ${gvfx} ${revert}`] : []),
         ...(claim.kind === "data-move"
           ? [
-              `  If that machine is lost: see what the legacy processes write to (CONVEX_URL in their env files), and only then: consul kv delete ${key}`,
+              `  If that machine is lost: first check which Convex the legacy processes write to (CONVEX_URL in their env files), then remove the lock: consul kv delete ${key}`,
             ]
           : []),
       ].join("\n"),

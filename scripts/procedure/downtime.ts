@@ -1,4 +1,7 @@
-/** Defines which job restarts count as planned downtime, and how long they may take before the guardian pages. */
+/**
+ * Defines which job restarts count as planned downtime, and how long they may take before the watchdog job (the
+ * guardian) alerts the operator.
+ */
 import { ESSENTIAL_JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 

@@ -6,7 +6,7 @@ import { withoutWriteGuard, type WriteGuard } from "../command/write-guard";
 import { ClaimGuard } from "./claim-guard";
 
 const HEARTBEAT_INTERVAL = Duration.seconds(4);
-/** Time without a heartbeat after which a claim's process counts as dead: three heartbeats, plus one slow response. */
+/** Time without a heartbeat after which a lock's holder counts as dead: three heartbeats, plus one slow response. */
 export const CLAIM_HEARTBEAT_TIMEOUT = Duration.seconds(13);
 
 const EXPIRED =
@@ -16,19 +16,21 @@ const EXPIRED =
 /** A claim (a cluster-wide lock in Consul) that this process holds. */
 export interface HeldClaim {
   /**
-   * Aborted when the claim is lost: it was removed, or another client could have taken it while Consul was unreachable.
-   * The abort reason is an Error to show to the operator.
+   * Aborted when the claim (a lock in Consul) is lost: it was removed, or another client could have taken it while
+   * Consul was unreachable. The abort reason is an Error to show to the operator.
    */
   readonly lost: AbortSignal;
   readonly guard?: WriteGuard;
-  /** Removes the claim, because the work is complete or never began. */
+  /** Removes the claim (lock) from Consul, because the work is complete or never began. */
   release(): Promise<void>;
   /**
    * Releases the lock after a run that changed nothing. A lock taken over from an earlier, unfinished run is instead
    * returned to its suspended state.
    */
   abandon(): Promise<void>;
-  /** Stops the heartbeat but keeps the claim, because the process is exiting with the work half done. */
+  /**
+   * Stops the heartbeat but keeps the claim (lock) in Consul, because the process is exiting with the work half done.
+   */
   suspend(options?: Pick<ProcedureClaim, "deployable">): Promise<void>;
   /**
    * Declares that `step` stops the worker or the data plane on purpose. Replaces an earlier downtime; `suspend` clears
@@ -39,7 +41,7 @@ export interface HeldClaim {
 }
 
 /**
- * Starts the heartbeat of an acquired claim, and returns a handle for ending the claim.
+ * Starts the heartbeat of an acquired claim (a lock in Consul), and returns a handle for releasing or suspending it.
  * @param resumable if true, no other client can take the claim, so it is not lost while Consul is unreachable
  */
 export function startClaimHeartbeat(

@@ -22,7 +22,10 @@ export type ProcedureEndState =
 export interface ProcedureLockOptions {
   /** Acquires the mutex that excludes a second process of the same procedure. The mutex is always released. */
   readonly mutex?: () => HeldMutex | Promise<HeldMutex>;
-  /** Checks that run after the mutex is acquired and before the Consul lock (claim), so a refusal leaves no lock. */
+  /**
+   * Checks that run after the mutex is acquired and before the Consul lock (claim) is, so that a failed check leaves no
+   * lock behind.
+   */
   readonly preconditions?: () => Promise<void>;
   /**
    * Acquires the claim, a lock in Consul that excludes conflicting procedures on every machine. Resolves to undefined

@@ -26,15 +26,16 @@ const CLAIM_RESPONSE_TIMEOUT = Duration.seconds(5);
 let readImpliedClaim: ClaimReader | undefined;
 
 /**
- * Registers the function that derives a cutover's lock (claim) from its ledger, because platform release 10bdb83 stored
- * no such lock in Consul. The migration extension calls this.
+ * Registers the function that infers an unfinished cutover's lock (claim) from its recorded steps (the ledger). Needed
+ * because platform release 10bdb83 stored no such lock in Consul. Called by the migration extension.
  */
 export function setLedgerClaimReader(reader: ClaimReader): void {
   readImpliedClaim = reader;
 }
 
 /**
- * Returns a client for the environment's claims, including a claim implied by the cutover's ledger.
+ * Returns a client for the environment's claims (locks in Consul). It also infers an unfinished cutover's claim from
+ * the cutover's recorded steps.
  * @throws MissingCredential, or Error if the lab is not running
  */
 export function openProcedureClaims(connection: Connection, say?: (line: string) => void): ProcedureClaimClient {
@@ -47,7 +48,7 @@ export function openProcedureClaims(connection: Connection, say?: (line: string)
 
 /**
  * Returns a client for only the claims (locks) stored in Consul. Unlike `openProcedureClaims`, it does not infer an
- * unfinished cutover's claim from the ledger, so it works without Nomad.
+ * unfinished cutover's claim from the cutover's recorded steps, so it works without Nomad.
  */
 export function openConsulOnlyClaimClient(
   connection: Connection,
@@ -72,7 +73,10 @@ function createOptions(connection: Connection, newToken?: ReplacementTokenSource
 }
 
 export interface ClaimingCommandContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
-  /** Continue without a lock (claim) if Consul cannot be read. Never overrides a known conflict. @default false */
+  /**
+   * Continue without a lock if Consul cannot be read. If Consul shows a conflicting lock, the command is still refused.
+   * @default false
+   */
   readonly yes?: boolean;
   /**
    * Prompts the operator for confirmation. Set it to undefined if no operator can respond.

@@ -24,7 +24,7 @@ export interface Procedure<Result = unknown> extends ProcedureLockOptions {
    */
   readonly onFailure?: (step: string, error: Error) => void | Promise<void>;
   readonly onSuccess?: (scope: LockedWorkContext) => Promise<void>;
-  /** Message of the error after an interrupt between two steps. @default "interrupted" */
+  /** Error message to use if the procedure is interrupted between two steps. @default "interrupted" */
   readonly interruptMessage?: string;
 }
 

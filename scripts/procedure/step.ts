@@ -10,7 +10,7 @@ export interface RunnableProcedureStep<Result = unknown> {
   readonly uninterruptible?: boolean;
   /**
    * Planned downtime during the step. Consecutive steps that share one `PlannedDowntime` object share its time limit.
-   * @default none: the guardian pages if the worker stops
+   * @default none: the operator is alerted if the worker stops
    */
   readonly downtime?: PlannedDowntime;
   /**

@@ -27,7 +27,9 @@ interface AppSourceOptions {
   readonly checkout: string | undefined;
   /** Folder that caches the Convex functions, by commit. */
   readonly store: string;
-  /** The folder that the environment's `dataMove.app` names, if any. */
+  /**
+   * Folder with the Convex functions that the data migration deploys (`dataMove.app` in the environment file), if set.
+   */
   readonly dataMoveFolder: string | undefined;
   readonly git: GitRunner;
   /** The settings and secrets that the environment declares. @default none */
@@ -143,8 +145,8 @@ export class AppSource {
       throw new ProblemError(
         "functions-missing",
         { functions },
-        `this machine does not have the Convex functions of ${functions}\nThey could not be deployed or restored.\n` +
-          `Fix: add --source with a checkout that has the commit (git fetch origin ${functions}). If it is lost, put its convex folder in ${folder}`,
+        `this machine does not have the Convex functions of commit ${functions}\nThe release needs them to deploy or roll back.\n` +
+          `Fix: add --source with a checkout that has the commit (git fetch origin ${functions}). If the commit is lost, put a copy of its convex folder in ${folder}`,
       );
     // Rename a complete copy into place, so that an interrupted one is never deployed.
     const partial = `${folder}.partial`;

@@ -46,9 +46,9 @@ const PROBE_TIMEOUT = Duration.seconds(5);
 type Polling = Pick<PollOptions, "signal" | "clock">;
 
 /**
- * Waits until every allocation of the app runs the images. Terraform's result does not show that: after an interrupted
- * apply, its plan can be empty while Nomad is still deploying.
- * @throws Error that names each job that does not
+ * Waits until every allocation of the app runs the given images. A successful Terraform run does not prove that: after
+ * an interrupted apply, the plan can be empty while Nomad is still deploying.
+ * @throws Error that names each job that is not running its image
  */
 export async function waitUntilAllocationsRunImages(
   readJobs: () => Promise<readonly AppJobImages[]>,
@@ -110,8 +110,8 @@ export async function createGatewayErrorRateSources(connection: Connection): Pro
 
 /**
  * Runs the general smoke checks, plus a release's checks of the worker and of the Convex functions.
- * @param since when the release's deploy began. If omitted, the worker is checked for recent crashes, and rows of any
- *   age count
+ * @param since when the release's deploy began. If omitted, the worker is checked for recent crashes, and its market
+ * data rows are accepted whatever their age
  */
 export async function runReleaseSmokeChecks(
   connection: Connection,
@@ -162,8 +162,8 @@ export async function runMarketDataReportChecks(
 
 /**
  * Repeats the smoke checks until none has regressed and the worker has compared its market data with the exchange's, or
- * until a timeout. Only that comparison and the feeds polled over REST may take longer than `SETTLE_TIMEOUT`. Stops at
- * once if two workers run, or the worker reports a fault.
+ * until a timeout. Waits longer than `SETTLE_TIMEOUT` only for that comparison and for the feeds polled over REST.
+ * Stops at once if two workers run, or the worker reports a fault.
  */
 export async function waitForSmokeChecks(
   runOnce: () => Promise<CheckResult[]>,
@@ -175,7 +175,8 @@ export async function waitForSmokeChecks(
     return (
       checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
       regressions.some(isConfirmedMarketDataFailure) ||
-      // Keep waiting for a check that an exchange fault blocks, because the exchange may recover in time.
+      // Keep waiting while a check is inconclusive because of a fault at the exchange, which may recover before the
+      // timeout.
       (regressions.length === 0 &&
         !isFirstExchangeComparisonPending(checks) &&
         !checks.some((check) => isBlockedByExchangeFault(check) && !wasFailingBeforeRelease(check, failing)))

@@ -21,7 +21,8 @@ const NEXT_HANDLER = /export (?:async function|function|const) (POST|PUT|PATCH|D
 
 /**
  * Finds the environment variables and HTTP write routes in `files` that are not declared.
- * @param running the source of the serving release. Its variables are not reported again, since it runs without them
+ * @param running the source of the deployed release. Variables that it also reads are not reported, because it already
+ * works with them unset
  * @returns warnings
  */
 export function findUndeclaredVariablesAndRoutes(

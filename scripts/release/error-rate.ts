@@ -10,14 +10,20 @@ import { InconclusiveResultError } from "../procedure/observe";
 
 const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];
 const SAMPLE_INTERVAL = Duration.seconds(2);
-/** Sliding window with its own error rate, so that early successes do not dilute later failures. */
+/**
+ * Length of the sliding window whose error rate is checked in addition to the overall rate, so that early successes do
+ * not hide later failures.
+ */
 const RECENT_WINDOW = Duration.seconds(30);
 /**
  * Number of sampling rounds that must contain failed requests before a release fails. One failed page load, with the
  * frontend proxy's retries, would otherwise exceed the error rate limit on an idle platform.
  */
 const MIN_FAILING_ROUNDS = 5;
-/** Cap on a release's error rate limit after the error rate from before the release has been added to it. */
+/**
+ * Upper bound on a release's allowed error rate, which is the configured limit plus the error rate from before the
+ * release.
+ */
 const MAX_INHERITED_LIMIT = 0.5;
 /** Minimum number of requests to a service that is needed to conclude that it works. */
 const MIN_ATTEMPTS = 10;
@@ -79,7 +85,8 @@ class RequestSampler {
       return pollUntil(sampleAll, isDone, { ms: Infinity, everyMs: SAMPLE_INTERVAL.milliseconds, signal, clock });
     };
     const failure = await poll(duration);
-    // If the last round had failures, keep sampling long enough for a new fault to reach MIN_FAILING_ROUNDS.
+    // If requests failed in the last sampling round, keep sampling long enough for a new fault to be seen in
+    // MIN_FAILING_ROUNDS rounds.
     const isFailing = this.samples.some(({ round, failures }) => round === this.round && failures > 0);
     return failure ?? (findFailure && isFailing ? poll(SAMPLE_INTERVAL.times(MIN_FAILING_ROUNDS)) : undefined);
   }
@@ -151,7 +158,10 @@ export async function measureErrorRates(options: ErrorRateOptions): Promise<Reco
 
 interface ErrorRateLimits {
   readonly maxErrorRate: number;
-  /** Each service's error rate before the release. Added to `maxErrorRate`, so a partial fix can be released. */
+  /**
+   * Each service's error rate before the release. It is added to `maxErrorRate`, so that a release that only reduces
+   * existing errors still passes.
+   */
   readonly before: Readonly<Record<string, number>>;
   /** Extra check that runs after each sampling round. If it returns a message, the release fails. */
   readonly findOtherFailure?: () => Promise<string | undefined>;

@@ -1,4 +1,7 @@
-/** Keeps the packages that a release's Convex functions import, so that a rollback does not depend on the checkout. */
+/**
+ * Saves a copy of the npm packages that a release's Convex functions import, so that a rollback does not depend on the
+ * app's checkout.
+ */
 import {
   cpSync,
   existsSync,
@@ -104,8 +107,8 @@ function copyPackage(
     throw new ProblemError(
       "package-not-locked",
       { name, commit },
-      `the Convex functions of ${commit} import ${name}, and the checkout lacks a registry version of it that this commit locks\n` +
-        `They would be deployed with other code.\nFix: in ${quoted(checkout)}, run git checkout ${commit} && bun install --frozen-lockfile, and repeat the command`,
+      `the Convex functions of ${commit} import ${name}, and the checkout does not have the registry version that this commit's lock file pins\n` +
+        `The functions would be deployed with the wrong version of that package.\nFix: in ${quoted(checkout)}, run git checkout ${commit} && bun install --frozen-lockfile, and repeat the command`,
     );
   if (!installed || !manifest) return;
   cpSync(installed, copy, {

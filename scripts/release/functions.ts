@@ -52,7 +52,7 @@ export async function reviewFunctions(
         { folder },
         `the Convex functions cannot be deployed: ${errorMessage(error)}\nNothing was changed.\n` +
           (error instanceof CliFailure
-            ? "Fix: correct them. They may import from their own folder, from packages/, and packages that are installed in the checkout"
+            ? "Fix: correct the functions. They may import only from their own folder, packages/ and the checkout's installed packages"
             : "Fix: correct the problem that is reported above, and run the command again"),
       );
     });

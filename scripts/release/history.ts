@@ -101,6 +101,6 @@ export function selectRollbackTarget(history: ReleaseHistory, id: number | undef
   throw new ProblemError(
     "no-rollback-target",
     { id: wanted },
-    `${reason}\nNothing was changed.\nFix: choose a deployed one from ${list}, or release an earlier commit`,
+    `${reason}\nNothing was changed.\nFix: choose a deployed release from ${list}, or release an earlier commit`,
   );
 }

@@ -20,7 +20,10 @@ import { DockerClient } from "../systems/docker";
 import type { RegistryClient } from "../systems/registry";
 import type { ReportStepProgress } from "./operations";
 
-/** Local Docker tag for the newest release's images. Keeps their layers in the build cache when Docker prunes. */
+/**
+ * Local Docker tag for the newest release's images. It keeps their layers in the build cache when untagged images are
+ * pruned.
+ */
 const CACHE_TAG = "gvfx-release";
 const REVISION_LABEL = "org.opencontainers.image.revision";
 
@@ -77,14 +80,15 @@ export class ReleaseImages {
       requireImageForNodeArchitecture(image, (await registry.platforms(repository, digest))?.keys(), platform);
       const labels = await registry.imageLabels(repository, digest, platform);
       const revision = labels[REVISION_LABEL];
-      // Also accept a tag that names the commit: the revision label may be inherited from the base image.
+      // Also accept an image whose tag contains the commit hash, because its revision label may be inherited from the
+      // base image.
       const named = !revision?.startsWith(commit) && !labels[INPUTS_LABEL] && tag.includes(commit.slice(0, 7));
       if (revision !== commit && !named)
         throw new ProblemError(
           "image-of-another-commit",
           { image, revision, commit },
           `${image} was built from ${revision ?? "an unknown commit"}, and the release is of ${commit}\n` +
-            `It might not work with that commit's Convex functions. Nothing was changed.\nFix: release the images' commit, or tag them with it`,
+            `It might not work with that commit's Convex functions. Nothing was changed.\nFix: release the commit that the images were built from, or use images built from this commit`,
         );
       return (
         (await this.findUnchanged(role, labels[INPUTS_LABEL])) ?? { digest, source: formatImageSource(tag, commit) }

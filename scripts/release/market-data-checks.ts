@@ -1,6 +1,6 @@
 /**
- * Checks the worker's market data report: the app has the functions that the worker's preload script needs, and the
- * stored rows equal the exchange's.
+ * Checks the worker's market data report for two things: that the app exports the functions that the worker's preload
+ * script needs, and that the stored rows equal the exchange's.
  */
 import { Duration } from "../../contracts/units";
 import { inconclusiveOutcome } from "../command/outcome";
@@ -15,7 +15,10 @@ import type { CheckResult } from "../health/acceptance/result";
 import { listChecksBlockedByIngestLock, WORKER_WRITES_CHECK_ID } from "./worker-checks";
 
 export const EXCHANGE_COMPARISON_CHECK_ID = "exchange-comparison";
-/** ID prefix of the per-function checks for missing app exports. Separate IDs reveal a newly missing function. */
+/**
+ * ID prefix of the checks that report a function missing from the app's exports. Each function has its own check ID, so
+ * that a newly missing one counts as a regression.
+ */
 const MISSING_FUNCTION = "app-function:";
 /** Prefix that marks a check as inconclusive in the baseline (the results from before the release). */
 const INCONCLUSIVE = "inconclusive:";
@@ -27,8 +30,8 @@ const START_EVENT_DELAY = Duration.seconds(10);
 const WAIT_HINT = "wait for the worker's first comparison";
 
 /**
- * Converts the worker's market data report to check results. The worker may predate the release, which restarts it only
- * if its image changed.
+ * Converts the worker's market data report to check results. The worker may have started before the release, because a
+ * release restarts it only if its image changed.
  * @param taskStarted when the running worker's task started, in epoch milliseconds; Infinity if none runs
  */
 export function checkMarketDataReport(

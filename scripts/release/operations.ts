@@ -22,7 +22,10 @@ interface AppDeploy {
   readonly beforeApply: () => Promise<void>;
 }
 
-/** Every operation that changes something is idempotent, so that a resumed release can repeat all of them. */
+/**
+ * The operations that a release performs. Those that change something are idempotent, so that a resumed release can
+ * repeat all of them.
+ */
 export interface ReleaseOperations {
   readonly history: ReleaseHistoryStore;
   /** Runs `work` while holding the Consul lock (claim) that excludes other releases, deploys and procedures. */
@@ -53,12 +56,15 @@ export interface ReleaseOperations {
   /** Waits until every allocation of the app runs the images. @returns a summary @throws Error if one does not */
   waitForImages(images: AppImages): Promise<string>;
   measureBaseline(): Promise<ReleaseBaseline>;
-  /** Monitors the error rate and the worker. Problems that predate the release make the result only inconclusive. */
+  /**
+   * Monitors the error rate and the worker after a release. A problem that existed before the release gives an
+   * inconclusive result instead of a failure.
+   */
   watchErrorRate(baseline: ReleaseBaseline, report: ReportStepProgress): Promise<CheckOutcome>;
   /**
-   * Runs the smoke checks. After a rollback, they wait neither for the restored worker's first poll nor for its
-   * comparison of market data with the exchange's.
-   * @param failing ids of the checks for which it does not wait, because they failed before
+   * Runs the smoke checks. After a rollback, it does not wait for the restored worker to first poll the exchange or to
+   * compare its market data with the exchange's.
+   * @param failing ids of the checks that already failed before the release; it does not wait for them to pass
    */
   runSmokeChecks(failing: readonly string[], after: "release" | "rollback"): Promise<CheckResult[]>;
 }

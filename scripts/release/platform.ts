@@ -78,7 +78,10 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
   const gvfx = gvfxInvocation(env.name);
   const terraform = new Terraform(env);
   const convex = createConvexAccess(connection, "nomad");
-  /** Handles a line of Terraform's output, and declares planned downtime to the guardian when the worker restarts. */
+  /**
+   * Handles a line of Terraform's output. When the worker restarts, it declares planned downtime, which suppresses the
+   * outage alert.
+   */
   let trackDowntime: (line: string) => void = () => undefined;
   /** When the last deploy was approved, in epoch milliseconds. */
   let deployBegan = 0;
@@ -92,7 +95,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     throw new ProblemError(
       "app-not-deployed",
       {},
-      `the app stack is not deployed\nA release replaces a running app.\nFix: ${gvfx} deploy`,
+      `the app stack is not deployed\nA release can only update an app that is already running.\nFix: ${gvfx} deploy`,
     );
   };
   const runAllChecks = async (since?: number): Promise<CheckResult[]> => [
@@ -160,7 +163,8 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     pinImages: (images) => void updateImageLock(imageLockPath(env), toLockEntries(images)),
     async deployApp(images, { confirm, warnings, beforeApply }) {
-      // Plan with a copy of the lock file, so that the real one never names images that have not passed their checks.
+      // Plan with a copy of the image lock file, so that the real file never pins images that have not passed the
+      // release's checks.
       const lockFile = join(releasesFolder(env.name), "candidate.lock.json");
       replaceFile(lockFile, formatUpdatedImageLock(imageLock(env), toLockEntries(images)));
       let applied = false;

@@ -94,7 +94,8 @@ export class ReleaseProcedure {
     return this.underClaim(async (serving) => {
       const { pending } = this.history;
       await operations.fetchFunctions(serving.functions);
-      // Do not measure a new baseline while an unfinished release is running: it has not passed its checks.
+      // If an unfinished release is deployed, do not measure its health as the baseline for the new one, because it has
+      // not passed its checks.
       const baseline = pending
         ? (pending.baseline ?? HEALTHY_BASELINE)
         : await this.step("Measure the running release", () => operations.measureBaseline());
@@ -142,7 +143,8 @@ export class ReleaseProcedure {
       if (!(await runDetectingSleepOrDisconnect(() => this.deploy(release)))) return { outcome: "declined" };
       warnings = await this.verify(release, release.baseline!);
     } catch (error) {
-      // Do not roll back before the plan was approved: that would apply a plan that nobody has seen.
+      // Do not roll back if the release failed before its Terraform plan was approved: the rollback would apply a plan
+      // that nobody has reviewed.
       if (context.signal.aborted || !this.began || error instanceof InconclusiveResultError) throw error;
       await currentWriteGuard()?.check();
       context.write(
@@ -156,7 +158,8 @@ export class ReleaseProcedure {
       });
       return this.restore(failed, serving, false);
     }
-    // Save the history before pinning the images: without a Consul lock, only this write detects a newer release.
+    // Save the history before pinning the images. If the Consul lock was skipped or lost, only this check-and-set write
+    // detects that a newer release has started.
     await this.save(this.history);
     operations.pinImages(release.images);
     await this.save(finishRelease(this.history, "deployed"));
@@ -263,7 +266,8 @@ export class ReleaseProcedure {
     );
     this.warn([...changes]);
     if (!isManual) return;
-    // Turn errors into warnings, because the review and the image pull must not prevent a rollback.
+    // Turn errors into warnings, because a failure to inspect the Convex functions or to pull the images must not
+    // prevent a rollback.
     const toWarning = (error: unknown): void => this.warn([errorMessage(error).split("\n")[0]]);
     if (changes.size > 0)
       await operations.reviewFunctions(target.functions).then((found) => this.warn(found), toWarning);
@@ -341,7 +345,10 @@ export class ReleaseProcedure {
     this.began = true;
   }
 
-  /** Stores the history. A pending release is kept in memory even if the write fails, as it may have been applied. */
+  /**
+   * Stores the release history. If it has a pending release, the in-memory copy is updated even if the write fails,
+   * because the write may have succeeded despite the error.
+   */
   private async save(history: ReleaseHistory): Promise<void> {
     if (history.pending) this.history = history;
     await this.operations.history.write(history);

@@ -1,4 +1,7 @@
-/** Checks that a release's worker works. It serves no requests, and Nomad considers it healthy as soon as it starts. */
+/**
+ * Checks that the worker functions after a release. It needs its own checks, because it serves no requests and Nomad
+ * considers it healthy as soon as it starts.
+ */
 import { mayBeEmpty, type Feed } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { pluralize } from "../command/format";
@@ -28,8 +31,8 @@ export function listChecksBlockedByIngestLock(checks: readonly { readonly outcom
 
 /**
  * Checks that the newest version of the worker has not crashed.
- * @param since when the release's deploy began, in epoch milliseconds. If omitted, only a recent crash loop fails the
- * check, so that one earlier crash does not put the check in the release's baseline of known failures
+ * @param since when the release's deploy began, in epoch milliseconds. Omitted before a release: the check then fails
+ * only on two or more recent crashes, because a check that already fails is ignored after the release
  */
 export function checkWorkerStable(
   allocations: readonly AllocationListEntry[],

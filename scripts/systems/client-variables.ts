@@ -69,8 +69,9 @@ export function readCaFromVariables(
 }
 
 /**
- * Returns the variables that give Nomad's CA file to its CLI without breaking Terraform. The Nomad provider rejects
- * NOMAD_CACERT beside a stack's `ca_pem`, and treats an empty value as unset. NOMAD_CAPATH accepts a file too.
+ * Returns the environment variables that give Nomad's CA file to the Nomad CLI without breaking Terraform. The Nomad
+ * provider rejects NOMAD_CACERT if a stack also sets `ca_pem`, so that variable is emptied, and the file is passed in
+ * NOMAD_CAPATH, which also accepts a file.
  */
 export function nomadCaVariables(file: string): Record<string, string> {
   return { NOMAD_CACERT: "", NOMAD_CAPATH: file };

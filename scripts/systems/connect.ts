@@ -66,7 +66,7 @@ export function formatEndpoints(
 export function requireLab(env: Environment): Lab {
   if (!env.lab)
     throw new Error(
-      `"${env.name}" is not a lab, and lab commands never touch real machines. Fix: use GVFX_ENV=lab, their default`,
+      `"${env.name}" is not a lab, and lab commands never touch real machines. Fix: use GVFX_ENV=lab, which is the default for lab commands`,
     );
   return env.lab;
 }

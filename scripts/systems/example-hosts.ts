@@ -2,7 +2,10 @@
 import { ProblemError } from "../../contracts/problem";
 import { findPlaceholderHosts, extractHosts } from "../../environments/placeholders";
 
-/** The blocked hosts. Module state, because a process uses one environment and the transports have no access to it. */
+/**
+ * The example configuration's placeholder hosts, to which connections are refused. Kept as module state, because a
+ * process uses one environment, and the HTTP and SSH clients have no access to that environment.
+ */
 let blocked: { readonly file: string; readonly hosts: ReadonlyMap<string, string> } | undefined;
 
 /**
@@ -26,7 +29,7 @@ export function refuseExampleHost(address: string): void {
         "worked-example",
         { file: blocked.file, paths: [path] },
         `${host} is a placeholder address from the example configuration, so it was not contacted: it may be someone else's machine.\n` +
-          `Fix: set ${path} and the related values in ${blocked.file}; npm start lists what is left`,
+          `Fix: set ${path} and the related values in ${blocked.file}; npm start lists the remaining placeholders`,
       );
   }
 }

@@ -73,7 +73,10 @@ const conditionsSchema = z.record(
   z.string(),
   z.object({ severity: z.enum(["critical", "warning"]), level: z.number() }),
 );
-/** The guardian job's list of open alerts. In platform release 1.2.0, it has no alert conditions or silences. */
+/**
+ * Schema of the open alerts that the watchdog job (the guardian) reports. A guardian from platform release 1.2.0 omits
+ * `conditions` and `silences`.
+ */
 const pageReportSchema = z.object({
   pages: z.array(
     z.object({
@@ -110,8 +113,9 @@ async function locateAllocations(
 
 /**
  * Fetches the market data report directly from the running worker, so it works while the guardian job is down.
- * @returns undefined if no worker runs on Nomad, as while its allocation waits for the lease
- * @throws Error if the report cannot be read, or the worker has none because it just started or is too old
+ * @returns undefined if no worker runs on Nomad, for example while its allocation waits for the lease
+ * @throws Error if the report cannot be read, or the worker has none because it just started or its version does not
+ * produce one
  */
 export async function readMarketDataReport(
   connection: AllocationAccess,
@@ -134,8 +138,8 @@ export async function readMarketDataReport(
 }
 
 /**
- * Returns the guardian's open pages (alerts) and silences.
- * @throws Error if the guardian is unreachable, or has not yet loaded the pages that were open before it started
+ * Returns the open alerts (pages) and the alert silences of the watchdog job (the guardian).
+ * @throws Error if the guardian is unreachable, or has not yet loaded the alerts that were open before it started
  */
 export async function readOpenPagesAndSilences(
   connection: AllocationAccess & Pick<Connection, "env">,
@@ -151,7 +155,9 @@ export async function readOpenPagesAndSilences(
   });
   const report = pageReportSchema.parse(response);
   if (!report.isComplete)
-    throw new Error(`the guardian has not read its predecessor's pages yet. See: ${gvfx} logs guardian`);
+    throw new Error(
+      `the guardian has not loaded the open alerts of its previous instance yet. See: ${gvfx} logs guardian`,
+    );
   return report;
 }
 

@@ -65,7 +65,7 @@ function agentQueryCommand(
   const token = variables[TOKEN_VARIABLES[name]]?.trim() ?? "";
   if (/[^\x21-\x7e]|["\\]/.test(token))
     throw new UserError(
-      `${TOKEN_VARIABLES[name]} contains a space, quote or control character.\nFix: export the token alone`,
+      `${TOKEN_VARIABLES[name]} contains a space, quote or control character.\nFix: set the variable to the token only`,
     );
   const { consulHttp, consulHttps, nomadHttp } = CLUSTER_PORTS;
   const [header, path, http, https] =
@@ -80,8 +80,8 @@ function agentQueryCommand(
 }
 
 /**
- * Builds a script that runs `lines` with input from /dev/null, so that they cannot consume the script, which arrives on
- * standard input.
+ * Builds a script that runs the shell commands in `lines` with input from /dev/null. The script itself arrives on
+ * standard input, so a command that reads from there would consume the rest of it.
  */
 const buildNodeScript = (...lines: readonly string[]): string =>
   `${loadShellScript("scripts/systems/query-agent.sh")}main() {\n${lines.join("\n")}\necho end\n}\nmain </dev/null\n`;
@@ -134,7 +134,9 @@ export function parseNodeFacts(node: string, lines: readonly string[]): NodeFact
   const fields = parseOutputFields(node, lines);
   const [system, machine = ""] = fields.get("system") ?? [];
   if (system !== "Linux" || !Object.hasOwn(ARCHITECTURES, machine))
-    throw new UserError(`${node} is ${system} on ${machine}.\nFix: choose a Linux machine on amd64 or arm64`);
+    throw new UserError(
+      `${node} runs ${system} on ${machine}, which is not supported.\nFix: choose a Linux machine on amd64 or arm64`,
+    );
   if (fields.has("no-curl"))
     throw new UserError(
       `${node} has no curl, so its Consul and Nomad agents cannot be queried.\nFix: on ${node}, install curl`,

@@ -165,7 +165,10 @@ export class RegistryClient {
     );
   }
 
-  /** Returns the environment variables that an image sets; none if the registry lacks it for the platform. */
+  /**
+   * Returns the environment variables that an image sets; none if the registry has no such image for the given OS and
+   * architecture.
+   */
   async imageVariables(
     repository: string,
     reference: string,
@@ -175,7 +178,7 @@ export class RegistryClient {
     return Object.fromEntries((Env ?? []).map((entry) => entry.split(/=(.*)/s, 2)));
   }
 
-  /** Returns an image's labels; none if the registry lacks it for the platform. */
+  /** Returns an image's labels; none if the registry has no such image for the given OS and architecture. */
   async imageLabels(repository: string, reference: string, platform: string): Promise<Partial<Record<string, string>>> {
     return (await this.imageConfig(repository, reference, platform)).Labels ?? {};
   }
@@ -285,7 +288,8 @@ export class RegistryClient {
     // The registry chooses its token service's URL (the realm). Refuse one that would get the password without TLS.
     if (url.protocol === "https:" && realm.protocol !== "https:")
       throw new UnexpectedResponse(401, `${url.host} (its token service ${realm.host} does not use TLS)`);
-    // A registry mirror may rename the repository, so request the token scope from its WWW-Authenticate header.
+    // A registry mirror may rename the repository, so use the token scope that the mirror names in its WWW-Authenticate
+    // header.
     const scope = (url.host !== this.host && bearer.scope) || `repository:${repository}:pull`;
     const wanted = { ...(bearer.service ? { service: bearer.service } : {}), scope };
     let options: RequestOptions = { headers: basic ? { authorization: basic } : {} };

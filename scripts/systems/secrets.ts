@@ -39,7 +39,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   } catch (error) {
     if (error instanceof SecretAccessDenied)
       throw new Error(
-        `the token in ${token} may not read ${location}, where ${field} is (${purpose}); use one that may, ${otherwise}`,
+        `the token in ${token} may not read ${location}, which holds ${field} (${purpose}); use a token with read access, ${otherwise}`,
       );
     if (error instanceof Unreachable)
       throw new Error(

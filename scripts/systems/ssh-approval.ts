@@ -4,7 +4,7 @@
  */
 import { showNotice } from "../command/notices";
 
-/** How to show the approval URL, and whether an operator is present to open it. */
+/** How to show the URL at which a Tailscale SSH login is approved, and whether an operator is present to open it. */
 export interface SshApprovalPrompt {
   readonly interactive: boolean;
   readonly show: (text: string) => void;

@@ -62,8 +62,8 @@ export async function streamBetweenNodes(
     await writeFile(knownHosts, `${from.name} ${from.hostKey}\n${to.name} ${to.hostKey}\n`, { mode: 0o600 });
     const options = variables ? { env: { ...variables } } : {};
     const sender = spawn(program, sshArguments(from, knownHosts), { stdio: ["pipe", "pipe", "pipe"], ...options });
-    // tar exits at the archive's end marker, so discard the rest of the stream with cat. This lets the sender finish
-    // and report its own exit status.
+    // The receiving command may exit before the stream ends, as tar does at an archive's end marker. Discard the rest
+    // with cat, so that the sender can finish and report its own exit status.
     const receiver = spawn(program, sshArguments(to, knownHosts, wrapWithSudo(`( ${command} ) && cat >/dev/null`)), {
       stdio: ["pipe", "ignore", "pipe"],
       ...options,

@@ -219,7 +219,8 @@ export class VaultClient {
   ): Promise<void> {
     const data = { ...before?.fields, ...before?.otherFields, ...fields };
     const response = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
-    // Do not redact a check-and-set error: callers match its text, which redacting a short secret could alter.
+    // Do not redact secrets from a check-and-set error. Callers match its text, and a short secret value might occur in
+    // that text by chance.
     const sent = response.text.includes(CHECK_AND_SET_ERROR_TEXT)
       ? []
       : Object.values({ ...before?.fields, ...fields });

@@ -1,6 +1,6 @@
 /**
- * Clients for the two mechanisms of a trading halt: the gateways and the app's kill switch. They connect only on use,
- * so a failure of one never blocks the other.
+ * Clients for the two mechanisms that halt trading: the gateways and the app's kill switch. Each client connects only
+ * when it is used, so a failure of one never blocks the other.
  */
 import { describeUnfinishedClaims } from "../procedure/claims";
 import { openConsulOnlyClaimClient } from "../procedure/open-claims";
@@ -30,7 +30,7 @@ export interface GatewayHaltClient {
   read(): Promise<GatewayTradingState>;
 }
 
-/** A database with a kill switch, and the clients that reach it, in order of preference. */
+/** A database that stores the app's kill switch, and the clients that can reach it, in order of preference. */
 export interface KillSwitchDatabase {
   readonly name: string;
   readonly clients: readonly KillSwitchClient[];

@@ -50,7 +50,10 @@ export function formatTradingAgentStatus(agent: TradingAgentStatus): string[] {
   ]);
 }
 
-/** Commands that interrupt the worker and may pause trading runs. Omits restores, which end with `trading resume`. */
+/**
+ * Commands after which paused trading runs are listed, because they interrupt the worker and may pause runs. Restores
+ * are omitted, because they end with `trading resume`.
+ */
 const REPORTING_COMMANDS = [
   "release",
   "release roll-back",

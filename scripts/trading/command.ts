@@ -33,7 +33,10 @@ interface TradingDependencies extends CommandIo {
 /** Default time to wait for orders in flight. Longer than the 45 s after which the frontend's proxy ends a request. */
 const DEFAULT_WAIT = Duration.seconds(60);
 const NO_REASON = "no reason given";
-/** A halt's reason is limited in length, because it becomes a metric label and part of an alert. */
+/**
+ * Maximum length of the operator's reason for halting trading. Limited because the reason becomes a metric label and
+ * part of an alert.
+ */
 const MAX_REASON_LENGTH = 200;
 
 /** Cleans up and truncates a halt's reason instead of rejecting it, so that an invalid reason never prevents a halt. */
@@ -64,10 +67,11 @@ async function confirmPositions(
     findPositionReconciliationProblems(positions).length + listPositionReadErrors(positions).length === 0;
   (isConfirmed ? say : logError)(formatPositions(positions, now()).join("\n"));
   if (isConfirmed) return;
-  if (!ask || json) logError("Warning: trading resumes, although its positions are not confirmed by the exchange.");
+  if (!ask || json)
+    logError("Warning: trading resumes, although the app's positions could not be matched with the exchange's.");
   else if (!isYes(await ask("Resume trading anyway? [y/N] ")))
     throw new UserError(
-      `Trading was not resumed, because its positions are not confirmed by the exchange.\nFix: follow ${RECONCILE_RUNBOOK}, and repeat this command`,
+      `Trading was not resumed, because the app's positions could not be matched with the exchange's.\nFix: follow ${RECONCILE_RUNBOOK}, and repeat this command`,
     );
 }
 

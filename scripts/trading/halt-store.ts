@@ -16,8 +16,8 @@ const HEDGE_AFTER = Duration.ms(300);
 const UPDATE_TIMEOUT = Duration.seconds(20);
 const READ_TIMEOUT = Duration.seconds(8);
 /**
- * Number of attempts to write the halt record. A write can lose a check-and-set to the guardian, or fail during a
- * Consul leader election.
+ * Number of attempts to write the trading halt's record in Consul. A write can conflict with one by the watchdog job
+ * (the guardian), or fail during a Consul leader election.
  */
 const UPDATE_ATTEMPTS = 3;
 
@@ -53,8 +53,8 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
     }));
     return runHedgedAttempts(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
       const denied = errors.find((error) => error instanceof ConsulKeyAccessDenied);
-      if (denied) throw new Error(`${denied.message}, and after an upgrade deploy all stacks`);
-      throw deadline.aborted ? new Error(`no server responded within ${READ_TIMEOUT}`) : errors[0];
+      if (denied) throw new Error(`${denied.message}. If the platform was upgraded, also deploy all stacks`);
+      throw deadline.aborted ? new Error(`no Consul server responded within ${READ_TIMEOUT}`) : errors[0];
     });
   };
   const read = async (): Promise<{ address: string; entry: ConsulKvEntry | undefined; stored: StoredHalt }> => {

@@ -15,8 +15,8 @@ import type { GatewayHaltState, KillSwitchState, TradingHaltState } from "./stat
 
 export interface HaltTimeouts {
   /**
-   * How long to wait for the halt record from Consul before setting the kill switch. If trading is already halted, the
-   * record supplies the time and reason to keep.
+   * How long to wait for Consul to return the trading halt's record before setting the kill switch anyway. If trading
+   * is already halted, the record has the original time and reason, which the kill switch should keep.
    */
   readonly consulHeadStart: Duration;
   /**
@@ -29,9 +29,9 @@ export interface HaltTimeouts {
 const TIMEOUTS: HaltTimeouts = { consulHeadStart: Duration.seconds(1), gateway: Duration.seconds(20) };
 const POLL_MS = 250;
 /**
- * While a node is down, a halt stops waiting for pending orders of this age and reports them as interrupted. An order
- * normally takes about a second. One whose API was on the lost node stays "placed" forever, and the remaining gateway
- * aborts its request within 30 s.
+ * While a node is down, `trading halt` stops waiting for pending orders of this age and reports them as interrupted. An
+ * order normally takes about a second. If the API replica that sent it was on the lost node, it stays "placed" forever,
+ * and the surviving gateway aborts the request within 30 s.
  */
 const INTERRUPTED_AFTER = Duration.seconds(30);
 
@@ -120,8 +120,8 @@ export async function haltTrading(
       if (first.state !== "on") return first;
       options.say(`The kill switch is on in the ${database.name} database.`);
       await draining;
-      // If the halt could not be written to Consul, store its details in the kill switch's reason text, from which the
-      // watchdog job (the guardian) later completes the halt.
+      // If the halt could not be written to Consul, store its details in the kill switch's reason text. The watchdog
+      // job (the guardian) later uses them to write the missing Consul record.
       const unrecorded = "error" in (await storing) && !parseKillSwitchReason(first.reason);
       // While waiting for orders in flight, set the kill switch again at every poll. Requests in flight may overwrite
       // it, by saving the app's configuration or by tripping the app's circuit breaker.
@@ -171,9 +171,10 @@ async function awaitOrders<State extends { readonly inFlight: number }>(
 }
 
 /**
- * Resumes trading. Ends the halt in Consul first, because the guardian would otherwise turn the kill switch on again.
+ * Resumes trading. Ends the halt in Consul first, because the watchdog job (the guardian) would otherwise turn the kill
+ * switch on again.
  * @param confirm called after all other checks have passed; throws to cancel the resume
- * @throws UserError if nothing was changed
+ * @throws UserError if resuming is refused before anything was changed
  */
 export async function resumeTrading(
   access: TradingHaltClients,
@@ -183,7 +184,7 @@ export async function resumeTrading(
 ): Promise<TradingHaltState> {
   const refuse = (error: unknown): never => {
     throw new UserError(
-      `Trading was not resumed, because Consul cannot be used: ${firstErrorLine(error)}. The gateways keep their state without it.\n` +
+      `Trading was not resumed, because Consul cannot be used: ${firstErrorLine(error)}. Without Consul, the gateways keep their last halt state.\n` +
         "Fix: restore access to Consul, and repeat this command",
     );
   };

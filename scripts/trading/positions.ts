@@ -29,7 +29,8 @@ const MAX_LISTED_ORDERS = 10;
 
 /**
  * Compares the app's positions with the exchange's. Returns errors instead of throwing.
- * @param beforeMove whether to read the legacy host's database over SSH, or skip, until the data is migrated
+ * @param beforeMove what to do while the data is not migrated yet: read the legacy host's database over SSH, or skip
+ * the comparison
  */
 export async function readPositionsStatus(
   connection: Connection,
@@ -52,7 +53,7 @@ export async function readPositionsStatus(
   }
 }
 
-/** Returns whether the platform's database is the one that the app trades with. */
+/** Returns whether the app stores its trades in the platform's database, rather than in the legacy host's. */
 async function holdsTrades(connection: Connection): Promise<boolean> {
   const store = createConsulHaltStore(connection);
   return connection.env.legacy.retired || (await store.read()).dataMoved || (await store.readTraffic()) === "nomad";

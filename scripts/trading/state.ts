@@ -40,7 +40,10 @@ export interface KillSwitchState {
 export interface TradingHaltState {
   /** The halt in effect. Absent if no halt was requested, or its record cannot be read. */
   readonly halt?: TradingHalt;
-  /** The record in Consul, which the gateways follow. */
+  /**
+   * The state of the trading halt as recorded in Consul. The gateways watch this record to decide whether to block
+   * orders.
+   */
   readonly consul: { readonly state: "halted" | "open" | "unknown"; readonly error?: string };
   readonly gateways: readonly GatewayHaltState[];
   readonly killSwitches: readonly KillSwitchState[];
@@ -74,8 +77,8 @@ export function judgeTradingHalt(state: TradingHaltState): HaltVerdict {
 }
 
 /**
- * Returns whether any database has orders in flight. The gateways' open requests are ignored: each one has either
- * created a trade row, which is counted, or has yet to pass the kill switch check.
+ * Returns whether any database has orders in flight. Requests in flight at the gateways are ignored: each has either
+ * created a trade row, which is counted, or has yet to reach the app's kill switch check.
  */
 export function hasOrdersInFlight({ killSwitches }: TradingHaltState): boolean {
   return killSwitches.some(({ inFlight }) => inFlight > 0);

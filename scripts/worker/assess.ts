@@ -38,7 +38,7 @@ type LeaseVerdict = "held" | "unleased" | "two" | "starting" | "ending" | "handi
 
 interface LeaseHolder {
   readonly session: string;
-  /** Whether legacy or Nomad holds the worker lease, or undefined if it cannot be determined. */
+  /** Which side (legacy or Nomad) holds the worker lease; undefined if that cannot be determined. */
   readonly side: CutoverSide | undefined;
   /** The worker's Nomad allocation whose Consul session holds the lease, if any. */
   readonly worker:

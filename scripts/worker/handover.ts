@@ -25,8 +25,8 @@ import { withLocks, type ActiveClaim } from "../procedure/lock-lifetime";
  */
 export const HANDOVER_TIMEOUT = Duration.seconds(60);
 /**
- * Interval for polling the lease during a handover. The workers themselves poll once per second, and each poll is one
- * read on Consul's leader.
+ * Interval for polling the lease during a handover. Each poll costs one read on Consul's leader. For comparison, the
+ * workers poll once per second.
  */
 export const LEASE_POLL_INTERVAL = Duration.ms(250);
 
@@ -71,7 +71,10 @@ export interface HandoverOptions {
 }
 
 export type HandoverResult =
-  /** The requested owner now holds the lease. `changed` is false if an earlier run had already set the owner. */
+  /**
+   * The requested side (legacy or Nomad) holds the worker lease. `changed` is false if an earlier run had already made
+   * it the owner.
+   */
   | {
       readonly outcome: "given";
       readonly changed: boolean;
@@ -128,7 +131,7 @@ export async function handOverWorker(
   if (!owner) return { outcome: "refused", why: "no-key", found: undefined };
   const found = assessLease(before, commands);
   const side = parseLegacyOrNomad(owner.value);
-  say(`found: may run: ${found.mayRun}; runs: ${found.runs}`);
+  say(`before the handover, allowed to run: ${found.mayRun}; running: ${found.runs}`);
   if (side === to && found.healthy) return { outcome: "already", status: found };
   if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
   // Require confirmation that legacy's worker is stopped only when the owner changes to Nomad. If Nomad is already the
@@ -150,7 +153,7 @@ async function performHandover(
   const { say = () => undefined, now = () => performance.now() } = options;
   let began = now();
   const isSet = owner.value === to;
-  if (isSet) say(`the owner is already ${to}; waiting until it holds the lease`);
+  if (isSet) say(`the worker owner is already ${to}; waiting until its worker holds the lease`);
   else {
     const workers = to === "nomad" ? await checkUnleasedWorkers(options) : [];
     if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };

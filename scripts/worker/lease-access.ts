@@ -87,12 +87,11 @@ export function leaseCommandHints(env: Environment): LeaseCommandHints {
     why: help.job("gvfx-worker"),
     deploy: help.deployStack("cutover"),
     give: (side, stated) => `${gvfx} lease give ${side}${stated ? ` ${LEGACY_STOPPED_FLAG}` : ""}`,
-    // `listLegacyWorkers` searches by PID file and by name, because the app's stop script clears the PID file before
-    // the worker has exited.
     startLegacy: help.onLegacy(`cd ${checkout} && ${startWorker}`),
     stopLegacy: help.onLegacy(
       commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,
     ),
+    // Search by PID file and by name, because the app's stop script clears the PID file before the worker has exited.
     listLegacyWorkers: help.onLegacy(
       `ps -ww -o pid,args -p "$(cat ${checkout}/${pidFiles.worker})" 2>/dev/null; ${buildProcessSearchCommand(DATABASE_WRITER_ENTRY_FILES.worker)}`,
     ),

@@ -21,7 +21,10 @@ interface WorkerLeaseConsulKey {
    * holder.
    */
   readonly who: string | undefined;
-  /** Consul's ModifyIndex. It exceeds the owner key's index if the lease was acquired under the current owner. */
+  /**
+   * The lease key's ModifyIndex in Consul. It exceeds that of the owner key (which names the side that may run the
+   * worker) if the lease was acquired after the owner last changed.
+   */
   readonly index: number;
 }
 

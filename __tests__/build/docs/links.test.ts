@@ -39,7 +39,7 @@ test("every relative link resolves, including its anchor", () => {
   expect(broken).toEqual([]);
 });
 
-test("every page is linked from another one", () => {
+test("every documentation page is linked from another page", () => {
   const linked = new Set(
     pages.flatMap((page) =>
       [...read(page).matchAll(/\]\((?!https?:)([^)\s#]+)/g)].map(([, path]) =>

@@ -18,7 +18,7 @@ import { copyPreviousDrillMeasurements } from "../../../scripts/build/docs/drill
 
 const root = join(__dirname, "..", "..", "..");
 
-test("the worker page's tables have a row for each lease timing inequality and guarantee, even one that was never measured", () => {
+test("the worker docs have a table row for each lease timing inequality and guarantee, even one that was never measured", () => {
   const { inequalities, promises, margins } = renderWorkerPageTables([environment], {
     "dead-after": { measuredMs: 9_120.4, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
@@ -32,7 +32,7 @@ test("the worker page's tables have a row for each lease timing inequality and g
   expect(inequalities + promises + margins).not.toContain("undefined");
 });
 
-test("the worker page's tables show lease settings and timing margins in a separate column for each environment", () => {
+test("the worker docs show lease settings and timing margins in a separate table column for each environment", () => {
   const slow = parseEnvironment("slow", {
     ...production,
     name: "slow",
@@ -43,7 +43,7 @@ test("the worker page's tables show lease settings and timing margins in a separ
   expect(settings).toContain("| lease.lockDelay | 12s | 14s |");
 });
 
-test("the worker page's settings table lists every lease.* field, and each row refers to a source file that exists", () => {
+test("the settings table in the worker docs lists every lease.* field, and each row refers to an existing source file", () => {
   expect(WORKER_SETTING_ROWS.map(({ name }) => name)).toEqual(
     expect.arrayContaining(Object.keys(environment.lease).map((name) => `lease.${name}`)),
   );
@@ -52,7 +52,7 @@ test("the worker page's settings table lists every lease.* field, and each row r
     expect([row.name, row.value(environment)]).not.toContainEqual(expect.stringMatching(/undefined|^$/));
 });
 
-test("the lab environment and the example environment produce identical lease tables on the worker page", () => {
+test("the lab environment and the example environment produce identical lease tables in the worker docs", () => {
   expect(renderWorkerPageTables([{ ...loadEnvironment("lab"), name: "" }], {})).toEqual(
     renderWorkerPageTables([{ ...environment, name: "" }], {}),
   );
@@ -84,7 +84,7 @@ test("measured timing margins are read from a drill's JSON report; a missing rep
   }
 });
 
-test("without a drill report, regenerating the worker page keeps its earlier measurements and shows the new lease settings", () => {
+test("without a drill report, regenerating the worker docs keeps the earlier measurements and shows the new lease settings", () => {
   const margins = {
     "dead-after": { measuredMs: 9_120, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },

@@ -55,7 +55,7 @@ test("the nomad-servers-lost runbook halts trading before it restores Nomad's sn
   expect(commandsIn(section("nomad-servers-lost", "Verification"))).toHaveLength(3);
 });
 
-test("the restore guide sets the operator's tokens", () => {
+test("the restore guide's Credentials section exports the operator's NOMAD_TOKEN and CONSUL_HTTP_TOKEN", () => {
   expect(operator.section("docs/guides/restore.md", "Credentials")).toMatch(
     /```sh\neval .+\nexport NOMAD_TOKEN=.+ operator-token\)"\nexport CONSUL_HTTP_TOKEN=.+\n```/,
   );

@@ -90,7 +90,7 @@ test("the check of the runbooks' gvfx commands detects a misspelled subcommand o
   ]).toEqual(["rollback", "--date", undefined]);
 });
 
-test("every link target exists", () => {
+test("every link in the runbooks points to an existing file", () => {
   const links = pages.flatMap(({ file, text }) =>
     [...text.matchAll(/\]\(([^)#]+)/g)].map(([, path]) => join(dirname(file), path)),
   );

@@ -117,7 +117,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
   return output.at(-1) ?? "";
 }
 
-describe("coverage", () => {
+describe("the market data coverage command", () => {
   test("passes in all feeds for a pair with complete data, and saves the report", async () => {
     await fill("BTC-USDT");
     await gvfx("coverage --pairs btcusdt");
@@ -224,7 +224,7 @@ describe("coverage", () => {
   });
 });
 
-describe("backfill", () => {
+describe("the market data backfill command", () => {
   /** Returns backfill dependencies whose clock advances only during waits. */
   const quick = (clock = 0): BackfillDependencies => ({
     wait: async (time) => void (clock += time.milliseconds),

@@ -25,7 +25,7 @@ function calls(
   };
 }
 
-describe("pagination", () => {
+describe("paginated reads of market data from Convex", () => {
   const offsets = fc.array(fc.integer({ min: -50, max: 500 }), { maxLength: 120 });
 
   test("returns every candle since the window's start exactly once, for any page size", async () => {
@@ -161,7 +161,7 @@ test("lockRuns reads the app's ingestion runs from Convex with their status, tim
   ]);
 });
 
-describe("calls", () => {
+describe("errors of the Convex query client", () => {
   const answers: { status: number; body: unknown }[] = [];
   const server = createServer((_, response) => {
     const { status, body } = answers.shift() ?? { status: 200, body: { status: "success", value: 1 } };

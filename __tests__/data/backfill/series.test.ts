@@ -11,7 +11,7 @@ function opens(count: number, without: readonly number[] = [], step = MINUTE): n
   return Array.from({ length: count }, (_, i) => BEGIN + i * step).filter((_, i) => !without.includes(i));
 }
 
-describe("candles", () => {
+describe("gap detection in a candle series", () => {
   const window = { from: BEGIN, now: BEGIN + 120 * MINUTE + 30_000 };
   const check = (times: readonly number[], lateMs = 2 * MINUTE) => analyzeCandleSeries("1m", times, window, lateMs);
 
@@ -142,7 +142,7 @@ describe("candles", () => {
 });
 
 describe("feeds without a fixed interval", () => {
-  test("the longest silence is the largest gap between consecutive rows, or between a row and an end of the window", () => {
+  test("the longest time without data is the largest gap between consecutive rows, or between a row and an end of the window", () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 3_600_000 }), { maxLength: 50 }),

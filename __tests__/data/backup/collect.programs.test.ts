@@ -61,7 +61,7 @@ test("the backup manifest records the Postgres image and collation version if th
   expect(manifest().postgres).not.toHaveProperty("image");
 });
 
-test("copies current objects and those deleted since the dump began, across listing pages, and logs its progress", async () => {
+test("the collect task copies current objects and those deleted during the Postgres dump, across paginated listings", async () => {
   services.buckets.set("convex-files", [
     { key: "replaced", id: "1", at: BEFORE_DUMP, body: "old" },
     { key: "replaced", id: "2", at: BEFORE_DUMP, body: "new", type: "text/plain" },

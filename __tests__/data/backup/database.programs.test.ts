@@ -47,7 +47,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
       encoding: "utf8",
     });
 
-  test("a server started from the copy has every row as of the recorded recovery point", async () => {
+  test("a Postgres server started from it has every row as of the recorded recovery point", async () => {
     const image = `postgres@sha256:${"a".repeat(64)}`;
     const result = dump({ POSTGRES_IMAGE: image });
     expect(result).toMatchObject({
@@ -92,7 +92,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     }
   });
 
-  test("copies nothing if the run's plan file asks for no base backup, and fails if free disk space is below the plan's reserve", () => {
+  test("is skipped if the backup run's plan file asks for none, and fails if free disk space is below the plan's reserve", () => {
     folder.write("steps/plan", "backup=stream\nreserveMib=1\n");
     expect([dump({ AWAIT_PLAN: "yes" }).status, existsSync(join(folder.data, "postgres"))]).toEqual([0, false]);
     folder.write("steps/plan", "backup=base\nreserveMib=999999999\n");
@@ -182,7 +182,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     ]);
   });
 
-  test("a copy without its write-ahead log fails the run", () => {
+  test("fails if the copied data lacks its write-ahead log", () => {
     const { status, stderr } = dump(
       stubProgram(
         "pg_verifybackup",
@@ -211,7 +211,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     expect(dump(full(0)).stderr).toContain("not enough disk space for a copy of Postgres: only 0 MiB are free");
   });
 
-  test("a changed byte in a row fails the run and names the page, until the page is repaired", async () => {
+  test("fails, naming the corrupt data page, if a byte of a row has changed, and succeeds once that page is repaired", async () => {
     const path = server.sql("SELECT pg_relation_filepath('documents')", "tv_goldviewfx");
     const file = join(server.data, path);
     await server.stop();

@@ -17,7 +17,7 @@ const ALL_BUCKETS = Object.values(CONVEX_BUCKETS);
 const IMPORTS = CONVEX_BUCKETS.S3_STORAGE_SNAPSHOT_IMPORTS_BUCKET;
 const missing = isInstalled("minio") && isInstalled("mc") ? undefined : "minio and mc are not installed";
 
-describeUnless(missing, "exports and import uploads", () => {
+describeUnless(missing, "the expiry of Convex's exports and import uploads in MinIO", () => {
   const minio = new MinioServer(100);
   const status = async (path: string) => (await minio.convex.fetch(`${minio.url}/${path}`, { method: "HEAD" })).status;
   beforeAll(() => minio.create(), 120_000);

@@ -17,7 +17,7 @@ function event(bucket: string, at: number, eTag = "0") {
   return { eventTime: new Date(EPOCH + at).toISOString(), s3: { bucket: { name: bucket }, object } };
 }
 
-describe("a batch", () => {
+describe("a batch of MinIO events in the object mirror", () => {
   let batcher: EventBatcher;
   beforeEach(() => void (batcher = new EventBatcher({ buckets: ["files"], markerBucket: "marker" })));
 
@@ -29,7 +29,7 @@ describe("a batch", () => {
     for (let n = 0; n < count; n += 1) batcher.add(event("files", published(n)), arrived(n));
   }
 
-  test("of MinIO events ends at the mirror's own marker object, and holds the marker's time and only the versions from mirrored buckets", () => {
+  test("ends at the mirror's own marker object, and holds the marker's time and only versions from mirrored buckets", () => {
     batcher.expectMarker("mine", 0);
     for (const other of [event("files", 1, "mine"), event("elsewhere", 2), event("marker", 3, "another mirror's")])
       expect(batcher.add(other, 5)).toBeUndefined();
@@ -41,7 +41,7 @@ describe("a batch", () => {
     expect(cut(2_000)?.versions).toEqual([]);
   });
 
-  test("of MinIO events is flagged as complete when 200 events a second arrive without delay", () => {
+  test("is flagged as complete when 200 events a second arrive without delay", () => {
     publish(
       200,
       (n) => n * 5,
@@ -54,7 +54,7 @@ describe("a batch", () => {
     [MIN_EVENT_QUEUE_CAPACITY - 1, true],
     [MIN_EVENT_QUEUE_CAPACITY, false],
   ])(
-    "of %i MinIO events that were all queued at once has its complete flag set to %s, because a full queue may drop events",
+    "with %i events queued at once has its complete flag set to %s, because a full queue may drop events",
     (count, complete) => {
       publish(
         count,
@@ -66,7 +66,7 @@ describe("a batch", () => {
     },
   );
 
-  test("of MinIO events is flagged as incomplete if its events and those of the previous batch together filled MinIO's event queue", () => {
+  test("is flagged as incomplete if its events and those of the previous batch together filled MinIO's event queue", () => {
     publish(
       MIN_EVENT_QUEUE_CAPACITY - 2,
       (n) => n,
@@ -81,7 +81,7 @@ describe("a batch", () => {
     expect(cut(1_100)?.complete).toBe(false);
   });
 
-  test("of MinIO events is truncated and flagged as incomplete when it exceeds the maximum batch size", () => {
+  test("is truncated and flagged as incomplete when it exceeds the maximum batch size", () => {
     publish(
       MAX_BATCH_SIZE + 1,
       (n) => n * 5,
@@ -92,7 +92,7 @@ describe("a batch", () => {
   });
 });
 
-describe("the time since which mirrored objects may be missing", () => {
+describe("the time from which the object mirror may be missing objects", () => {
   let path: string;
   let folder: MirrorFolder;
   beforeEach(() => {

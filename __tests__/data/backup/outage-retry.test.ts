@@ -9,7 +9,7 @@ test.each([
   ["still runs", { Complete: 0, Status: "running" }, 0],
   ["failed, in a stopped job", { Complete: 0, Stop: true }, 0],
 ])(
-  "after each outage of the backup stream, the last backup run is retried at most once, and only if needed: a run that %s",
+  "after a backup stream outage, the last backup run is retried at most once, and only if needed (the run %s)",
   async (_, changes, expected) => {
     const { Complete, Status, Stop, paged } = { Complete: 1, Status: "dead", Stop: false, paged: false, ...changes };
     const volume = new RunFolder();

@@ -70,7 +70,7 @@ test("a success writes recovery point, snapshot and size to the status, and send
   for (const secret of Object.values(SECRETS)) expect(output).not.toContain(secret);
 });
 
-describe("with a stream", () => {
+describe("the backup report, with WAL streaming", () => {
   const at = (hour: number) => `2026-01-02T0${hour}:00:00.000Z`;
   const table = [
     baseRow("b3", at(5), at(6)) + streamRow("b3", at(8)),
@@ -135,12 +135,15 @@ test.each<[string, (folder: RunFolder) => void, RegExp]>([
   ["nothing was collected", (run) => writeDumpResult(run), /log of the task collect/],
   ["nothing was stored", (run) => (writeDumpResult(run), run.write("steps/collected", "x")), /log of the task restic/],
   ["retention did not end", (run) => (writeStoredRun(), run.write("steps/maintaining", "")), /retention/],
-])("reports a run that was killed before it recorded a reason: %s", async (_what, arrange, expected) => {
-  folder.write("steps/plan", "backup=base\n");
-  arrange(folder);
-  await report();
-  expect(status()?.failure).toMatch(expected);
-});
+])(
+  "the backup status reports the failure of a run that was killed before it recorded a reason: %s",
+  async (_what, arrange, expected) => {
+    folder.write("steps/plan", "backup=base\n");
+    arrange(folder);
+    await report();
+    expect(status()?.failure).toMatch(expected);
+  },
+);
 
 test("a backup warning stays in the status while runs keep reporting it, and is removed by the first run without it", async () => {
   writeStoredRun();
@@ -153,7 +156,7 @@ test("a backup warning stays in the status while runs keep reporting it, and is 
   expect(status()).not.toHaveProperty("warning");
 });
 
-test("the off-site recovery point advances only after a copy, and is removed when copies are disabled", async () => {
+test("the off-site recovery point advances only after a successful copy to S3, and is removed if copying is disabled", async () => {
   writeStoredRun();
   folder.write("steps/copied", baseRow("b1", RECOVERY_POINT));
   await report({ copies: true });
@@ -261,7 +264,7 @@ describe("a backup repository whose id differs from that of earlier runs", () =>
   });
 
   test.each([true, false])(
-    "does not fail a run that moved to the data node or back, because ids are tracked per node (status in the current format: %s)",
+    "does not fail a run that moved to another node, because ids are tracked per node (current status format: %s)",
     async (current) => {
       if (!current) for (const item of ["repositories", "node"]) delete services.variable!.Items[item];
       await again({}, () => folder.write("steps/node", "server-1"));

@@ -15,7 +15,7 @@ const RUNBOOK = readFileSync("docs/runbooks/off-site-damaged.md", "utf8");
 const [REQUEST_REPAIR, REQUEST_REHEARSAL] = RUNBOOK.match(/(?<=`)touch [^`]+/g)!;
 const REPAIRED = /Expected: `([^`]+)`/.exec(RUNBOOK)![1];
 
-describeUnless(resticMissing(), "maintenance", () => {
+describeUnless(resticMissing(), "restic repository maintenance", () => {
   let folder: RunFolder;
   let task: ResticTask;
   beforeEach(() => {

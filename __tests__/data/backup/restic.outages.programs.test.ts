@@ -34,7 +34,7 @@ describeUnless(resticMissing(), "a backup run", () => {
   describe("on the data node", () => {
     const fallback = { NODE: "server-1", KEEP_LAST: "144" };
 
-    test("keeps only its last two backups and those made before the move to this node locally, and keeps all backups in S3", () => {
+    test("keeps all backups in S3, but locally only the last two and those from before it moved to the data node", () => {
       expect(task.start().status).toBe(0);
       for (let n = 0; n < 4; n++) {
         task.nextRun();
@@ -59,7 +59,7 @@ describeUnless(resticMissing(), "a backup run", () => {
     });
   });
 
-  describe("with a stream", () => {
+  describe("with a WAL stream", () => {
     let receiver: ReceiverDouble;
     beforeEach(() => {
       receiver = new ReceiverDouble(task.volume);

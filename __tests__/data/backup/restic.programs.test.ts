@@ -14,7 +14,7 @@ import { createWait } from "../../support/wait";
 
 const until = createWait({ ms: 10_000, everyMs: 50 });
 
-describeUnless(resticMissing(), "the repository", () => {
+describeUnless(resticMissing(), "the restic backup repository", () => {
   let folder: RunFolder;
   let task: ResticTask;
   beforeEach(() => {
@@ -302,7 +302,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(folder.readStep("stored")).toBeUndefined();
   });
 
-  test("has its id recorded by each backup run, and the operator's accept-repository file for a replaced repository applies to one run only", () => {
+  test("has its id recorded by each backup run; an accept-repository file approves a replaced repository for one run only", () => {
     expect(store().status).toBe(0);
     const first = folder.readStep("repository");
     expect(first).toMatch(/^[0-9a-f]{64}\n$/);

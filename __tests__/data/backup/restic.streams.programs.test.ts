@@ -50,7 +50,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     return { PATH: `${bin}:${process.env.PATH}` };
   }
 
-  test("links the stream to the base backup and stores it, even if mark.json and the restic key file are replaced while they are being read", () => {
+  test("links the stream to the base backup even if the recovery point file and restic key file are replaced during a read", () => {
     receiver = new ReceiverDouble(task.volume);
     task.intercept("cp", CP_LOSING_RACES);
     expect([run(), base(), folder.readStep("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
@@ -140,7 +140,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     [{ timeline: 2 }, "another Postgres cluster or timeline"],
     [{ startLsn: "1/0" }, "it began after the base backup"],
   ])(
-    "warns, and does not link the stream to the base backup, if the stream does not continue that backup: %j",
+    "warns, and does not link the stream to the base backup, if the stream's WAL does not follow that backup: %j",
     (identity, reason) => {
       receiver = new ReceiverDouble(task.volume, identity);
       expect(task.start().status).toBe(0);

@@ -147,7 +147,7 @@ test("keeps the verified base backup with its stream; a base backup verified fro
   expect(keptSnapshots(dailyBackups(4), { ...policy, offSite: 1 })).toEqual(["d3", "d3+", "d1", "d1+", "d0", "d0+"]);
 });
 
-test("keeps the newest existing base backup that a verified-local tag names, and one snapshot that carries that tag", () => {
+test("keeps the newest existing base backup that a verified-local tag records as verified, and one snapshot with that tag", () => {
   const all = Object.entries({ a: "gone", b: "a", c: "b", d: "b", e: "gone", f: "gone" }).map(([name, verified], n) =>
     withTags(baseSnapshot(name, n), `verified-local:${verified}`),
   );

@@ -42,7 +42,7 @@ const freePort = () =>
     });
   });
 
-describeUnless(missingPrerequisite(), "the second copy in S3", () => {
+describeUnless(missingPrerequisite(), "the off-site backup copy in S3", () => {
   let folder: RunFolder;
   let task: ResticTask;
   let repository: string;

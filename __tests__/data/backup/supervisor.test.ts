@@ -139,7 +139,7 @@ describe("the lag of the WAL stream's recovery point", () => {
   test.each([
     ["its window ends", 900, () => {}],
     ["the receiver fails", 500, () => write("problem", "the disk is full")],
-  ])("is not reported as late while a data import causes it, until %s", async (_, until, change) => {
+  ])("is not reported as excessive while a data import causes it, until %s", async (_, until, change) => {
     writeMark();
     write(IMPORT_UNTIL_FILE, String(Date.parse(iso()) / 1_000 + 600));
     await tickUntil(300, 20, tick);

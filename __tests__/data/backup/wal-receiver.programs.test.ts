@@ -78,7 +78,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(receiver.read("broken")).toBeUndefined();
   });
 
-  test("publishes a recovery point only with the WAL of all earlier commits, and never later than the time up to which objects are mirrored", async () => {
+  test("advances the recovery point only once the WAL of all earlier commits is received and the object mirror has caught up", async () => {
     nextSegment();
     write("before-the-mark");
     const committed = server.sql("SELECT pg_current_wal_flush_lsn()");
@@ -179,7 +179,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(ended).toEqual({ reason: expect.stringContaining("no longer exist"), pages: true });
   });
 
-  test("leaves no old replication slot retaining WAL after the backup volume is replaced, and the roles script drops the old stream's slot", async () => {
+  test("leaves no old slot retaining WAL after the backup volume is replaced; rerunning Postgres role setup drops that slot", async () => {
     await receiver.stop();
     rmSync(receiver.streams, { recursive: true });
     // Wait so that the new stream gets a different id: ids are timestamps with a resolution of one second.

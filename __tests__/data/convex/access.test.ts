@@ -62,7 +62,7 @@ test("if neither an environment variable nor a command supplies the legacy admin
   await expect(access.adminKey()).rejects.toThrow(/LEGACY_CONVEX_ADMIN_KEY .*legacy\.commands\.convexAdminKey/);
 });
 
-describe("Vault", () => {
+describe("the Convex admin key in Vault", () => {
   let server: Server;
   /** Secret fields by path. The value "denied" makes the path respond with 403. */
   let secrets: Map<string, Record<string, string> | "denied">;
@@ -138,7 +138,7 @@ describe("Vault", () => {
     },
   );
 
-  test("a token that may read the stored admin key but not the instance secret gets the key without validation", async () => {
+  test("a Vault token that may read the stored admin key but not the instance secret gets the key without validation", async () => {
     const key = computeAdminKey(instance, secret);
     place(key);
     secrets.set("data/convex", "denied");

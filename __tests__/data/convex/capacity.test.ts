@@ -67,7 +67,7 @@ test.each([
   expect(walBytes).toBeLessThan(1.3 * measured);
 });
 
-describe("after an import", () => {
+describe("the backup status after a Convex import", () => {
   function backUp(storage: StorageDouble) {
     let now = 0;
     return backUpAfterImport(storage, "s1", { clock: { now: () => now, wait: async (ms) => void (now += ms) } });
@@ -85,7 +85,7 @@ describe("after an import", () => {
   });
 
   test.each(["fails", "hangs", "forbidden"] as const)(
-    "an older base backup is not reported as the import's backup (backup run: %s)",
+    "a base backup from before the import is not reported as containing the import (backup run: %s)",
     async (run) => {
       expect(await backUp(Object.assign(new StorageDouble(), { run }))).toMatchObject({ baseBackup: null });
     },

@@ -71,7 +71,7 @@ const call = () =>
   };
 const leftovers = () => readdirSync(tmpdir()).filter((name) => name.startsWith("gvfx-convex-"));
 
-test("the CLI gets the key only through its environment, and runs without the operator's deployment, credentials or folder", async () => {
+test("the Convex CLI gets the admin key only in its environment, and not the operator's deployment, credentials or folder", async () => {
   const before = leftovers();
   await cli("writeFileSync(process.argv[process.argv.indexOf('--path') + 1], 'zip', { mode: 0o644 })").exportSnapshot(
     join(folder, "out.zip"),
@@ -146,7 +146,7 @@ test("an untested CLI version is refused with a fix", async () => {
   await expect(cli("").importSnapshot("s.zip")).rejects.toThrow(/ 1\.48\.0 .*1\.49\.0 .*npm ci$/);
 });
 
-test("a deploy runs in a temporary folder with the app's functions, convex.json and packages but our convex package, not in the checkout", async () => {
+test("a Convex deploy runs in a temporary folder with the app's functions and packages, but the platform's convex package", async () => {
   const app = join(folder, "app");
   for (const path of ["src/convex", "node_modules/zod", "node_modules/convex"])
     mkdirSync(join(app, path), { recursive: true });

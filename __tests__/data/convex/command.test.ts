@@ -153,7 +153,7 @@ test("an import that would fill a disk is refused, even with --yes", async () =>
   nothingSent();
 });
 
-test("an import is refused if disk usage cannot be read; with --yes it runs, and reports no base backup", async () => {
+test("an import is refused if the nodes' disk usage cannot be read; with --yes it runs, and its report has no base backup", async () => {
   await writeDataset(file, { seed: 1, bytes: 20_000 });
   nodes.failure = "no route to host";
   await refused("unreadable disks");
@@ -186,12 +186,12 @@ test("admin-key --store stores the platform's admin key, and refuses to store th
   expectSaid(legacy, refusal, "legacy's is not stored");
 });
 
-test("reports a key that Convex refuses", async () => {
+test("the admin-key command reports an admin key that Convex rejects", async () => {
   const key = computeAdminKey(INSTANCE, Buffer.from(SECRET).reverse());
   expectSaid(["admin-key"], await data(["admin-key"], { key }), "a key that Convex refuses");
 });
 
-test("reports an unreachable Convex", async () => {
+test("the export command reports an unreachable Convex", async () => {
   const args = ["export", "--from", "nomad", "--out", file];
   expectSaid(args, await data(args, { address: "http://127.0.0.1:9" }), "nobody there");
 });

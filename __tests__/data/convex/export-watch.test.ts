@@ -26,7 +26,7 @@ test.each([
   ["reports only table names", false, repeat(20_000, "Backing up trades")],
   ["reports no progress", false, repeat(20_000, undefined)],
 ])(
-  "from the progress messages of an export that %s, the detector decides whether it keeps failing: %s",
+  "the progress messages of an export that %s are classified as a repeatedly failing export: %s",
   (_, expected, messages) => {
     const detector = new ExportFailureDetector();
     expect(messages.some((message) => detector.observe(message) !== undefined)).toBe(expected);
@@ -97,7 +97,7 @@ test.each<[string, Parameters<typeof run>[0]]>([
   expect(canceled).toEqual([]);
 });
 
-describe("after the CLI's status query has timed out", () => {
+describe("after the Convex CLI's query for the export's status has timed out", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-export-"));
   afterAll(() => rmSync(folder, { recursive: true }));
   const completed = { state: "completed", start_ts: 7 };

@@ -179,7 +179,7 @@ test("an import is refused before anything is uploaded if the target Convex has 
   expect(fake.uploadsBegun + fake.imports.length).toBe(0);
 });
 
-test("while another client's import runs, ours is refused, and the error names the other's id", async () => {
+test("an import is refused while another client's import runs, and the error names that import's id", async () => {
   fake.imports.push({
     _id: "theirs",
     content: Buffer.alloc(0),

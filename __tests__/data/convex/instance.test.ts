@@ -40,7 +40,7 @@ test("documents are paginated, in either order, with their value types preserved
   );
 });
 
-test("a page that is too large is requested again with fewer rows, and no row is lost or duplicated", async () => {
+test("a page of documents that is too large is requested again with fewer rows, and no row is lost or duplicated", async () => {
   fake.tables.set("t", rows(700));
   fake.pageLimit = 3_000;
   const ids: unknown[] = [];

@@ -26,7 +26,7 @@ jest.setTimeout(120_000);
 const CONVEX_DATABASE = "tv_goldviewfx";
 const missing = postgresMissing() ?? (["minio", "mc"].every(isInstalled) ? undefined : "minio or mc is not on PATH");
 
-describeUnless(missing, "the platform's storage", () => {
+describeUnless(missing, "managing the storage of the platform's Convex", () => {
   const minio = new MinioServer(100);
   let postgres: PostgresServer;
   let root: string;

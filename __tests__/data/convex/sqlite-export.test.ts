@@ -134,7 +134,7 @@ test("the data move's preflight check reports both low memory and an export page
   ]);
 });
 
-test("rows that SQLite reads repeatedly lengthen only the steps that export from the legacy Convex in the estimate of the trading halt", () => {
+test("in the estimate of the trading halt's duration, SQLite's repeated row reads lengthen only the legacy export steps", () => {
   const steps = (reloadedRows?: number) =>
     estimateTradingHalt(refineDataSize({ convexBytes: 1e8, reloadedRows }), Duration.seconds(1), []).steps;
   const longer = steps(1e7).filter(({ seconds }, index) => seconds > steps()[index].seconds);

@@ -129,9 +129,9 @@ test.each(["total", "repository"] as const)("the weekly peak of the %s disk usag
 describe.each([
   ["cpuSeconds", 1.25],
   ["wallSeconds", 1.5],
-] as const)("the weekly median %s", (figure, margin) => {
+] as const)("the weekly median of %s", (figure, margin) => {
   test.each(["base", "stream"] as const)(
-    "of a %s backup run stays within its margin as the repository ages",
+    "of a %s backup run grows by no more than the allowed factor as the repository ages",
     (kind) => {
       const [early, last] = [EARLY_DAY, DAYS].map((day) => week(day, figure, kind)[3]);
       say(
@@ -143,7 +143,7 @@ describe.each([
 });
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
-  "a point-in-time restore to randomly chosen time number %i gives exactly the rows that existed then",
+  "a point-in-time restore to a random time (sample %i) gives exactly the rows that existed then",
   async (number) => {
     const { time, tables } = points[number - 1];
     const report = await node.restore("--to", time);

@@ -91,7 +91,7 @@ function damageRelation(path: string, change: (content: Buffer) => Buffer) {
   });
 }
 
-describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not found", "a rehearsal", () => {
+describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not found", "a restore rehearsal", () => {
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-rehearsal-"));
     chmodSync(folder, 0o755);
@@ -182,7 +182,7 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(status()).toMatchObject({ localRecoveryPoint: startedAt });
   });
 
-  test("is due after a new base backup, after a day, after a clock step and on request, and fails without enough disk space", async () => {
+  test("is due after a new base backup, a day, a system clock jump or a request, and fails without enough disk space", async () => {
     store();
     const now = Math.floor(Date.now() / 1000);
     const isDueAfter = async (record: string) => {

@@ -34,7 +34,7 @@ async function countForcedRuns(polls = 5) {
   return forced.length;
 }
 
-test("the trigger starts one restore rehearsal for each new base backup", async () => {
+test("one restore rehearsal is started for each new base backup", async () => {
   expect(await countForcedRuns()).toBe(0);
   write("stream/1/base", "a");
   await trigger.startIfDue();
@@ -46,7 +46,7 @@ test("the trigger starts one restore rehearsal for each new base backup", async 
 });
 
 test.each(["stream/1/base", "rehearsal-due"])(
-  "the trigger gives up after starting two rehearsal runs that leave the rehearsal due (cause: the file %s)",
+  "no further restore rehearsal is started if one is still due after two runs (due because of the file %s)",
   async (cause) => {
     write(cause, "a");
     expect(await countForcedRuns()).toBe(2);
@@ -60,7 +60,7 @@ test("a rehearsal-due file starts two rehearsal runs, one per repository, althou
   expect(await countForcedRuns()).toBe(2);
 });
 
-test.each([JOBS.backup, JOBS.backupRehearsal])("no rehearsal is forced while %s is running", async (job) => {
+test.each([JOBS.backup, JOBS.backupRehearsal])("no restore rehearsal is started while %s is running", async (job) => {
   write("stream/1/base", "a");
   jobs.push({ ID: `${job}/periodic-1`, ParentID: job, Status: "running", Stop: false });
   expect(await countForcedRuns()).toBe(0);
@@ -68,7 +68,7 @@ test.each([JOBS.backup, JOBS.backupRehearsal])("no rehearsal is forced while %s 
   expect(await countForcedRuns(1)).toBe(1);
 });
 
-test("the trigger starts no rehearsal while the rehearsal job is stopped in Nomad", async () => {
+test("no restore rehearsal is started while the rehearsal job is stopped in Nomad", async () => {
   write("stream/1/base", "a");
   jobs[0].Stop = true;
   expect(await countForcedRuns()).toBe(0);

@@ -26,12 +26,12 @@ async function setUp(...args: Parameters<typeof twoNodes>): Promise<void> {
 }
 afterEach(() => nodes.remove());
 
-test("restore --undo with nothing to undo exits with 2, stops no job, and leaves no claim (lock) behind", async () => {
+test("restore --undo with nothing to undo exits with 2, stops no job, and leaves no Consul lock behind", async () => {
   await setUp();
   expect([await restore(...UNDO), stored(), nodes.calls]).toEqual([2, [], []]);
 });
 
-test("a restore and an undo declare downtime in their claim (lock) before they stop jobs, and restore --start releases the claim", async () => {
+test("a restore and an undo record planned downtime in the Consul lock before stopping jobs; restore --start releases it", async () => {
   const steps = new Set<string | undefined>();
   await setUp(() => steps.add(stored()[0].downtime?.step));
   for (const args of [IN_PLACE, UNDO]) {
@@ -46,7 +46,7 @@ test.each([
   ["a restore", IN_PLACE],
   ["an undo", UNDO],
 ])(
-  "%s that fails while stopping the jobs leaves no new claim (lock), and keeps an earlier restore's claim",
+  "%s that fails while stopping the jobs leaves no new Consul lock, and keeps an earlier restore's lock",
   async (_name, args) => {
     const stop = jest.fn();
     await setUp(stop);
@@ -61,7 +61,7 @@ test.each([
   },
 );
 
-test("after a restore to another node, the data plane can be deployed, and the app cannot start before that", async () => {
+test("after a restore to another node, the data-plane stack must be deployed before the app can be started or deployed", async () => {
   await setUp(undefined, "server-2");
   expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 1]);
   expect(nodes.calls).toEqual(["stop gvfx-worker", "stop gvfx-api", "record halt"]);
@@ -90,14 +90,14 @@ test("if restore --undo fails while swapping the volumes, the API stays stopped 
   expect(errorOutput).toContain("data restore --start");
 });
 
-test("--start halts trading even if the API was started by hand", async () => {
+test("restore --start halts trading even if the API was started by hand", async () => {
   await setUp();
   await restore(...IN_PLACE);
   nodes.stopped.delete("gvfx-api");
   expect([await restore("--start"), nodes.calls.includes("halt trading")]).toEqual([0, true]);
 });
 
-test("--start halts trading after the data plane is up, and before the API starts", async () => {
+test("restore --start halts trading after the data plane is up, and before the API starts", async () => {
   await setUp();
   await restore(...IN_PLACE);
   nodes.calls.length = 0;
@@ -125,7 +125,7 @@ test.each([
   },
 );
 
-test("when Consul is unavailable for the claim (lock), an in-place restore proceeds with --confirm, and restore --start only with --yes", async () => {
+test("if Consul is down and no lock can be taken, an in-place restore proceeds with --confirm, and --start only with --yes", async () => {
   await setUp();
   const actual = jest.requireActual<{ takeClaimOrConfirmSkip: typeof takeClaimOrConfirmSkip }>(
     "../../../scripts/procedure/open-claims",

@@ -112,7 +112,7 @@ suite.each<[string, boolean, string, (file: Buffer) => unknown, RegExp[]]>([
   ],
 ])(`%s before the backup${missing}`, (_, checksums, relation, change, findings) => {
   useNodes();
-  test("the restore is refused, and succeeds with the suggested --accept-damage corrupt-pages", async () => {
+  test("the restore of the corrupt backup is refused, and succeeds with the suggested --accept-damage corrupt-pages", async () => {
     const backup = makeBackup(at(), undefined, {
       checksums,
       beforeBackup(sql, pgdata) {

@@ -29,7 +29,7 @@ function nomad(...failures: readonly string[]) {
   return { counted, jobs: () => jobs };
 }
 
-test("requests are retried while Nomad's servers forward them to a lost leader", async () => {
+test("Nomad requests are retried while the servers still forward them to an unreachable leader", async () => {
   const electing = nomad(
     "rpc error: EOF",
     "rpc error: failed to get conn: dial tcp 100.127.0.11:4647: no route to host",
@@ -51,7 +51,7 @@ test("a Nomad error that a retry cannot fix, such as a denied permission, is rep
   }
 });
 
-test("the wait for a leader is limited to the duration of an election, and an interrupt ends it", async () => {
+test("the wait for a Nomad leader is limited to the duration of an election, and an interrupt ends it", async () => {
   const leaderless = nomad(...Array<string>(100).fill("rpc error: EOF"));
   expect(await inspectJobs(leaderless, undefined, SOON)).toEqual({
     unknown: expect.stringContaining("rpc error: EOF"),

@@ -4,8 +4,8 @@ import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "../../../constructs/
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/support/postgres-server";
 
-describeUnless(postgresMissing(), "the integrity checks", () => {
-  test("of a restored Postgres leave each database's installed extensions unchanged, and fail if the server is not available", async () => {
+describeUnless(postgresMissing(), "the integrity checks of a restored Postgres", () => {
+  test("leave each database's installed extensions unchanged, and fail if the server is not available", async () => {
     const server = await PostgresServer.create();
     const env = { PATH: POSTGRES_PATH, PGHOST: server.root, PGPORT: String(server.port), PGDATA: server.data };
     const run = (script: string, ...args: string[]): number | null =>

@@ -166,7 +166,7 @@ jest.setTimeout(120_000);
     ["--to", "--to"],
     ["--time", "--to"],
   ])(
-    "data restore accepts a time in %s and a node in %s, and refuses a time outside the recoverable range",
+    "data restore takes the time from %s and the node from %s, and refuses a time outside the recoverable range",
     async (time, node) => {
       const { out } = await gvfx([
         "restore",

@@ -39,7 +39,7 @@ afterEach(() => nodes.remove());
 const turnOf = (run: string): void => nodes.put(`${OWNER}/${run}`, "laptop 2026-11-26T11:00:00.000Z\n");
 const turn = (): readonly string[] => (existsSync(nodes.at(OWNER)) ? readdirSync(nodes.at(OWNER)) : []);
 
-describe("commands", () => {
+describe("the restore mutex in the restore commands", () => {
   const UNDO = ["--undo", "--confirm", "production"];
   const DISCARD = ["--discard-old", "--confirm", "production"];
   const changing: readonly (readonly [string, readonly string[], string])[] = [
@@ -118,7 +118,7 @@ describe("commands", () => {
     ["a restore in place", IN_PLACE],
     ["an undo", UNDO],
   ])(
-    "%s whose mutex another run takes over renames no volume, starts no job, and does not release that mutex",
+    "if %s loses its mutex to another run, it renames no volume, starts no job, and does not release the mutex",
     async (_name, command) => {
       const other = newId();
       meanwhile = (job) => job === "gvfx-postgres" && renameSync(nodes.at(OWNER, turn()[0]), nodes.at(OWNER, other));
@@ -133,13 +133,13 @@ describe("commands", () => {
   );
 });
 
-describe("scripts", () => {
+describe("the restore mutex in the shell scripts that run on the node", () => {
   const run = (takenOver?: string) => ({ id: newId(), owner: nodes.at(OWNER), takenOver });
 
   test.each([
     ["of many that begin at once", undefined],
     ["of many that take over at once", DEAD],
-  ])("concurrent runs: %s, one gets the mutex and the others learn who holds it", async (_name, dead) => {
+  ])("one run %s gets the mutex, and the others learn who holds it", async (_name, dead) => {
     if (dead !== undefined) turnOf(dead);
     const runs = Array.from({ length: 12 }, () => run(dead));
     const answers = await Promise.all(

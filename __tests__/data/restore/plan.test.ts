@@ -29,7 +29,7 @@ test("a side-by-side restore verifies the restored data, keeps it beside the liv
   });
 });
 
-test("the plan for a restore rehearsal pulls missing images first, and removes the restored data after verifying it", () => {
+test("the plan for a restore rehearsal pulls missing container images first, and removes the restored data once verified", () => {
   expect(
     kinds(
       planRestore(
@@ -40,7 +40,7 @@ test("the plan for a restore rehearsal pulls missing images first, and removes t
   ).toEqual(["pull", ...BESIDE, "remove"]);
 });
 
-test("in place: everything is verified before a job is stopped, and Postgres is stopped last and started first", () => {
+test("an in-place restore verifies everything before it stops a job, and stops Postgres last and starts it first", () => {
   const planned = planRestore(facts(), request({ mode: "in-place" }));
   expect(kinds(planned)).toEqual([...BESIDE, "stop-backups", "stop-jobs", "prove-idle", "swap", "start-jobs"]);
   expect(planned).toMatchObject({
@@ -250,7 +250,7 @@ test("planning a restore reports all problems that block it at once, not only th
   expect((planRestore(bad, request({ mode: "in-place" })) as { problems: unknown[] }).problems).toHaveLength(4);
 });
 
-test("every restore plan swaps volumes only in place, restarts stopped data-plane jobs but no trading jobs, and deletes data only in a rehearsal", () => {
+test("only in-place restores swap volumes, only rehearsals delete data, and data jobs are restarted but trading jobs are not", () => {
   const silent = fc.constant("no answer");
   const anyNode = (name: string) =>
     fc.oneof(

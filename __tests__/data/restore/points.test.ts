@@ -93,7 +93,7 @@ test.each<[string, BackupCatalog, string]>([
     listing([base("a", "s1", 0)], live("s1", "a", 9), live("s2", "b", 20)),
     "a+live@9",
   ],
-])("selects the newest recovery point: %s", (_, catalog, expected) => {
+])("the newest recovery point is selected: %s", (_, catalog, expected) => {
   expect(describePoint(choose({}, catalog))).toBe(expected);
 });
 
@@ -111,12 +111,15 @@ test.each<RestorePointSelector>([
   { to: new Date(+minute(275) + 1) },
   { to: minute(110), snapshot: "bbbb" },
   { to: minute(110), snapshot: "eeee" },
-])("the unrecoverable time in %j is refused with the recoverable ranges, never rounded", (selector) => {
-  expect(() => choose(selector)).toThrow(
-    problem("time-not-recoverable", { to: selector.to, ranges: recoverableRanges(CATALOG) }),
-  );
-  expect(() => choose(selector)).toThrow(/2026-11-26T01:40:00Z to 2026-11-26T02:30:00Z\nFix: /);
-});
+])(
+  "the unrecoverable time in %j is refused, not rounded, and the error lists the recoverable time ranges",
+  (selector) => {
+    expect(() => choose(selector)).toThrow(
+      problem("time-not-recoverable", { to: selector.to, ranges: recoverableRanges(CATALOG) }),
+    );
+    expect(() => choose(selector)).toThrow(/2026-11-26T01:40:00Z to 2026-11-26T02:30:00Z\nFix: /);
+  },
+);
 
 test("selecting a backup that does not exist or an ambiguous id is refused, and the error says which backups exist", () => {
   const extent = { oldest: CATALOG.bases[3], newest: CATALOG.bases[0] };

@@ -187,7 +187,7 @@ test("a rehearsal that cannot remove its data prints a cleanup command for its n
   );
 });
 
-test("an interrupt before the volume swap ends the restore with the old data, and no interrupt leaves the data plane stopped", async () => {
+test("an interrupt before the volume swap keeps the old data, and the data plane is left running after any interrupt", async () => {
   const stop = new AbortController();
   const early = new OperationsDouble({ verifyDatabase: async () => (stop.abort(), FINGERPRINT) });
   expect(await run(early, "in-place", stop.signal)).toMatchObject({ outcome: "interrupted" });

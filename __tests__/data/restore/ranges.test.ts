@@ -3,7 +3,7 @@ import { formatRange, recoverableRanges, type BackupCatalog } from "../../../scr
 import { problem } from "../../command/support/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./support/listings";
 
-test("lists only the platform's backups, newest first, whatever their time zone", () => {
+test("the backup list has only the platform's restic snapshots, newest first, whatever their time zone", () => {
   const { bases } = listing([
     snapshot("a", 120.5),
     { ...snapshot("b", 0), time: "2026-11-26T03:00:00+01:00" },
@@ -70,13 +70,13 @@ test.each<[string, BackupCatalog, [string, number, number][]]>([
     ),
     [["s1", 0, 10]],
   ],
-])("computes the recoverable ranges: %s", (_, catalog, expected) => {
+])("the recoverable time ranges are computed from the backups: %s", (_, catalog, expected) => {
   expect(recoverableRanges(catalog)).toEqual(
     expected.map(([stream, from, until]) => ({ stream, from: minute(from), until: minute(until) })),
   );
 });
 
-test("a recoverable time range is rounded inwards for printing, so both printed times can be restored", () => {
+test("a recoverable time range is printed with its start rounded up and its end rounded down, so both can be restored", () => {
   const range = (from: string, until: string): string =>
     formatRange({
       from: new Date(`2026-11-26T00:00:${from}Z`),

@@ -18,7 +18,7 @@ const REPLAY: BackupStreamReplay = {
 };
 const { postgres } = manifest();
 
-describe("a stream", () => {
+describe("a WAL stream", () => {
   const identity = { version: 1, id: "s1", systemIdentifier: postgres.systemIdentifier, timeline: 1, startLsn: "0/0" };
   const mark = { time: TO.toISOString(), lsn: "0/3000000" };
   const parse = (identityChanges: object, markChanges: object): unknown =>
@@ -31,7 +31,7 @@ describe("a stream", () => {
       postgres,
     );
 
-  test("of WAL is accepted for replay only if it has the base backup's cluster and timeline, and reaches the target time", () => {
+  test("is accepted for replay only if it has the base backup's cluster and timeline, and reaches the target time", () => {
     expect(parse({}, {})).toEqual(mark);
     expect(() => parse({ timeline: 2 }, {})).toThrow(/timeline 2/);
     expect(() => parse({ systemIdentifier: "1" }, {})).toThrow(/cluster 1,/);
@@ -40,7 +40,7 @@ describe("a stream", () => {
     expect(() => parse({}, { lsn: 5 })).toThrow(/mark.json is damaged/);
   });
 
-  test("of WAL is refused for replay if scanning it did not finish, or the base backup has a commit after the target time", () => {
+  test("is refused for replay if scanning it did not finish, or the base backup has a commit after the target time", () => {
     expect(() => parseReplayEnd([], postgres, mark, TO)).toThrow(/missing or corrupt/);
     expect(() => parseReplayEnd(["next 0/02000100 2026-11-26T04:00:00.000001Z"], postgres, mark, TO)).toThrow(
       /base backup holds a commit/,
@@ -48,7 +48,7 @@ describe("a stream", () => {
   });
 });
 
-describe("mirrored objects", () => {
+describe("restoring objects from the object store's mirror", () => {
   const version = (offset: number, digit: string, key = "i/a") => {
     const modified = new Date(TO.getTime() + offset);
     const name = `${modified.getTime()}-${digit}`;

@@ -336,7 +336,7 @@ const root = (node: string): string => join(folder, node);
       await restores("another one half in place", ["--in-place", "--confirm", "production"]);
     });
 
-    test("a failed undo restarts the jobs that it stopped only if no volume can have been renamed", async () => {
+    test("if --undo then fails, it restarts the jobs that it stopped only if it certainly renamed no volume", async () => {
       rmSync(at("gvfx-restore-01234567"), { recursive: true });
       mkdirSync(at("gvfx-objectstore.before-restore-T1"));
       // The last job does not stop.
@@ -360,7 +360,7 @@ const root = (node: string): string => join(folder, node);
     });
   });
 
-  describe("planted defects", () => {
+  describe("deliberately damaged backups", () => {
     const file = (path: string): string => join(backup.root, "alloc/data", path);
     /** Changes one file of the backup, stores the backup, and reverts the file. */
     async function rehearseWith(path: string, change: (content: Buffer) => Buffer | undefined, sealed: boolean) {

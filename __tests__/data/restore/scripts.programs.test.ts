@@ -104,7 +104,7 @@ test("the restore scripts never delete a folder that no restore created, but do 
   expect(readdirSync(folder).sort()).toEqual(["gvfx-restore", "raw", "volumes"]);
 });
 
-describe("in place", () => {
+describe("the scripts of an in-place restore", () => {
   const folder = () => join(root, "gvfx-restore-1");
   beforeEach(() => {
     put("gvfx-postgres/old");

@@ -62,7 +62,7 @@ test("a transfer between nodes reports the receiver's error even if the receiver
   );
 });
 
-test("an interrupt stops both the sender and the receiver", async () => {
+test("an interrupt stops both the sender and the receiver of a transfer between nodes", async () => {
   const stop = new AbortController();
   setTimeout(() => stop.abort(), 200);
   await expect(stream("yes", "cat >/dev/null", { signal: stop.signal })).rejects.toMatchObject({
@@ -70,7 +70,7 @@ test("an interrupt stops both the sender and the receiver", async () => {
   });
 });
 
-test("a missing ssh program is reported", async () => {
+test("a transfer between nodes reports a missing ssh program", async () => {
   await expect(
     streamBetweenNodes(
       { from: node("a"), script: "", to: node("b"), command: "true" },

@@ -15,7 +15,7 @@ const IMPOSSIBLE = [
   "2026-11-25T03:00:60Z",
 ];
 
-describe("--to", () => {
+describe("the restore's --to option", () => {
   test.each([
     ["2026-11-26T03:00Z", "03:00:00.000"],
     ["2026-11-26t03:00:01z", "03:00:01.000"],
@@ -50,7 +50,7 @@ describe("--to", () => {
     expect(() => parseRecoveryTime("2026-11-26T12:00:01Z", NOW)).toThrow(problem("future-time"));
   });
 
-  test("takes a node and a time in either order, and one of each at most", () => {
+  test("accepts at most one node name and one time, in either order", () => {
     const split = (...values: string[]) => parseTargetNodeAndTime(values, ["server-1", "2nd"]);
     expect(split("2026-11-26T03:00Z", "2nd")).toEqual({ to: "2nd", toTime: "2026-11-26T03:00Z" });
     expect(split("server-1", "server-1")).toEqual({ to: "server-1" });
@@ -61,7 +61,7 @@ describe("--to", () => {
   });
 });
 
-test("--at also takes an age, local time and a date", () => {
+test("--at accepts a timestamp, an age such as '1d2h30m ago', a local time or a date, and refuses future or invalid times", () => {
   expect(parseTimeOrAge("2026-11-26 03:00:00+01:00", NOW)).toEqual(new Date("2026-11-26T02:00:00Z"));
   expect(parseTimeOrAge("1d2h30m ago", NOW)).toEqual(new Date("2026-11-25T09:30:00Z"));
   expect(parseTimeOrAge("2026-11-20 03:00", NOW)).toEqual(new Date(2026, 10, 20, 3));

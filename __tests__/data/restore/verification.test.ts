@@ -48,7 +48,7 @@ const manifestFacts = (text: string, files = FILES) => ({
   },
 });
 
-describe("Postgres files", () => {
+describe("restored Postgres files", () => {
   const text = backupManifest();
 
   test("pass verification if they match the backup manifests; WAL and files written after the backup need not be listed", () => {
@@ -99,7 +99,7 @@ describe("Postgres files", () => {
   });
 });
 
-describe("objects", () => {
+describe("restored object store files", () => {
   const lines = [
     { bucket: "convex-files", key: "i/u-1", size: 3, sha256: sha256("one") },
     { bucket: "convex-files", key: "i/u-2", size: 3, sha256: sha256("two"), deleted: true },
@@ -289,7 +289,7 @@ test("the output of the remote scripts is parsed into a node's state, the manife
   });
 });
 
-test("no script contains a secret verbatim, and a value with a newline is refused", () => {
+test("no remote restore script contains a secret verbatim, and a Docker env file value with a newline is refused", () => {
   expect(wrapRemoteShellScript("true", { key: "GVFX_END_OF_SECRET\nrm -rf /" })).not.toMatch(/rm -rf \/\n/);
   expect(() => formatDockerEnvFile({ MINIO_ROOT_PASSWORD: "a\nB=c" })).toThrow(/MINIO_ROOT_PASSWORD/);
 });

@@ -58,7 +58,7 @@ function idle(): Set<number> {
   return set;
 }
 
-test("any changed byte is detected and located, unless it does not affect the contents", async () => {
+test("validation locates any changed byte in a snapshot file, unless the change does not affect the contents", async () => {
   const nobodyReads = idle();
   await fc.assert(
     fc.asyncProperty(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), async (at, change) => {
@@ -86,7 +86,7 @@ test("validation reports exactly one problem for a snapshot file that is truncat
   );
 });
 
-test("any inserted or removed bytes are detected", async () => {
+test("validation detects any bytes inserted into or removed from a snapshot file", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.nat(bytes.length - 1),
@@ -126,7 +126,7 @@ test("validation reports a duplicated document line with both of its locations, 
   );
 });
 
-test("any removed line changes the count and digest of its table only", async () => {
+test("removing a document line from a snapshot changes the count and digest of only that document's table", async () => {
   await fc.assert(
     fc.asyncProperty(anyLine, async ([member, pick]) => {
       const report = await validateSnapshot(

@@ -176,14 +176,14 @@ describe.each(Object.entries(CHANGES))("%s", (name, change) => {
   const diff = diffOf(change);
   const comment = formatDiffComment(diff, { revision: "1a2b3c4" });
 
-  test("as a comment", () => {
+  test("the diff's pull request comment matches the snapshot", () => {
     expect(comment).toMatchSnapshot();
   });
 
-  test("exits with 2 if anything changed, and otherwise with 0", () =>
+  test("the diff exits with 2 if anything changed, and otherwise with 0", () =>
     expect(diffExitCode(diff)).toBe(name === "nothing" ? 0 : 2));
 
-  test("flags exactly the destructive changes red at the top", () => {
+  test("the diff flags exactly the destructive changes, in red at the top of its output", () => {
     const dangers = listDestructiveChanges(diff);
     expect(dangers).toEqual((change.red ?? []).map((what) => expect.stringContaining(what)));
     const text = formatDiffText(diff);

@@ -57,7 +57,7 @@ test("an error in the pull request comment is wrapped in a code fence longer tha
   expect(outsideFences(text).join("\n")).not.toMatch(/everyone|heading/);
 });
 
-test("an overlong comment starts with excerpts of the destructive changes and failures; the rest follows as far as it fits", () => {
+test("an overlong pull request comment starts with the destructive changes and failures, followed by as much else as fits", () => {
   const many = (what: string): string[] => Array.from({ length: 5_000 }, (_, n) => `${what} ${n}`);
   const text = comment(
     planned(
@@ -127,7 +127,7 @@ const outcome = fc.oneof(
     .map((changes) => planned("data-plane", changes)),
 );
 
-test("every diff gives a well-formed comment within GitHub's limit", () => {
+test("the pull request comment for any diff is well-formed and within GitHub's size limit", () => {
   fc.assert(
     fc.property(fc.array(outcome, { maxLength: 4 }), fc.option(nasty, { nil: undefined }), (stacks, broken) => {
       const diff: EnvironmentDiff = {

@@ -129,7 +129,7 @@ test.each(NO_PLANS)(
 test("the error for input that is not a plan says what input to give instead", () =>
   expectDiffTranscript("what is no plan", NO_PLANS));
 
-describe("in a job, no secret is shown", () => {
+describe("secrets in the diff of a Nomad job", () => {
   interface Spec {
     readonly ID?: string;
     readonly Env?: object;

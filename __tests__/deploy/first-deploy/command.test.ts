@@ -151,7 +151,7 @@ test("one command deploys everything, prints no secret, and changes nothing the 
   expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
 });
 
-test("the .env file's other settings are listed before anything is deployed, without secrets", async () => {
+test("the first deploy lists the .env file's non-secret settings before it deploys anything", async () => {
   const settings = [
     "OPENAI_API_KEY=sk-or-v1-hunter2",
     "OPENAI_BASE_URL=https://openrouter.ai/api/v1",
@@ -244,7 +244,7 @@ test("if the data disk is lost partway through the first deploy, the rerun fails
   expect([(await deploy()).status, node.permits(), events.at(-1)]).toEqual([1, [], "data-plane"]);
 });
 
-test("the deploy resumes although an earlier attempt registered Convex before Postgres ever started", async () => {
+test("the first deploy resumes even if an earlier attempt registered the Convex job before Postgres had ever started", async () => {
   failAt = "data-plane";
   await deploy();
   node.jobs = [...STATEFUL_JOBS, "gvfx-convex"];

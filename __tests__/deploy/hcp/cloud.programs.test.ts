@@ -81,7 +81,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     ]);
   });
 
-  test("a stack is planned, that plan applied, and its outputs read; then there is no change", async () => {
+  test("a stack is planned and applied, its outputs are read, and a second plan shows no change", async () => {
     await start();
     synthesize(env, "one");
     const terraform = new Terraform(env);

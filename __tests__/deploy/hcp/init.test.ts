@@ -65,7 +65,7 @@ const inits = async (scene: string, ...run: Parameters<typeof init>): Promise<vo
 
 const names = (ids: readonly string[]) => ids.map((id) => organization.workspaceName(id));
 
-test("creates a project and four workspaces that run on the agents, need manual confirmation and have their own credentials", async () => {
+test("hcp init creates a project and four agent-run workspaces, each with manual apply and its own credentials", async () => {
   expect((await init()).status).toBe(0);
   expect([...organization.projects.keys()]).toEqual(["tv-goldviewfx"]);
   expect(organization.workspaces.map(({ attributes }) => attributes.name)).toEqual(
@@ -147,14 +147,14 @@ test.each<[Partial<HcpSetupState>, string[]]>([
   ]);
 });
 
-test("a second run changes nothing", async () => {
+test("running hcp init a second time changes nothing", async () => {
   await init();
   const before = double.changes.length;
   await inits("again");
   expect(double.changes).toHaveLength(before);
 });
 
-test("--plan says what would be done, and does nothing", async () => {
+test("hcp init --plan prints the changes that it would make, and makes none", async () => {
   await inits("planned", [...ARGS, "--plan"]);
   expect(double.changes).toEqual([]);
   await init();

@@ -79,7 +79,7 @@ async function move(args: readonly string[] = []): Promise<Said> {
 const moves = async (scene: string, args: readonly string[] = []): Promise<void> =>
   expectTranscript("hcp move-state", args, await move(args), [], scene);
 
-test("each state is uploaded unchanged, and the old files are listed for deletion", async () => {
+test("move-state uploads each stack's Terraform state unchanged, and lists the local state files for deletion", async () => {
   keep("foundation");
   keep("app", state({ lineage: "of-app" }));
   writeFileSync(join(STATES, "app.tfstate.backup"), state());
@@ -95,7 +95,7 @@ test("each state is uploaded unchanged, and the old files are listed for deletio
   await moves("moved already");
 });
 
-test("after an interruption at any request, the same command resumes", async () => {
+test("move-state resumes when it is run again after an interruption at any request", async () => {
   for (const at of [1, 2, 3]) {
     keep("app", state({ serial: at, outputs: {}, resources: [{ at }] }));
     double.changes.length = 0;

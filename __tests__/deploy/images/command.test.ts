@@ -152,7 +152,7 @@ test.each([
   ["other inputs replace", "a", "b", 2],
   ["unknown inputs replace", undefined, undefined, 2],
 ])(
-  "on pushing a new commit's image, %s the pinned digest, and the lock file names the new commit",
+  "when a new commit's image is pushed, %s the pinned digest, and the image lock file names the new commit",
   async (_, before, after, pinned) => {
     const next = "f".repeat(40);
     for (const [n, tag, inputs] of [
@@ -269,7 +269,7 @@ test("an arm64-only image is neither pushed, mirrored nor pinned for amd64 nodes
   expect(() => lock()).toThrow(/ENOENT/);
 });
 
-describe("mirror", () => {
+describe("images mirror", () => {
   const from = `postgres@${digestOf(3)}`;
   const mirrored = {
     ...environment,

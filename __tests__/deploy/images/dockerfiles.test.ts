@@ -155,7 +155,7 @@ describe("Dockerfiles of the platform", () => {
     expect(faults(planted).join("\n")).toContain(fault);
   });
 
-  it("packages are installed before the source is copied, so they are built once", () => {
+  it("packages are installed before the source is copied, so that a source change reuses the cached package layer", () => {
     for (const [name, install, source] of [
       ["backend", "bun install --frozen-lockfile", "COPY backend/src"],
       ["frontend", "bun install --frozen-lockfile", "COPY frontend ./frontend"],

@@ -95,7 +95,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     expect(await client.digest("backend", tag)).toBe(theirs);
   }, 120_000);
 
-  test("another image under the same tag is refused, and the registry keeps the original", async () => {
+  test("pushing a different image under an existing tag is refused, and the registry keeps the original", async () => {
     const tag = `two-${NAME}`;
     await images(["build"], tag);
     await images(["push"], tag);

@@ -157,7 +157,7 @@ test("gvfx init has at most ten questions, and they can be answered interactivel
   expect(env.nomad.adopt).toBeDefined();
 });
 
-describe("host keys", () => {
+describe("SSH host keys", () => {
   const shown = (): string[] =>
     machines.map(({ name, keyTypes }) => hostKeyFingerprint(hostKey(keyTypes.at(-1)!, name)));
 
@@ -171,7 +171,7 @@ describe("host keys", () => {
     expect(logins).toEqual([]);
   });
 
-  test("RSA is preferred to Ed25519, as in Terraform", async () => {
+  test("an RSA host key is preferred to an Ed25519 one, as Terraform prefers it", async () => {
     machines[0].keyTypes = ["ssh-ed25519", "ssh-rsa"];
     const env = await initialized([...MACHINES, "--adopt-nomad", "--host-keys", shown().join(",")]);
     expect(env.nodes[0].ssh.hostKey).toBe(hostKey("ssh-rsa", "one"));

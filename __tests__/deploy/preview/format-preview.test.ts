@@ -10,14 +10,14 @@ const model = modelOf(production);
 const text = renderPreviewText(model);
 const ESCAPE = String.fromCharCode(27);
 
-test("opens with a five-line summary", () => {
+test("the preview text starts with a five-line summary", () => {
   const [heading, ...lines] = text.split("\n\n")[0].split("\n");
   expect(heading).toMatch(/ production$/);
   expect(lines.map((line) => line.trim().split(" ")[0])).toEqual(["stacks", "jobs", "rules", "secrets", "images"]);
   expect(lines[2].match(/\d+/g)).toEqual([`${model.rules.length}`, `${model.jobs.length}`]);
 });
 
-test("names every stack, job, grant, secret and image", () => {
+test("the preview text names every stack, job, tailnet grant, secret and image", () => {
   if (!model.access.enabled) throw new Error("production has a tailnet");
   for (const { id } of [...model.stacks, ...model.jobs]) expect(text).toContain(id);
   for (const { path, fields } of model.secrets)
@@ -38,7 +38,7 @@ test.each([88, 100, 120])(
   },
 );
 
-test("does not depend on the machine or the date", () => {
+test("the preview text does not depend on the machine or the date", () => {
   expect(text).not.toContain(process.cwd());
   expect(text).not.toMatch(/\b20\d\d-\d\d-\d\d\b(?!T)/);
   expect(renderPreviewText(modelOf(production))).toBe(text);
@@ -62,12 +62,12 @@ describe("images", () => {
   const images = (change: Partial<PlatformModel>) =>
     /^ {2}images .*$/m.exec(renderPreviewText({ ...model, ...change }))?.[0].trim();
 
-  test("are all pinned", () => {
+  test("matches the snapshot when every image is pinned by digest", () => {
     const pinned = model.images.map((image) => ({ ...image, digest: `sha256:${"a".repeat(64)}` }));
     expect(images({ images: pinned })).toMatchSnapshot();
   });
 
-  test("the summary says that the first deploy pins the images that have a tag, and that the others must be pushed first", () => {
+  test("says that the first deploy pins the images that have a tag, and that the others must be pushed first", () => {
     expect(images({})).toMatch(/yet: push the app's 3, and the first deploy pins the rest$/);
     expect(images({ images: model.images.filter(({ tag }) => tag === null) })).toMatch(/yet: push the app's 3$/);
     expect(images({ images: model.images.map((image) => ({ ...image, tag: "v1" })) })).toMatch(
@@ -75,7 +75,7 @@ describe("images", () => {
     );
   });
 
-  test("are deployed without a digest where the environment says so", () => {
+  test("matches the snapshot when the environment allows deploying images without a digest", () => {
     expect(images({ requireImageDigests: false })).toMatchSnapshot();
   });
 });
@@ -96,7 +96,7 @@ test("when jobs differ in health check interval or update limit, the preview sho
   expect(mixed.split(updateLimit!)).toHaveLength(alike.length + 1);
 });
 
-test("the machine's part says what is there, what is missing and what to do next", () => {
+test("the preview's section on the operator's machine lists present and missing prerequisites, and the next command", () => {
   const report = {
     toFillIn: [
       { path: "nodes[0].tailnetName", value: "a" },
@@ -115,7 +115,7 @@ test("the machine's part says what is there, what is missing and what to do next
   expect(renderPrerequisitesText(report)).toMatchSnapshot();
 });
 
-describe("tables", () => {
+describe("tables in the preview text", () => {
   test("a table that is too wide wraps its widest column at word boundaries, and leaves the other columns unwrapped", () => {
     expect(
       formatWrappedTable(
@@ -128,7 +128,7 @@ describe("tables", () => {
     ).toEqual(["  a   one two", "      three", "  bb  four"]);
   });
 
-  test("never cut a word", () => {
+  test("never split a word across lines", () => {
     expect(formatWrappedTable([["unbreakable", "x"]], { width: 5 })).toEqual(["  unbreakable  x"]);
     expect(wrapWords("unbreakable x", 4)).toEqual(["unbreakable", "x"]);
   });

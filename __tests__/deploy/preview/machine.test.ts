@@ -50,7 +50,7 @@ const missing = async (
     .filter((check) => !check.present)
     .map((check) => check.name);
 
-test("on a fully equipped machine nothing is missing, and the next command is deploy", async () => {
+test("on a machine with all tools and credentials, no prerequisite is missing and the next command is deploy", async () => {
   const report = await checkPrerequisites(environment, ALL, programs(COMPLETE));
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([]);
   expect(report.checks.find((check) => check.name === "Docker daemon")?.detail).toBe("28.0.1");
@@ -168,7 +168,7 @@ test("the prerequisite check requires only the credentials of services that the 
   expect(await missing(ALL, COMPLETE, hcp)).toEqual(["TF_TOKEN_app_terraform_io"]);
 });
 
-test("no value of a credential is shown", async () => {
+test("the prerequisite check never shows a credential's value", async () => {
   const report = await checkPrerequisites(
     environment,
     { ...ALL, VAULT_TOKEN: "hvs.not-to-be-seen" },
@@ -211,7 +211,7 @@ test("TERRAFORM_BINARY_NAME selects the program that is checked", async () => {
   expect(await missing(variables, COMPLETE)).toEqual(["tofu"]);
 });
 
-test("Terraform is not called missing if this process is too busy to read its output in time", async () => {
+test("Terraform is not reported as missing if the CLI is too busy to read its version output before the timeout", async () => {
   writeFileSync("terraform", `#!/bin/sh\necho '"terraform_version": "1.11.4"'\n`, { mode: 0o755 });
   // From this phase of the event loop, the timeout fires before the output is read.
   await new Promise((resolve) => setImmediate(resolve));

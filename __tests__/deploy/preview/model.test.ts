@@ -15,8 +15,8 @@ const model = modelOf(production);
 const job = (id: string) => model.jobs.find((candidate) => candidate.id === id)!;
 const calls = (from: string, to: string) => model.flows.find((flow) => flow.from === from && flow.to === to);
 
-describe("stacks", () => {
-  test("come in the order of deployment, each after the one before", () => {
+describe("the stacks in the preview model", () => {
+  test("are listed in deployment order, each depending on the previous one", () => {
     expect(model.stacks.map((stack) => stack.id)).toEqual([...STACK_IDS]);
     expect(model.stacks.map((stack) => stack.after)).toEqual([[], ["foundation"], ["data-plane"], ["app"]]);
   });
@@ -78,7 +78,7 @@ describe("stacks", () => {
   });
 });
 
-describe("jobs", () => {
+describe("the jobs in the preview model", () => {
   test("every job of the platform is deployed by a stack", () => {
     expect(model.jobs.map(({ id }) => id).sort()).toEqual([...jobsOf(production)].sort());
     expect(job(JOBS.worker).stack).toBe("app");
@@ -133,7 +133,7 @@ describe("jobs", () => {
   });
 });
 
-describe("flows", () => {
+describe("the network flows in the preview model", () => {
   test("the network flows between jobs are derived from their environment variables and templates", () => {
     expect(calls(JOBS.frontend, JOBS.gateway)?.ports).toEqual(["8787"]);
     expect(calls(JOBS.worker, JOBS.convex)?.ports).toEqual(["3210"]);

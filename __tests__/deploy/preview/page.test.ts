@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 const escaped = (text: string) => html`${text}`.toString();
 
-test("is one well-formed page: every element that is opened is closed in order", () => {
+test("the preview page is well-formed HTML: every element that is opened is closed in order", () => {
   const open: string[] = [];
   for (const [, closing, name, selfClosing] of page.matchAll(/<(\/?)([a-zA-Z][a-zA-Z0-9]*)[^>]*?(\/?)>/g)) {
     if (["meta", "br"].includes(name) || selfClosing) continue;
@@ -25,7 +25,7 @@ test("is one well-formed page: every element that is opened is closed in order",
   expect(page).toContain('<meta name="viewport" content="width=device-width, initial-scale=1">');
 });
 
-test("contains every stack, job, secret, grant, image and rule", () => {
+test("the preview page contains every stack, job, secret, tailnet grant, image and guardrail rule", () => {
   if (!model.access.enabled) throw new Error("production has a tailnet");
   const words = [
     ...model.stacks.flatMap(({ id, constructs }) => [id, ...constructs.map((construct) => construct.id)]),
@@ -74,7 +74,7 @@ test("text from the model is escaped in tables, attributes and the diagram", asy
   expect(hostile).not.toContain("<script");
 });
 
-test("is the same for the same model, on any machine and any day", async () => {
+test("the preview page is identical for the same model, on any machine and any day", async () => {
   expect(await renderPreviewPage(modelOf(production))).toBe(page);
   expect(page).not.toContain(process.cwd());
 });

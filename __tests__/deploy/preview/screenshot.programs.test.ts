@@ -75,18 +75,24 @@ there(
       },
     );
 
-    test.each(WIDTHS)("%i pixels, with the longest allowed names: no layout defects", async (width) => {
-      const page = await opened(await renderPreviewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
-      expect(await faults(page)).toEqual([]);
-      await page.close();
-    });
+    test.each(WIDTHS)(
+      "at a width of %i pixels, the preview page has no layout defects with the longest allowed names",
+      async (width) => {
+        const page = await opened(await renderPreviewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
+        expect(await faults(page)).toEqual([]);
+        await page.close();
+      },
+    );
 
-    test.each(WIDTHS)("%i pixels, without Vault and with Consul on the nodes: no layout defects", async (width) => {
-      const page = await opened(await renderPreviewPage(modelOf(colocated)), { width, scheme: "light" });
-      expect(await faults(page)).toEqual([]);
-      await page.screenshot({ fullPage: true, path: join(FOLDER, `colocated-${width}.png`) });
-      await page.close();
-    });
+    test.each(WIDTHS)(
+      "at a width of %i pixels, the preview page has no layout defects without Vault and with Consul on the nodes",
+      async (width) => {
+        const page = await opened(await renderPreviewPage(modelOf(colocated)), { width, scheme: "light" });
+        expect(await faults(page)).toEqual([]);
+        await page.screenshot({ fullPage: true, path: join(FOLDER, `colocated-${width}.png`) });
+        await page.close();
+      },
+    );
 
     test("the layout check itself detects deliberately overflowing text, overlapping text and a page that is too wide", async () => {
       const page = await opened(shown, VIEWS[0]);

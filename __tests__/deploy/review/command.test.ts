@@ -66,7 +66,7 @@ const synthesized = (name: string, change: Partial<Record<(typeof STACK_IDS)[num
   return join(folder, name);
 };
 
-describe("touched", () => {
+describe("gvfx review touched", () => {
   test("lists the stacks whose synthesized JSON differs between two folders, ignoring cdktf's metadata", async () => {
     const [before, after] = [
       synthesized("a"),
@@ -126,7 +126,7 @@ const diff = (...stacks: StackPlanOutcome[]): EnvironmentDiff => ({
   guardrails: { held: 24 },
 });
 
-describe("comment", () => {
+describe("gvfx review comment", () => {
   const WAITS = "waits for approval";
   const args = (stacks: string, ...files: string[]) =>
     ["comment", ...files, "--number", "7", "--revision", "abc123", "--stacks", stacks, "--absent", WAITS] as const;
@@ -156,7 +156,7 @@ describe("comment", () => {
     expect(github.comments[0].body).toMatch(/as it said/);
   });
 
-  describe("is not duplicated with the token of a job, an app or a user", () => {
+  describe("with the GitHub token of an Actions job, an app or a user", () => {
     const written = () => github.comments.map(({ body, user }) => [user.login, body.includes("count 2 to 3")]);
     const write7 = () => comment("app", write("one.json", diff(planned("app"))));
 
@@ -173,7 +173,7 @@ describe("comment", () => {
       expect(written()).toEqual([[JOB.login, true]]);
     });
 
-    test("another user's quote, or a comment that this token may not edit, is left unchanged", async () => {
+    test("another user's comment that quotes the diff comment, or one that the token may not edit, is left unchanged", async () => {
       github.add(`${MARKER}\nas it said`, BOB);
       github.protect(github.add(`${MARKER}\nold`, JOB));
       github.tokenOf = APP;
@@ -192,7 +192,7 @@ describe("comment", () => {
       expect(written()).toEqual([[JOB.login, true]]);
     });
 
-    test("is not recreated when an edit fails temporarily", async () => {
+    test("the diff comment is not posted again when editing it fails temporarily", async () => {
       github.add(`${MARKER}\nold`, JOB);
       github.limited = true;
       await reviews("asked too often", args("app", write("one.json", diff(planned("app")))));

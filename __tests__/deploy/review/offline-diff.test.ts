@@ -72,8 +72,8 @@ const replaceText = <T>(value: T, from: string | RegExp, to: string): T =>
 const resource = (type: string, block: object, name = "x") => ({ resource: { [type]: { [name]: block } } });
 const withoutPostgres = replaceText(base["data-plane"], '"gvfx-postgres":{', '"gvfx-database":{');
 
-describe("the real stacks", () => {
-  test("a release shows only the images of the jobs that run it", async () => {
+describe("the offline diff of the platform's stacks", () => {
+  test("a release of new images shows only the image change in each job that runs them", async () => {
     const { expectScene, markdown } = await diff(base, {
       ...base,
       app: synthesizeStacks(environment, pinImages("b")).app,
@@ -105,7 +105,7 @@ describe("the real stacks", () => {
       expect(output).toMatch(/data-plane: job gvfx-postgres would be destroyed[^]*spread to binpack/);
   });
 
-  test("moving the database to another node is dangerous", () => {
+  test("moving the database to another node is flagged as dangerous", () => {
     const moved = compare(base["data-plane"], replaceText(base["data-plane"], "server-1", "server-2"));
     expect(moved.find(({ address }) => address === "nomad_job.gvfx-postgres")?.danger).toMatch(/without its data/);
   });
@@ -205,7 +205,7 @@ test("no output contains a secret, whether it is added, changed or removed", asy
   }
 });
 
-test("names and values cannot add Markdown, HTML or mentions", async () => {
+test("resource names and values cannot inject Markdown, HTML or mentions into the diff comment", async () => {
   const hostile = "\n# Approved <img src=x> ![a](b) @alice <!--";
   const { markdown } = await diff({}, { app: resource("null_resource", { [hostile]: hostile }, hostile) });
   expect(markdown).toContain("Approved");

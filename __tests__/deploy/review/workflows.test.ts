@@ -160,7 +160,7 @@ describe("deploy credentials are available only to workflows of the default bran
     ["refs/pull/7/merge", "false", 1],
     ["refs/heads/main", "true", 1],
   ])(
-    "the guard job, run on %s with deploy secrets exposed repository-wide = %s, exits with status %i",
+    "the branch guard job, run on %s (deploy secrets exposed repository-wide: %s), exits with status %i",
     (GITHUB_REF, EXPOSED, status) => {
       const env = { PATH: process.env.PATH, DEFAULT_BRANCH: "main", GITHUB_REF, EXPOSED };
       expect(spawnSync("bash", ["-e"], { input: deployStack.jobs.guard.steps![0].run, env }).status).toBe(status);
@@ -168,7 +168,7 @@ describe("deploy credentials are available only to workflows of the default bran
   );
 });
 
-test("every pull request gets the offline diff as a job summary, without any set-up", () => {
+test("every pull request gets the offline diff as a job summary, without needing repository variables or secrets", () => {
   const { touched, comment, plan } = diff.jobs;
   expect([diff.on, touched.if, touched.needs]).toEqual(["pull_request", undefined, undefined]);
   expect(JSON.stringify([touched, comment])).not.toMatch(/vars\.|secrets\./);

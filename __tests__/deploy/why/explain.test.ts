@@ -192,7 +192,7 @@ test("finds a job's failed Nomad deployment although an auto-revert followed it,
   });
 });
 
-test("a job whose newest deployment succeeded has nothing to explain", async () => {
+test("no failed deployment is reported for a job whose newest deployment succeeded", async () => {
   expect(await findFailedDeployment(nomad(), "gvfx-quiet")).toBeUndefined();
   // A job that failed earlier and has been fixed since.
   expect(await findFailedDeployment(nomad(), "gvfx-mended")).toBeUndefined();
@@ -265,7 +265,7 @@ describe("a system job that failed", () => {
     await expect(findDeadAllocations(nomad("other"), "gvfx-gateway")).rejects.toMatchObject({ status: 403 });
   });
 
-  test("makes gvfx why exit with 1, while a healthy job exits with 0", async () => {
+  test("makes gvfx why exit with 1, whereas it exits with 0 for a healthy job", async () => {
     await why("a dead system job", ["gvfx-gateway"], here());
     await why("healthy", ["gvfx-quiet"], here());
   });

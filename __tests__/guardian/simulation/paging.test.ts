@@ -147,8 +147,8 @@ describe("inhibition", () => {
   });
 });
 
-describe("a silence", () => {
-  test("stops the reminders until it expires, and the page stays listed", async () => {
+describe("an alert silence", () => {
+  test("stops an alert's reminders until the silence expires, and the alert stays listed as open", async () => {
     await sim.fail("kill-switch", MINUTE);
     await sim.silence("outage:kill-switch", 2 * HOUR);
     await sim.advance(119 * MINUTE);
@@ -294,7 +294,7 @@ test.each([
   ["removed-socket", []],
   ["nomad", ["new outage"]],
 ])(
-  "with a revoked Consul token and the fault %s, the pages are %j and the heartbeat is withheld",
+  "with a revoked Consul token and the simulated fault %s, the guardian sends the alerts %j and no heartbeat",
   async (fault, pages) => {
     const heartbeats = sim.heartbeats.length;
     await sim.fail(`revoked-token ${fault}`, 5 * MINUTE);

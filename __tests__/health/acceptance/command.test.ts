@@ -68,7 +68,7 @@ test("the smoke command exits with the status of its worst check verdict, and wr
   });
 });
 
-test("a run without checks does not pass", async () => {
+test("an acceptance run that contains no checks does not pass", async () => {
   expect(overallVerdict([])).toBe("inconclusive");
   expect(await smoke([])).toMatchObject({ status: 3 });
 });

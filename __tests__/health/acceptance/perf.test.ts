@@ -126,7 +126,7 @@ test("perf records a latency baseline on the legacy deployment, compares the Nom
   }
 });
 
-test("a baseline with failed requests is neither recorded nor compared with", async () => {
+test("perf does not record a latency baseline that has failed requests, and a comparison with one is inconclusive", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-perf-"));
   const file = join(folder, "perf-baseline.json");
   const requested = [{ id: "read", title: "read", sendRequest: () => Promise.reject(new Error("timed out")) }];

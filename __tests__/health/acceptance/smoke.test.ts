@@ -82,8 +82,8 @@ test("a working deployment passes every smoke check, whichever deployment (legac
 test("a smoke check of the Nomad deployment fails if the response came from the legacy deployment", async () => {
   app.heeds = false;
   expect(wrong(await smoke())).toMatchObject({
-    "api-health": expect.stringMatching(/^fail: .*answered 200 by legacy, and not by nomad/),
-    frontend: expect.stringContaining("by legacy"),
+    "api-health": expect.stringMatching(/^fail: .*came from legacy, not from nomad/),
+    frontend: expect.stringContaining("from legacy"),
   });
   // Legacy is queried directly, without a gateway.
   app.side = undefined;
@@ -107,7 +107,7 @@ test.each<[string, string, (double: AppDouble) => void, RegExp]>([
     "frontend",
     "a page that is none",
     (it) => (it.page = { status: 200, type: "application/json", text: "{}" }),
-    /^fail: .*200 without a page/,
+    /^fail: .*not with an HTML page/,
   ],
   ["frontend", "an error page", (it) => (it.page = { ...it.page, status: 500 }), /^fail: .*answered 500/],
 ])("the smoke check %s fails when the response is %s", async (id, _what, plant, said) => {
@@ -118,7 +118,7 @@ test.each<[string, string, (double: AppDouble) => void, RegExp]>([
   });
 });
 
-test("an API that responds without a token fails; the check is skipped if the app has no token", async () => {
+test("the smoke test fails if the API accepts a request without a token; the check is skipped if no token is configured", async () => {
   app.open = true;
   expect(wrong(await smoke())).toEqual({ "api-token": expect.stringMatching(/^fail: .*answered 200 without a token/) });
   expect((await smoke({ token: undefined })).map(({ id }) => id)).not.toContain("api-token");
@@ -208,13 +208,13 @@ test("an unreachable service fails with its address, and the others are still ch
   expect(found["api-health"]).not.toContain(`${app.url}:`);
 });
 
-test("if the exchange has an allowlist, the worker's address must be on it", async () => {
+test("the smoke test requires the worker's public IP address to be on the exchange's allowlist, if there is one", async () => {
   const from = (address: string | null, expected: boolean | null) => ({
     publicAddress: async () => ({ address, expected }),
   });
   expect(wrong(await smoke(from("198.51.100.7", true)))).toEqual({});
   expect(wrong(await smoke(from("203.0.113.9", false)))).toEqual({
-    "public-address": expect.stringMatching(/203\.0\.113\.9.*refused/),
+    "public-address": expect.stringMatching(/203\.0\.113\.9.*refuses/),
   });
   expect(Object.keys(wrong(await smoke(from(null, null))))).toEqual(["public-address"]);
 });

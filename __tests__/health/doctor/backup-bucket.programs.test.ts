@@ -109,7 +109,7 @@ test.each([
   },
 );
 
-test("an endpoint that does not respond fails", async () => {
+test("the backup bucket check fails if the S3 endpoint is unreachable", async () => {
   expect(await check("s3:http://127.0.0.1:1/backups", WRITER)).toMatchObject({
     verdict: "fail",
     detail: expect.stringContaining("cannot reach"),

@@ -203,7 +203,7 @@ test("doctor fails and lists the placeholder values left from the example enviro
 });
 
 describe("when everything matches the environment", () => {
-  test("each check passes, and the status is 0", async () => {
+  test("every check passes, and doctor exits with 0", async () => {
     nodes();
     const report = await json();
     expect(notPassed(report)).toEqual([]);

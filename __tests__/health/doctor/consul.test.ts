@@ -25,7 +25,7 @@ afterAll(() => double.close());
 
 const ALL = ["answers", "datacenter", "clock", "acls", "default-deny", "token", "servers", "versions"];
 
-test.each(ALL)("%s passes against a Consul that matches the environment", async (id) => {
+test.each(ALL)("the check %s passes against a Consul that matches the environment", async (id) => {
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 

@@ -86,7 +86,7 @@ test.each<[string, Partial<ConsulAgentRuntimeConfig>, ConsulAgentSettings]>([
   ],
   ["refuses the lease's TTL", { SessionTTLMin: "1m0s" }, { session_ttl_min: "10s" }],
   ["elects slowly", { ConsulRaftHeartbeatTimeout: "5s" }, { "performance.raft_multiplier": 1 }],
-])("lists the missing settings of an agent that %s", (_what, config, settings) => {
+])("doctor lists the missing settings of an existing Consul agent that %s", (_what, config, settings) => {
   expect(findMissingConsulAgentSettings(env, node, agent(config))).toEqual(settings);
 });
 

@@ -36,7 +36,7 @@ test("on existing machines, the node probe looks for no Vault, gossip key or Con
   expect(ownership).toMatchObject({ adopt: "yes", existing_consul: "yes" });
 });
 
-test("when the witness node is created on Vultr, exactly one existing node must hold the Consul files (gossip key) for it", () => {
+test("when the witness node is created on Vultr, only the data node must supply Consul's gossip key and CA files", () => {
   const withNewWitness = { ...env, vultr: separate.vultr };
   expect([dataNode, otherNode].map((node) => needsConsulGossipKeyAndCa(withNewWitness, node))).toEqual([true, false]);
 });

@@ -42,7 +42,7 @@ test.each([
   expect(check(recorded(`${name}-fixed`))).toMatchObject({ verdict: "pass" });
 });
 
-test("only the blocked ports are named", () => {
+test("a failed firewall check names only the ports that are blocked", () => {
   expect(check(recorded("nftables"), witnessNode).detail).toBe(
     "nftables (inet filter input) blocks 4648/udp, 8301/udp, 53/udp from tailscale0",
   );
@@ -103,7 +103,7 @@ describe("with an exit node", () => {
     expect(check(onlyDocker0, dataNode, withExitNode).detail).toMatch(/^ufw [^;]*53\/udp[^;]* from gvfx-exchange$/);
   });
 
-  test("nftables must forward each bridge's connections and their replies, also after a reboot", () => {
+  test("the nftables fix adds persistent rules that forward each Docker bridge's connections and their replies", () => {
     const fix = commands(check(recorded("nftables-closed"), dataNode, withExitNode));
     for (const match of ["iifname docker0", "iifname gvfx-exchange", "ct state established,related"]) {
       const rule = `insert rule inet filter forward ${match} accept`;

@@ -39,7 +39,7 @@ test("a warning about low memory limits is printed with its fix, and doctor's ov
   );
 });
 
-test("memory that cannot be read is inconclusive", async () => {
+test("the memory check is inconclusive if a node's memory size cannot be read", async () => {
   const context: Pick<DoctorContext, "facts"> = { facts: async () => facts({ memoryMib: undefined }) };
   expect(await memoryCheck(env).run(context as DoctorContext)).toMatchObject({ verdict: "inconclusive" });
 });

@@ -87,7 +87,7 @@ describe("synchronous writes", () => {
     expect(verdicts).toEqual(["pass", "fail"]);
   });
 
-  test("a disk that was not timed is inconclusive", () => {
+  test("the check is inconclusive if the disk's write latency was not measured", () => {
     expect(verdict(checkDiskSyncWriteLatency(dataNode, facts({ syncs: new Map() })))).toBe("inconclusive");
   });
 });
@@ -194,7 +194,7 @@ describe("disk space", () => {
   });
 });
 
-describe("the host key that Terraform compares", () => {
+describe("the check that the pinned SSH host key has the type that Terraform negotiates", () => {
   const has = (...types: string[]) =>
     facts({
       files: new Map<string, FileFacts>(
@@ -220,7 +220,7 @@ describe("the host key that Terraform compares", () => {
       expect(verdict(outcome)).toBe(expected);
       if (expected === "fail")
         expect(outcome).toMatchObject({
-          detail: expect.stringMatching(/^ed25519 .*\/etc\/ssh\/ssh_host_/),
+          detail: expect.stringMatching(/^the ed25519 .*\/etc\/ssh\/ssh_host_/),
           fix: expect.stringMatching(/ssh 100\.64\.0\.11 cat \/etc\/ssh\/ssh_host_/),
         });
     },

@@ -246,7 +246,7 @@ describe("network", () => {
     ).toBe(expected);
   });
 
-  test("the public address must be on the API key's allowlist", () => {
+  test("a node's public IP address must be on the allowlist of the exchange API key", () => {
     const egress = { addresses: ["198.51.100.7"], addressServices: ["https://api.ipify.org"] };
     const seen = (publicAddress: string | undefined, exitNodes?: ["witness"]): CheckOutcome =>
       checkPublicAddressAllowlisted({ ...egress, exitNodes }, dataNode, facts({ publicAddress }));

@@ -42,7 +42,7 @@ test.each(["bearer", "basic", "both"] as const)(
   },
 );
 
-test("requests the pull scope for each repository", async () => {
+test("the image pull check requests a token with the pull scope for each repository", async () => {
   await check("pull");
   const scopes = secure.requests
     .filter(({ path }) => path.startsWith("/token?"))
@@ -54,14 +54,17 @@ test("requests the pull scope for each repository", async () => {
   ]);
 });
 
-test.each(["bearer", "basic"] as const)("a wrong password fails (%s)", async (scheme) => {
-  state.scheme = scheme;
-  expect(
-    await check("pull", { ...CREDENTIALS, registry: { username: REGISTRY_USER, password: "wrong" } }),
-  ).toMatchObject({ verdict: "fail", fix: expect.stringContaining("docker login") });
-});
+test.each(["bearer", "basic"] as const)(
+  "the image pull check fails with a wrong registry password (%s authentication)",
+  async (scheme) => {
+    state.scheme = scheme;
+    expect(
+      await check("pull", { ...CREDENTIALS, registry: { username: REGISTRY_USER, password: "wrong" } }),
+    ).toMatchObject({ verdict: "fail", fix: expect.stringContaining("docker login") });
+  },
+);
 
-test("without credentials no request is sent, and the check does not pass", async () => {
+test("without registry credentials, the image pull check sends no request and does not pass", async () => {
   expect(await check("pull", { registryCa: certificates.ca })).toMatchObject({
     verdict: "inconclusive",
     fix: expect.stringContaining("REGISTRY_USERNAME="),
@@ -69,7 +72,7 @@ test("without credentials no request is sent, and the check does not pass", asyn
   expect(secure.requests).toEqual([]);
 });
 
-test("a repository without images is inconclusive", async () => {
+test("the image pull check is inconclusive if a repository has no images", async () => {
   state.repositories = ["tv-goldviewfx-backend"];
   expect(await check("pull")).toMatchObject({
     verdict: "inconclusive",
@@ -133,7 +136,7 @@ test("the pull check covers only the app's repositories on the configured regist
   ).toMatchObject({ verdict: "fail", detail: expect.stringMatching(/ a$/) });
 });
 
-test("an app image that was never built fails, without a request for `latest`", async () => {
+test("the check of an app image that was never built fails, and does not look up the `latest` tag", async () => {
   const env = doubledEnvironment({ registry: host(secure) });
   expect(await runCheck(env, "images.backend", CREDENTIALS)).toMatchObject({
     verdict: "fail",

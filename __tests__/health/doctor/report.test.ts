@@ -16,7 +16,7 @@ test.each<[string, (detail: string, fix: string) => CheckOutcome]>([
   ["warning", passWithWarning],
   ["failure", failedOutcome],
   ["inconclusive result", inconclusiveOutcome],
-])("secrets are redacted from every text of a %s", (_name, createOutcome) => {
+])("secrets are redacted from both the detail and the fix of a check's %s", (_name, createOutcome) => {
   const { outcome } = redactSecrets({ check, outcome: createOutcome("got hunter2", "Revoke hunter2") }, ["hunter2"]);
   expect(outcome).toStrictEqual(createOutcome("got (secret)", "Revoke (secret)"));
 });

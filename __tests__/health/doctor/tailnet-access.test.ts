@@ -74,7 +74,7 @@ test.each<[string, string, (s: TailscaleState) => unknown, RegExp]>([
 test("a headscale policy is parsed as HuJSON, and headscale's key expiry of 0001-01-01 means that the key does not expire", async () => {
   state.policy =
     '{ // "grants"\r\n "note": "a, } // b", /* c, */ "acls": [{ "src": ["*"], "dst": ["*:*"], }, // d\n ], }';
-  expect(await check("policy")).toMatchObject({ verdict: "fail", detail: expect.stringContaining("has a rule") });
+  expect(await check("policy")).toMatchObject({ verdict: "fail", detail: expect.stringContaining("has an allow-all rule") });
   state.devices[3].expires = "0001-01-01T00:00:00Z";
   expect(await check("legacy.key")).toEqual({ verdict: "pass", detail: "does not expire" });
 });

@@ -38,11 +38,11 @@ beforeEach(() => {
 });
 afterAll(() => double.close());
 
-test.each(ALL)("%s passes in a tailnet that matches the environment", async (id) => {
+test.each(ALL)("the check %s passes in a tailnet that matches the environment", async (id) => {
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
-test("an OAuth client can replace an API key", async () => {
+test("the tailnet checks can authenticate with a Tailscale OAuth client instead of an API key", async () => {
   expect(await check("server-1.device", OAUTH)).toMatchObject({ verdict: "pass" });
   expect(double.requests[0]).toMatchObject({ method: "POST", path: "/api/v2/oauth/token" });
 });
@@ -275,7 +275,7 @@ test("credentials that Tailscale rejects make the check inconclusive, and do not
   expect(JSON.stringify(outcome)).not.toContain("tskey-client-wrong");
 });
 
-test("without credentials no request is sent", async () => {
+test("without Tailscale credentials, the tailnet checks send no request", async () => {
   for (const id of ALL)
     expect(
       await runCheck(env, `tailnet.${id}`, {}, { apis: { tailscale: double.url, vultr: double.url } }),

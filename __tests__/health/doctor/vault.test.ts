@@ -27,7 +27,7 @@ afterAll(() => double.close());
 
 const ALL = ["answers", "127.0.0.1.unsealed", "127.0.0.1.version", "127.0.0.1.clock", "token", "mount", "login"];
 
-test.each(ALL)("%s passes against a Vault that matches the environment", async (id) => {
+test.each(ALL)("the check %s passes against a Vault that matches the environment", async (id) => {
   expect(await check(id)).toMatchObject({ verdict: "pass" });
 });
 
@@ -237,7 +237,7 @@ test.each([
   ).toMatchObject({ verdict });
 });
 
-test("a standby counts as a working server", () => {
+test("a Vault server in standby mode passes the unsealed check", () => {
   expect(
     checkVaultUnsealed("https://100.64.0.21:8200", {
       initialized: true,

@@ -94,13 +94,13 @@ test("the Vultr plan check is inconclusive, not failed, if the Vultr API is unre
   ).toMatchObject({ verdict: "inconclusive", fix: expect.stringContaining("curl https://api.vultr.com/") });
 });
 
-test("an environment without Vultr has none of its checks", () => {
+test("doctor runs no Vultr checks for an environment that does not use Vultr", () => {
   expect(
     listDoctorChecks({ ...env, vultr: { enabled: false, reason: "a container" } }).filter((c) => c.target === "Vultr"),
   ).toEqual([]);
 });
 
-test("the operating system's name must match exactly", () => {
+test("the operating system check fails unless the configured name exactly matches one that Vultr offers", () => {
   expect(checkOperatingSystemOffered("Debian 12 x64", ["Debian 12 x64 (bookworm)"])).toMatchObject({
     verdict: "fail",
     fix: expect.stringContaining("Debian 12 x64 (bookworm)"),

@@ -46,14 +46,14 @@ async function run(args: readonly string[], more: LogsAndExecDependencies = {}):
   return lines;
 }
 
-test("a job's logs come from each of its nodes, prefixed with their source", async () => {
+test("gvfx logs reads a job's logs on each of its nodes, and prefixes each line with the node and task", async () => {
   expect(await run(["logs", "api", "-n", "5", "-f"])).toEqual([
     "server-1/api | server-1 at 100.64.0.11: 'docker' 'logs' '--tail' '5' '--follow' 'api-aaaa'",
     "server-2/api | server-2 at 100.64.0.12: 'docker' 'logs' '--tail' '5' '--follow' 'api-bbbb'",
   ]);
 });
 
-test("a node's logs come from a systemd unit", async () => {
+test("gvfx logs with a node name and --unit reads that systemd unit's journal", async () => {
   expect(await run(["logs", "server-2", "--unit", "consul"])).toEqual([
     "server-2 at 100.64.0.12: 'journalctl' '--no-pager' '--unit' 'consul' '--lines' '100'",
   ]);

@@ -55,10 +55,12 @@ test.each([
   ["HAProxy", '100.64.0.9:4711 [01/Mar/2026:12:00:00.250] api api/s1 0/0/1/2/3 200 "GET / HTTP/1.1"'],
   ["logfmt with a zone", "time=2026-03-01T19:00:00.250+07:00 level=INFO"],
   ["colours", "\u001b[2m2026-03-01T12:00:00.250000Z\u001b[0m INFO"],
-])("reads a line's time: %s", (_, line) => expect(parseLineTime(line)).toBe(at("12:00") + 250));
+])("parses the timestamp of a log line in the format: %s", (_, line) =>
+  expect(parseLineTime(line)).toBe(at("12:00") + 250),
+);
 
 test.each(["no candle at 2026-03-01T12:00:00Z", '{"candle":{"time":1772366400}}', '{"time":', "2026-13-45 12:00:00"])(
-  "finds no time in: %s",
+  "finds no timestamp in the log line: %s",
   (line) => expect(parseLineTime(line)).toBeUndefined(),
 );
 

@@ -14,7 +14,7 @@ test.each([
   ["an unread exchange", reading(books(), [], { exchange: { error: "timeout" } }), 0, 1],
   ["unread books", reading(books(), [], { app: { error: "timeout" } }), 0, 1],
 ])(
-  "when the app's positions are compared with the exchange's, status reports the expected problems and unchecked items for %s",
+  "status counts the problems and unchecked items of the app-to-exchange positions comparison, given %s",
   (_, seen, problems, unchecked) => {
     const result = status({}, { positions: comparePositions(seen) });
     expect([result.problems.length, result.unchecked.length]).toEqual([problems, unchecked]);

@@ -90,7 +90,7 @@ test.each([
   ["the run was on the data node, because server-2 is unavailable", []],
   ["the run was on the data node, because server-2 is unavailable; no copy", ["the backup is incomplete: no copy"]],
 ])(
-  "status reports the backup job's warning as a problem, except for the part that says it ran on the data node: %s",
+  "the backup warning '%s' is a status problem, except for any note that the backup ran on the data node",
   async (warning, expected) => {
     expect((await collect({ runs: { warning } })).problems.map(({ what }) => what)).toEqual(expected);
   },

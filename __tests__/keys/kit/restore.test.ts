@@ -45,7 +45,7 @@ beforeEach(async () => {
   await writeKit("../kit.age", KIT, { recipients: [await age.identityToRecipient(identity)] });
 });
 
-describe("files", () => {
+describe("restoring files from a recovery kit", () => {
   test("kit restore works in a fresh clone without an environment file, writes files with mode 0600, and changes nothing the second time", async () => {
     put(FOUNDATION, "");
     expectTranscript("kit restore", OPEN, await restore());
@@ -54,7 +54,7 @@ describe("files", () => {
     expect((await restore()).written.match(/^unchanged/gm)).toHaveLength(2);
   });
 
-  test("a newer state is not rolled back", async () => {
+  test("a Terraform state that is newer than the kit's copy is replaced only with --overwrite", async () => {
     put(FOUNDATION, stateText(9));
     expectTranscript("kit restore", OPEN, await restore(), [], "a newer state is not rolled back");
     expect([readFileSync(FOUNDATION, "utf8"), existsSync("gvfx.production.ts")]).toEqual([stateText(9), false]);
@@ -178,14 +178,14 @@ describe("bad input", () => {
   });
 });
 
-describe("secrets", () => {
+describe("restoring secrets from a recovery kit", () => {
   test("an empty secret store receives every secret path in the kit, including paths without fields, and a second restore writes nothing", async () => {
     const { store, writes } = new KeyValueDouble();
     for (let round = 0; round < 2; round++) await restoreSecrets(env, store, KIT.secrets, "refuse");
     expect([(await readSecrets(env, store)).secrets, writes.length]).toEqual([KIT.secrets, 3]);
   });
 
-  test("a conflicting value blocks all writes, unless keep or overwrite is chosen", async () => {
+  test("a stored secret that differs from the kit's blocks all writes, unless the keep or overwrite mode is chosen", async () => {
     const vault = new KeyValueDouble();
     vault.paths.set("app/trading", { version: 1, fields: { BINGX_API_KEY: "rotated", BINGX_SECRET_KEY: "added" } });
     await expect(restoreSecrets(env, vault.store, KIT.secrets, "refuse")).rejects.toMatchObject({

@@ -153,7 +153,7 @@ describe("the management token", () => {
     },
   );
 
-  test("the old token stays when Nomad refuses the new one", async () => {
+  test("the old token remains valid if Nomad refuses to register the new one", async () => {
     nomad.refuses = true;
     const refused = await rotate("management-token", ...CONFIRMED);
     expect(refused).toMatchObject({ status: 1, errorOutput: expect.stringContaining("turned on before") });
@@ -186,7 +186,7 @@ test("with --write-only, the rotation does not switch to the new CA while the CA
 });
 
 describe("certificates and tokens", () => {
-  test("certificates: the nodes' keys are regenerated, never the CA's", async () => {
+  test("rotate certificates regenerates the nodes' private keys, but not the CA's", async () => {
     await scene("certificates", "certificates", ...CONFIRMED);
     expect(deployer.applies).toMatchObject([
       {
@@ -216,7 +216,7 @@ describe("certificates and tokens", () => {
     ["certificates from another CA", 0, [certificate({ ca_cert_pem: "next" }), delivery("old")]],
     ["a bundle alone", 0, [delivery("old")]],
   ])(
-    "when the plan already contains %s, rotate certificates runs %i applies; only a pending renewal may be deployed with it",
+    "with %s pending in the plan, rotate certificates runs %i applies, since it may deploy only certificate renewals",
     async (_, applies, changes) => {
       deployer.planned = changes;
       await rotate("certificates", ...CONFIRMED);

@@ -50,7 +50,7 @@ const required = SECRETS.filter(
   (secret) => secret.required || ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"].includes(secret.field),
 ).map(({ field }) => field);
 
-test("with an empty Vault, lists every job that cannot start, its missing secrets and the command that adds them", async () => {
+test("with an empty Vault, secrets check lists each job that cannot start, its missing secrets and the command to add them", async () => {
   expect(await scene("", ["check"])).toBe(1);
   expect(vault.writes).toEqual([]);
 });
@@ -88,7 +88,7 @@ test("init on a terminal prompts without echo for the remaining secrets; a secon
   expect([vault.writes.length, questions.length]).toEqual([writes, OPERATORS.length]);
 });
 
-test("init keeps existing values, and every other field of a path", async () => {
+test("secrets init keeps existing values, and leaves unrelated fields at the same Vault path unchanged", async () => {
   vault.paths.set("app/trading", { fields: { BINGX_API_KEY: "kept-by-init" }, version: 7 });
   vault.paths.set("data/postgres-app", {
     fields: { APP_DB_PASSWORD: "also-kept-by-init", "of somebody else": "not-ours-at-all" },
@@ -124,7 +124,7 @@ test("init regenerates a secret that was destroyed in Vault, and recreates a des
   expect(vault.paths.get("app/worker")).toEqual({ fields: {}, version: 5 });
 });
 
-test("a password that an operator chose is encoded inside a URL", async () => {
+test("a database password that the operator supplies is percent-encoded in the derived database URL", async () => {
   await gvfxSecrets(["init"]);
   await gvfxSecrets(["put", "APP_DB_PASSWORD", "--overwrite", "--file", "-"], { readInput: () => "p@ss/w:rd" });
   expect(vault.field("TIMESCALE_URL")).toContain(":p%40ss%2Fw%3Ard@");
@@ -193,7 +193,7 @@ describe("put", () => {
     expect(vault.field("ALERT_TOKEN")).toBe("from-a-file");
   });
 
-  test("copies from another Vault, under the same field name or another", async () => {
+  test("copies a secret from another Vault, where its field may have the same or a different name", async () => {
     const otherVault = () => ({
       readFields: async (path: string) =>
         path === "secret/trading/bingx" ? { BINGX_API_KEY: "from-another-vault", key: "by-another-name" } : undefined,

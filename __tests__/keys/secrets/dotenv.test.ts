@@ -69,7 +69,7 @@ test.each<[string, string | Buffer]>([
   ],
   ["with lines of blanks", "API_TOKEN=legacy-token-1\n  \t\n \nBINGX_API_KEY=bingx-1\n"],
   ["with a forgotten quote in another's value", 'PORT="8787\nAPI_TOKEN=legacy-token-1\nBINGX_API_KEY="bingx-1"\n'],
-])("imports secrets from a file %s", async (_what, content) => {
+])("secrets init imports secrets from a .env file %s", async (_what, content) => {
   expect(await init(content)).toMatchObject({ token: "legacy-token-1", key: "bingx-1", strays: [] });
 });
 

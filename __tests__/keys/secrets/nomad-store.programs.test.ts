@@ -82,23 +82,26 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
   });
   afterAll(() => server.stop());
 
-  test.each(DOTENV_FILES)("init takes a .env file %s, creates every path, and shows no value", async (_, text) => {
-    for (const path of await listed("secret")) await send(tokens.management, `var/${path}`, "DELETE");
-    const { output } = await gvfxSecrets(env, ["init", "--dotenv", "-"], {
-      variables: {},
-      readInput: () => text,
-      prompt: async () => "typed-value",
-    });
-    expect([await value("API_TOKEN"), await value("BINGX_API_KEY")]).toEqual(["legacy-token-1", "bingx-1"]);
-    // No job reads the registry's path, and nothing was given for it.
-    expect(await listed("secret")).toEqual(
-      secretVariables()
-        .filter((path) => path !== secretVariable("ops/registry"))
-        .sort(),
-    );
-    expect(output).not.toMatch(/vault|legacy-token-1|bingx-1|typed-value/i);
-    expect((await secrets(["check"])).status).toBe(0);
-  });
+  test.each(DOTENV_FILES)(
+    "secrets init imports a .env file %s, creates every secret's Nomad variable, and prints no value",
+    async (_, text) => {
+      for (const path of await listed("secret")) await send(tokens.management, `var/${path}`, "DELETE");
+      const { output } = await gvfxSecrets(env, ["init", "--dotenv", "-"], {
+        variables: {},
+        readInput: () => text,
+        prompt: async () => "typed-value",
+      });
+      expect([await value("API_TOKEN"), await value("BINGX_API_KEY")]).toEqual(["legacy-token-1", "bingx-1"]);
+      // No job reads the registry's path, and nothing was given for it.
+      expect(await listed("secret")).toEqual(
+        secretVariables()
+          .filter((path) => path !== secretVariable("ops/registry"))
+          .sort(),
+      );
+      expect(output).not.toMatch(/vault|legacy-token-1|bingx-1|typed-value/i);
+      expect((await secrets(["check"])).status).toBe(0);
+    },
+  );
 
   test("a second init changes nothing, and the suggested command for reading BACKUP_KEY prints its value", async () => {
     const before = await get("vars");
@@ -122,7 +125,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect(await get(`var/${saved}`, tokens["gvfx-operator"])).toMatchObject({ Items: { APP_DB_PASSWORD: old } });
   });
 
-  test("a write over a newer version is refused, unless it writes the value that is already stored", async () => {
+  test("a write based on an outdated read is refused as a conflict, unless it writes the value that is already stored", async () => {
     const store = as("operator").secrets("write");
     const before = await store.read("ops/alert");
     await store.write("ops/alert", { ALERT_TOKEN: "first" }, before);

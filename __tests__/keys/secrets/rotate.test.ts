@@ -95,7 +95,7 @@ test("rotating the database password restarts Postgres, then the API one replica
   expect(vault.field("TIMESCALE_URL")).toContain(vault.field("APP_DB_PASSWORD"));
 });
 
-test("jobs that share a secret restart alternately, one replica each", async () => {
+test("when several jobs read a rotated secret, their replicas are restarted one at a time, round-robin across the jobs", async () => {
   await gvfxSecrets(["rotate", "API_TOKEN"]);
   expect(jobs.stopped.map((id) => id.replace(/-\d+$/, ""))).toEqual([
     "gvfx-api",
@@ -145,7 +145,7 @@ test.each([
   expect([status, jobs.stopped, vault.values()]).toEqual([2, [], before]);
 });
 
-test("derived secrets are regenerated with their source", async () => {
+test("rotating a secret also regenerates the secrets derived from it, such as the Convex admin key", async () => {
   await gvfxSecrets(["rotate", "INSTANCE_SECRET"]);
   expect(
     decryptAdminKey(vault.field("CONVEX_ADMIN_KEY")!, parseInstanceSecret(vault.field("INSTANCE_SECRET")!))?.instance,

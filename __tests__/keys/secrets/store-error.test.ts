@@ -18,7 +18,7 @@ test.each([
   },
 );
 
-test("Vault's status 400 for another reason is not reported as a conflict", async () => {
+test("a 400 from Vault that is not a check-and-set failure is rethrown, not reported as a write conflict", async () => {
   const vault = new KeyValueDouble();
   const refusal = new UnexpectedResponse(400, "Vault", "the mount is being upgraded");
   vault.writeSecret = () => Promise.reject(refusal);

@@ -49,23 +49,26 @@ test("declares a Vault role for each job that reads secrets, and for no other jo
   expect(roles).not.toContain(JOBS.rlService);
 });
 
-test.each(jobsWithSecrets())("the role of %s is bound to that job, and reads only its secret paths", (job) => {
-  expect(named(resource, "vault_jwt_auth_backend_role", `gvfx-${job}`, "role_name")).toMatchObject({
-    role_type: "jwt",
-    bound_audiences: ["vault.io"],
-    bound_claims: { nomad_namespace: "gvfx", nomad_job_id: job },
-    bound_claims_type: "string",
-    user_claim: "/nomad_job_id",
-    user_claim_json_pointer: true,
-    claim_mappings: { nomad_namespace: "nomad_namespace", nomad_job_id: "nomad_job_id", nomad_task: "nomad_task" },
-    token_type: "service",
-    token_period: 1800,
-  });
-  const policy = readPolicy(named(resource, "vault_policy", `gvfx-${job}`).policy as string);
-  expect(labelled(policy, "path", "capabilities")).toEqual(
-    Object.fromEntries(secretPathsFor(job).map((path) => [`gvfx/data/${path}`, ["read"]])),
-  );
-});
+test.each(jobsWithSecrets())(
+  "the Vault role of the job %s is bound to that job, and can read only that job's secret paths",
+  (job) => {
+    expect(named(resource, "vault_jwt_auth_backend_role", `gvfx-${job}`, "role_name")).toMatchObject({
+      role_type: "jwt",
+      bound_audiences: ["vault.io"],
+      bound_claims: { nomad_namespace: "gvfx", nomad_job_id: job },
+      bound_claims_type: "string",
+      user_claim: "/nomad_job_id",
+      user_claim_json_pointer: true,
+      claim_mappings: { nomad_namespace: "nomad_namespace", nomad_job_id: "nomad_job_id", nomad_task: "nomad_task" },
+      token_type: "service",
+      token_period: 1800,
+    });
+    const policy = readPolicy(named(resource, "vault_policy", `gvfx-${job}`).policy as string);
+    expect(labelled(policy, "path", "capabilities")).toEqual(
+      Object.fromEntries(secretPathsFor(job).map((path) => [`gvfx/data/${path}`, ["read"]])),
+    );
+  },
+);
 
 test.each(JOB_KEYS)(
   "the tasks of the job %s use only that job's Vault role, and read only secret paths that the role grants",

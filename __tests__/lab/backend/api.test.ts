@@ -250,7 +250,7 @@ test("training sends the period's candles to the RL service, and returns the res
 });
 
 describe("detection of duplicate requests to the API double", () => {
-  test("a request id that two API instances receive is reported as a duplicate by the exchange double, which counts for all instances", async () => {
+  test("the exchange double, which tallies request ids for all API instances, reports an id that two received as a duplicate", async () => {
     const exchange = new ExchangeDouble(() => []);
     const [first, second] = [startApi({}, exchange), startApi({}, exchange)];
     expect((await first.call("POST", "/lab/echo", { body: { id: "load-1" } })).body).toMatchObject({
@@ -298,7 +298,7 @@ describe("the API double with a fault injected by LAB_FAULT", () => {
     expect(await statuses()).toEqual([500, 200, 500, 200]);
   });
 
-  test("a request that fails on purpose is still counted as received", async () => {
+  test("a request that the injected fault fails is still counted as received", async () => {
     const api = startApi({ LAB_FAULT: "half" });
     api.uptimeMs = 30_000;
     expect((await api.call("POST", DECIDE, { body: market, headers: { "x-request-id": "lost" } })).status).toBe(500);

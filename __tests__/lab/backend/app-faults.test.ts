@@ -63,7 +63,7 @@ test.each([
   { missing: ["07:01"], healed: [] },
   { missing: ["07:01", "07:02"], healed: ["07:01", "07:02"] },
 ])(
-  "the worker double backfills only gaps longer than one candle: with $missing missing, it backfills $healed",
+  "the worker double backfills only gaps longer than one candle: of the missing candles $missing, it restores $healed",
   async ({ missing, healed }) => {
     const worker = startWorker();
     await worker.run(5);

@@ -72,7 +72,7 @@ describe("the worker double's periodic test orders", () => {
   const clock = { ms: 5_900 };
   const orders = (market: Market, job = "gvfx-worker") => new PeriodicOrderPlacer(market, job, () => clock.ms);
 
-  test("one is placed for each new second, but none for the second in which the worker started", async () => {
+  test("are placed once per second, starting with the second after the one in which the worker started", async () => {
     clock.ms = 5_900;
     const market = new Market();
     const worker = orders(market);

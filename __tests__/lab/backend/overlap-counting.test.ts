@@ -23,7 +23,7 @@ const run = (instance: string, from: number, to: number | null, more: Partial<In
   ...more,
 });
 
-test("consecutive runs of one worker have no overlaps, duplicates or gaps", () => {
+test("consecutive ingestion runs of one worker have no overlaps, duplicates or gaps", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("a", 20, null, { last_tick_at: at(25) })];
   expect([findIngestionOverlaps(runs), findDuplicateIngestionRuns(runs), findIngestionGaps(runs, 1)]).toEqual([
     [],
@@ -70,7 +70,7 @@ test("a pause inside one ingestion run is reported as a gap if it exceeds the th
   ]);
 });
 
-test("runs that begin at the same instant are duplicates, even with zero duration", () => {
+test("ingestion runs that begin at the same instant are duplicates, even with zero duration", () => {
   expect(findDuplicateIngestionRuns([run("a", 0, null), run("b", 0, null)])).toHaveLength(1);
 });
 

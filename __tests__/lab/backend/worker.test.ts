@@ -172,7 +172,7 @@ test("a stream message for an exchange symbol becomes one row for each pair that
   expect(arrived).toEqual({ ticker: both, mark_index: ["Gold-USDT"], orderbook: both, candles: both });
 });
 
-test("two workers that listen to one stream write the very same order books, one a second", async () => {
+test("two workers that listen to one WebSocket stream write identical order book snapshots, one per second", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const workers = ["a", "b"].map(

@@ -15,7 +15,7 @@ const network = { name: "gvfx-lab", address: "100.127.0.11", prefixLength: 24, g
 
 freshLab();
 
-describe("a node that is cut off from one cluster only", () => {
+describe("faults that cut a node off from only Consul or only Nomad", () => {
   const scripts = () => engine.calls.filter((call) => call.startsWith("run "));
 
   test.each([
@@ -101,7 +101,7 @@ describe("lab machines as fault targets", () => {
     expect(engine.calls).toHaveLength(before);
   });
 
-  test("a fault that was repaired manually is injected again, and recorded once", async () => {
+  test("a recorded fault that was repaired by hand can be injected again, and is not recorded twice", async () => {
     await breaker().break("pause", ["openbao"]);
     engine.set("gvfx-lab-openbao", { paused: false });
     await breaker().break("pause", ["openbao"]);

@@ -54,7 +54,7 @@ describe("load test statistics", () => {
     );
   });
 
-  test("latency is counted from when a request was due, so it includes the sender's own delay", () => {
+  test("latency is measured from a request's scheduled time, so it includes any delay in sending it", () => {
     const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { sentMs: 500, endMs: 510 }));
     expect(tally.result(1)).toMatchObject({ late: 1, latency: { p50: 510, max: 510 } });
@@ -164,7 +164,7 @@ describe("a load test against a local HTTP server", () => {
     expect(connections).toBeLessThan(result.sent);
   });
 
-  test("the command reports the outcome of the requests", async () => {
+  test("lab load prints a summary of the requests that matches its golden transcript", async () => {
     answer = (_request, response) => response.end("{}");
     const written: string[] = [];
     const command = declareExitCodes(new Command("lab"), { onError: 1 });
@@ -214,7 +214,7 @@ describe("a load test against a local HTTP server", () => {
     expect(result.failed).toBe(0);
   });
 
-  test("an address with no listener counts as failed connections", async () => {
+  test("requests to an address with no listener are counted as connection failures", async () => {
     const result = await startLoadTest({ url: "http://127.0.0.1:1", rate: 50, duration: Duration.ms(100) }).done;
     expect(result).toMatchObject({ sent: 5, byKind: { connection: 5 } });
     expect(result.firstFailures[0].detail).toContain("ECONNREFUSED");

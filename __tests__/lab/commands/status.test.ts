@@ -253,7 +253,7 @@ describe("the health of a Nomad job", () => {
       expect(gateway([allocation({ id: "older", createdAt: -1 }), failed]).map(({ help }) => help)).toEqual([fixes]);
     });
 
-    test("no evaluation is suggested when the node is unhealthy, the newest allocation runs or starts, or the job is a service", () => {
+    test("nomad job eval is not suggested if the node is unhealthy, a newer allocation exists, or the job is a service job", () => {
       for (const change of [{ status: "down" }, { eligible: false }, { draining: true }])
         expect(gateway([failed], { ...nomadValue!.nodes[0], ...change }).map(({ help }) => help)).not.toContain(fixes);
       expect(gateway([failed, allocation({ id: "newer", createdAt: 1 })])).toEqual([]);

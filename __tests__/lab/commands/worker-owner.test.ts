@@ -77,7 +77,7 @@ test("lab up --owner nomad hands the worker to Nomad even if an operator had set
   expect(await up("nomad")).toMatch(/^legacy -> nomad/);
 });
 
-test("--owner legacy leaves the owner unchanged when it is already Nomad", async () => {
+test("lab up --owner legacy does not take the worker back from Nomad, and prints the command that does", async () => {
   await up();
   expect(await up("legacy")).toMatch(/ nomad: --owner legacy; .* lease give legacy$/);
   expect(owner()).toBe("nomad");

@@ -117,7 +117,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     expect(await cluster.counts()).toEqual(counts);
   });
 
-  test("admin calls need this instance's key", async () => {
+  test("admin calls to the Convex double are refused without the instance's admin key", async () => {
     await expect(cluster.call("query", "_system/cli/tables:default", {})).rejects.toThrow(
       "Operation query not permitted",
     );

@@ -66,8 +66,8 @@ describe("parsing and comparing a Convex schema", () => {
   });
 });
 
-describe("deployments", () => {
-  test("a push takes effect when it is finished, and survives a restart", async () => {
+describe("the Convex double's store of deployed functions", () => {
+  test("a code push takes effect only after its finish step, and survives a restart", async () => {
     const facts = new MemoryFacts();
     const deployments = new DeploymentStore(facts);
     await deployments.load();

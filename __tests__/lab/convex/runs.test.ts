@@ -66,7 +66,7 @@ describe("startIfIdle", () => {
   });
 });
 
-test("complete returns null for an unknown run", async () => {
+test("ingestion_runs:complete returns null for an unknown ingestion run", async () => {
   expect(await store.call("ingestion_runs:complete", { id: "none", ...finish })).toBeNull();
 });
 

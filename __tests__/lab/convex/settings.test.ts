@@ -96,7 +96,7 @@ test("the double-only options (required deploy, delayed table summaries, import 
   ).toMatchObject({ needsDeploy: true, tableSummariesAfter: 5, importFaults: { "fail-after": 10, "pause-ms": 2 } });
 });
 
-test("the key for upload URLs is stable for an instance, and differs from its secret", () => {
+test("the key that signs upload URLs is the same on each start of a Convex instance, and differs from the instance secret", () => {
   const settings = readSettings(base);
   expect(deriveUploadSigningKey(settings)).toEqual(deriveUploadSigningKey(readSettings(base)));
   expect(deriveUploadSigningKey(settings).toString("hex")).not.toBe(secret);

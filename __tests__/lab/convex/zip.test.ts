@@ -34,7 +34,7 @@ async function unzipped(file: Buffer): Promise<Record<string, string>> {
   return content;
 }
 
-test("written files are read back, including empty and large ones", async () => {
+test("files written to a zip archive are read back unchanged, including empty and large ones", async () => {
   const large = Array.from({ length: 40 }, (_, i) => Buffer.alloc(100_000, 64 + i));
   const file = await zipped({
     "README.md": [Buffer.from("read "), Buffer.from("me")],
@@ -111,7 +111,7 @@ test("an archive with a ZIP64 central directory can be read", async () => {
   });
 });
 
-test("CRC-32 matches the standard algorithm across chunks", () => {
+test("a CRC-32 that is computed chunk by chunk equals the standard check value", () => {
   const crc = new Crc32();
   crc.update(Buffer.from("1234"));
   crc.update(Buffer.from("56789"));
@@ -119,7 +119,7 @@ test("CRC-32 matches the standard algorithm across chunks", () => {
   expect(crc32(Buffer.from("123456789"))).toBe(0xcbf43926);
 });
 
-test("lines that span chunks are reassembled, blank ones included", async () => {
+test("splitLines reassembles lines that span chunks, and keeps blank lines", async () => {
   const text = Buffer.from('{"a":"é"}\n\n{"b":1}');
   async function* chunks() {
     for (const byte of text) yield Buffer.from([byte]);
@@ -129,7 +129,7 @@ test("lines that span chunks are reassembled, blank ones included", async () => 
   expect(found).toEqual(['{"a":"é"}', "", '{"b":1}']);
 });
 
-test("maps snapshot paths to table names and file ids", () => {
+test("paths in a Convex snapshot archive map to table names and stored file ids", () => {
   expect(tableNameFromPath("bingx_trades/documents.jsonl")).toBe("bingx_trades");
   expect(tableNameFromPath("_storage/documents.jsonl")).toBeUndefined();
   expect(tableNameFromPath("bingx_trades/generated_schema.jsonl")).toBeUndefined();

@@ -162,20 +162,23 @@ test("with loseReplies: 1, the next valid order is filled but answered with 504,
 test.each([
   ["a delayed order is filled at once", { replyDelayMs: 60_000 }, [btc("long", 0.3)], 200],
   ["a dropped order is never filled", { dropOrders: 1 }, [], 504],
-])("%s, and its reply is delayed by a minute", async (_, options, positions, status) => {
-  const clock = install({ toFake: ["setTimeout", "clearTimeout"] });
-  try {
-    const { exchange, order, held } = start(options);
-    let hasReplied = false;
-    const reply = order().finally(() => (hasReplied = true));
-    await clock.tickAsync(59_999);
-    expect([hasReplied, held(), exchange.orders.report().received]).toEqual([false, positions, 1]);
-    await clock.tickAsync(1);
-    expect([(await reply).status, held()]).toEqual([status, positions]);
-  } finally {
-    clock.uninstall();
-  }
-});
+])(
+  "with an order fault injected in the exchange double, %s, and the response arrives a minute later",
+  async (_, options, positions, status) => {
+    const clock = install({ toFake: ["setTimeout", "clearTimeout"] });
+    try {
+      const { exchange, order, held } = start(options);
+      let hasReplied = false;
+      const reply = order().finally(() => (hasReplied = true));
+      await clock.tickAsync(59_999);
+      expect([hasReplied, held(), exchange.orders.report().received]).toEqual([false, positions, 1]);
+      await clock.tickAsync(1);
+      expect([(await reply).status, held()]).toEqual([status, positions]);
+    } finally {
+      clock.uninstall();
+    }
+  },
+);
 
 test("with dropOrders: 1, the first order gets no response until its client aborts, and the second order is filled", async () => {
   const { exchange, order } = start({ dropOrders: 1 });

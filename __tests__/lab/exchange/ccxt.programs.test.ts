@@ -95,7 +95,7 @@ describeWithBun("ccxt reads the exchange double", () => {
       );
     });
 
-    test("REST's closed candles have their final values", () => {
+    test("closed candles fetched over REST have the final values that the exchange double's price model computes", () => {
       const { after } = reading.candles[interval];
       expect(after.slice(0, 2)).toEqual(
         [-2, -1].map((offset) => expectedCandle(interval, openTimeAt(interval, after[2][0], offset), Infinity)),
@@ -118,7 +118,7 @@ describeWithBun("ccxt reads the exchange double", () => {
     });
   });
 
-  test("a streamed trade has no id, and REST lists it with one", () => {
+  test("a trade from the WebSocket stream has no id, but the same trade fetched over REST has one", () => {
     const { id, timestamp, price, amount, side } = reading.streamedTrades[0];
     expect({ id, timestamp, price, amount }).toEqual({ timestamp: NUMBER, price: NUMBER, amount: NUMBER });
     expect(reading.trades).toContainEqual(
@@ -139,7 +139,7 @@ describeWithBun("ccxt reads the exchange double", () => {
     expect(reading[name].bids[0][0]).toBeLessThan(reading[name].asks[0][0]);
   });
 
-  test("PAXG is funded every 4 hours", () => {
+  test("the PAXG contract's funding rate is settled every 4 hours", () => {
     const [earlier, later] = reading.fundingHistory;
     expect(reading.funding).toMatchObject({ interval: "4h", fundingRate: NUMBER, markPrice: NUMBER });
     expect(later).toMatchObject({ timestamp: earlier.timestamp + 4 * 3_600_000, fundingRate: NUMBER });

@@ -19,7 +19,7 @@ test("a worker's heartbeat (tick) message is parsed if it has all its fields, an
 });
 
 describe("the exchange double's log of WebSocket connections", () => {
-  test("heardAt is the newest timestamp that the client put in a heartbeat, not the later time at which the connection closed", () => {
+  test("a connection's heardAt field is the newest timestamp in its client's heartbeats, not the later time at which it closed", () => {
     const record = new ConnectionLog();
     record.recordOpen(1, 1_000);
     record.recordHeartbeat(1, tick("a", 1_500));
@@ -47,7 +47,7 @@ describe("the exchange double's log of WebSocket connections", () => {
   });
 });
 
-test("lists orders since a timestamp with their senders; a duplicate counts even if the original came earlier", async () => {
+test("the exchange double lists orders since a time with their senders, and flags duplicates even of orders before that time", async () => {
   let now = 100;
   const exchange = new ExchangeDouble(
     () => [],

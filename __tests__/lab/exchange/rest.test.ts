@@ -42,7 +42,7 @@ describe("klines", () => {
     ["1w", "on Mondays", ["03-02T00:00", "02-23T00:00", "02-16T00:00"]],
     ["1d", "at midnight UTC", ["03-05T00:00", "03-04T00:00", "03-03T00:00"]],
     ["8h", "three times a day", ["03-05T08:00", "03-05T00:00", "03-04T16:00"]],
-  ])("%s opens %s", async (interval, _when, times) => {
+  ])("candles of the interval %s open %s", async (interval, _when, times) => {
     expect(await client.openTimes({ interval, limit: 3 })).toEqual(times.map(at));
   });
 
@@ -120,7 +120,7 @@ describe("funding rates", () => {
   test.each([
     ["between settlements", { startTime: NOW - HOUR }],
     ["before the history", { startTime: 1, endTime: HISTORY_START_MS - 1 }],
-  ])("a range %s returns null, not an empty array", async (_where, query) => {
+  ])("a request for a time range %s returns null, not an empty array", async (_where, query) => {
     expect(await client.quote("fundingRate", query)).toEqual({ code: 0, msg: "", data: null });
   });
 });
@@ -208,15 +208,18 @@ describe("contracts", () => {
     ]);
   });
 
-  test.each(["tickSize", "stepSize", "minQty"])("a contract has no %s", async (field) => {
+  test.each(["tickSize", "stepSize", "minQty"])("a contract in the response has no %s field", async (field) => {
     expect((await client.quote<Row[]>("contracts")).data[0]).not.toHaveProperty(field);
   });
 });
 
-test.each(["contracts", "ticker", "premiumIndex"])("%s without a symbol lists all trading symbols", async (name) => {
-  const { data } = await client.quote<Row[]>(name, { symbol: undefined });
-  expect(data.map(({ symbol }) => symbol)).toEqual(TRADING_SYMBOLS);
-});
+test.each(["contracts", "ticker", "premiumIndex"])(
+  "a request to the %s endpoint without a symbol lists all trading symbols",
+  async (name) => {
+    const { data } = await client.quote<Row[]>(name, { symbol: undefined });
+    expect(data.map(({ symbol }) => symbol)).toEqual(TRADING_SYMBOLS);
+  },
+);
 
 test("server/time returns the time of the injected clock", async () => {
   const response = await client.send("GET", "/openApi/swap/v2/server/time");

@@ -118,7 +118,7 @@ describe("subscriptions", () => {
     expect(new MarketClient().connect().subscribe(dataType)).toEqual(reply(80015, "dataType not support"));
   });
 
-  test("the 201st topic is refused", () => {
+  test("a connection can subscribe to at most 200 topics, and the 201st is refused", () => {
     const kinds = [...INTERVALS.map((interval) => `kline_${interval}`), "trade", "ticker", "markPrice", "lastPrice"];
     kinds.push("depth5", "depth10", "depth20", "depth50");
     const topics = TRADING_SYMBOLS.flatMap((symbol) => kinds.map((kind) => `${symbol}@${kind}`)).slice(0, 201);
@@ -154,7 +154,7 @@ describe("pings", () => {
     expect(seconds).toBe(timedOutAfter);
   });
 
-  test("a single one-hour jump of the simulated clock does not time the client out for missing Pongs", () => {
+  test("a one-hour jump of the simulated clock does not disconnect the client for missing Pong replies", () => {
     const stream = new MarketClient().connect();
     stream.step(HOUR);
     expect(stream.session.isTimedOut).toBe(false);

@@ -137,7 +137,7 @@ describe("proxy of the frontend's double", () => {
     ]);
   });
 
-  it("without a configured address, tries port 8787 of the requested host, then localhost", () => {
+  it("without a configured API address, tries port 8787 on the request's host name, then on localhost", () => {
     const request = new Request("http://gold.example:3000/api/backend/health?a=b", {
       headers: { "x-forwarded-host": "shown.example:443, inner" },
     });

@@ -6,7 +6,7 @@ import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/lega
 const SECRET = "ab".repeat(32);
 
 describe("env files of the legacy host's double", () => {
-  it("are complete without any setting, and point every service URL at 127.0.0.1", () => {
+  it("are generated from defaults when no variable is set, and point every service URL at 127.0.0.1", () => {
     const { backend, frontend, convex } = buildLegacyEnvironment({ PATH: "/bin" }, SECRET);
     expect(backend).toMatchObject({
       CONVEX_URL: "http://127.0.0.1:3210",

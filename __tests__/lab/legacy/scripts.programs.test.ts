@@ -136,7 +136,7 @@ describe("daemonize-backend.sh", () => {
 });
 
 describe("docs/guides/legacy-lease.md", () => {
-  it("says how to make daemonize-backend.sh start the worker under its lease, with pid file, status and stop as before", async () => {
+  it("its sed command makes daemonize-backend.sh start the worker under the lease, and the pid file, status and stop work", async () => {
     const command =
       /^sed -i.*$/m.exec(readFileSync(join(__dirname, "../../../docs/guides/legacy-lease.md"), "utf8"))?.[0] ?? "";
     expect(spawnSync("bash", ["-c", command], { cwd: checkout, encoding: "utf8" })).toMatchObject({
@@ -205,7 +205,7 @@ describe("the other scripts of the legacy host", () => {
     expect(pidOf("backend-jobs")).toBeUndefined();
   });
 
-  it("the worker runs under the lease program that WORKER_LEASE_PROGRAM names, and the API runs without a lease", async () => {
+  it("WORKER_LEASE_PROGRAM sets the path of the lease program that runs the worker, and the API runs without a lease", async () => {
     appendFileSync(
       join(checkout, "backend/.env"),
       "WORKER_LEASE_SETTINGS='/etc/lease.json'\nWORKER_LEASE_PROGRAM='/opt/lease.mjs'\n",

@@ -150,7 +150,7 @@ describeWithEngine("a node of the lab", () => {
     expect(node.sh("docker ps").code).toBe(0);
   });
 
-  test("a container in it publishes a port on the node's address, and is paused with the node", () => {
+  test("runs a container that publishes a port on its address, and pausing the node also pauses that container", () => {
     node.load(INNER_IMAGE);
     node.place("/srv/server.pl", SERVER);
     expect(
@@ -167,17 +167,20 @@ describeWithEngine("a node of the lab", () => {
     expect(node.fetch(8099)).toBe("hello");
   });
 
-  test.each(["restart", "kill"] as const)("comes back after docker %s, with its enabled units", async (how) => {
-    const took = node.restart(how);
-    await node.booted();
-    // Docker's grace period is ten seconds. The inner container that ignores its signal must not use it up.
-    expect(took).toBeLessThan(9);
-    expect(node.ssh("systemctl is-active ssh docker")).toBe("active\nactive");
-    expect(node.sh("docker start web").code).toBe(0);
-    expect(
-      node.device(`curl --silent --retry 10 --retry-all-errors --retry-delay 1 http://${node.address}:8099/`),
-    ).toBe("hello");
-  });
+  test.each(["restart", "kill"] as const)(
+    "boots again after docker %s, and starts its enabled systemd units",
+    async (how) => {
+      const took = node.restart(how);
+      await node.booted();
+      // Docker's grace period is ten seconds. The inner container that ignores its signal must not use it up.
+      expect(took).toBeLessThan(9);
+      expect(node.ssh("systemctl is-active ssh docker")).toBe("active\nactive");
+      expect(node.sh("docker start web").code).toBe(0);
+      expect(
+        node.device(`curl --silent --retry 10 --retry-all-errors --retry-delay 1 http://${node.address}:8099/`),
+      ).toBe("hello");
+    },
+  );
 
   describe("running real Consul and Nomad agents with the foundation stack's systemd units", () => {
     const port = () =>
@@ -278,7 +281,7 @@ describeWithEngine("a node of the lab", () => {
       expect(countProcesses()).toEqual({ worker: 0, detached: 0 });
     });
 
-    test("a restart of Nomad leaves its containers alone", () => {
+    test("restarting the Nomad agent leaves its tasks' containers running", () => {
       const containers = node.sh("docker ps --quiet --no-trunc --filter name=web-").out;
       expect(containers).toMatch(/^[0-9a-f]{64}$/);
       expect(node.sh("systemctl restart nomad").code).toBe(0);

@@ -95,7 +95,7 @@ describeOnLinux("containment in a container", "root", () => {
 
   const runtime = process.execPath;
 
-  test("refuses a command that does not exist", async () => {
+  test("refuses to start a worker command that does not exist", async () => {
     const w = wrapper({ runtime, under: IN_NEW_NAMESPACE, command: ["no-such-program"] }).send("start");
     expect((await w.waitForMessage("refused")).refused).toMatch(
       /^no-such-program cannot be started: no executable file of that name in PATH \(/,

@@ -73,7 +73,7 @@ describe.each(["container", "host", "process-group"] as const)("worker process c
       ["only Linux has PID namespaces", () => replace(process, "platform", "darwin")],
       ["there is no /proc", () => (kernel.self = undefined)],
       ["/proc shows the processes of another PID namespace", () => (kernel.self = "0")],
-    ])("starts nothing if %s", (problem, arrange) => {
+    ])("start throws and spawns no process, with an error that says '%s'", (problem, arrange) => {
       arrange();
       expect(containment.problem()).toContain(problem);
       expect(start).toThrow(problem);
@@ -108,11 +108,14 @@ describe("worker containment in a container", () => {
     },
   );
 
-  test.each(["docker-init", "tini", "tini-static", "catatonit", "dumb-init"])("%s is a supported init", (name) => {
-    kernel.add(1, { name });
-    kernel.add(FOREIGN, { state: "Z" });
-    expect(containment.problem()).toBeUndefined();
-  });
+  test.each(["docker-init", "tini", "tini-static", "catatonit", "dumb-init"])(
+    "%s is accepted as the container's init process",
+    (name) => {
+      kernel.add(1, { name });
+      kernel.add(FOREIGN, { state: "Z" });
+      expect(containment.problem()).toBeUndefined();
+    },
+  );
 
   test("the lease program may be PID 1 itself", () => {
     kernel.processes.delete(process.pid);
@@ -315,7 +318,7 @@ describe("worker containment in a process group", () => {
     expect(kernel.signals).toEqual([`SIGTERM ${FIRST_CHILD}`, `SIGKILL -${FIRST_CHILD}`, `SIGKILL ${ORPHAN}`]);
   });
 
-  test("a kill waits for a member of the group that has cleared its environment", async () => {
+  test("killAll waits for a process in the worker's process group even if that process has cleared its environment variables", async () => {
     start();
     await expectWaitFor(FIRST_CHILD, String(FIRST_CHILD));
   });
@@ -325,7 +328,7 @@ describe("worker containment in a process group", () => {
     kernel.filterListing = () => "1 1 S init\n";
     const isDoneAfter = killAll();
     expect(await isDoneAfter(600)).toBe(false);
-    expect(lines).toMatchObject([{ message: expect.stringContaining("unknown (ps does not list this process)") }]);
+    expect(lines).toMatchObject([{ message: expect.stringContaining("it does not list this process") }]);
     kernel.filterListing = (listing) => listing;
     expect(await isDoneAfter(20)).toBe(true);
   });

@@ -179,7 +179,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       ).toBe(false);
     });
 
-    test("refuses a command that does not exist", async () => {
+    test("refuses to start a worker command that does not exist", async () => {
       const w = wrapper({ runtime, under, command: ["no-such-program"] }).send("start");
       expect((await w.waitForMessage("refused")).refused).toMatch(
         /^no-such-program cannot be started: no executable file of that name in PATH \(/,

@@ -50,7 +50,7 @@ describe("a process in /proc", () => {
     ["Z", 0, false],
     // Only the main thread has exited. Another thread could still place an order.
     ["Z", 2, true],
-  ])("in state %s with %i threads is alive: %s", (state, threads, alive) => {
+  ])("in state %s with %i threads counts as alive = %s", (state, threads, alive) => {
     expect(isAlive(parseProcStat(stat("bun", state, threads)))).toBe(alive);
   });
 
@@ -178,7 +178,7 @@ describe("choosing the unshare command for the worker's PID namespace", () => {
   it.each([
     [0, false],
     [1_000, true],
-  ])("for the user id %d, whether the command also creates a user namespace is %s", (user, expected) => {
+  ])("for the user id %d, the command includes --user = %s", (user, expected) => {
     replace(process, "geteuid", () => user);
     const setpriv = program("setpriv", "exit 7");
     expect(findUnshareCommand({ tool: () => setpriv }).unshare?.includes("--user")).toBe(expected);

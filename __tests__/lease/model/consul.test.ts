@@ -67,7 +67,7 @@ test.each([
   },
 );
 
-test("the lock is granted only if the owner key is unchanged since it was read", () => {
+test("in the Consul model, the lease lock is granted only if the worker owner key is unchanged since it was read", () => {
   const { consul, session, acquire } = cluster();
   const asking = session();
   consul.setOwner("legacy");
@@ -91,6 +91,6 @@ test("in the Consul model, a leader election restarts session TTLs, and the old 
   expect(holder()).toBeNull();
 });
 
-test("loadProtocol throws if the source text that a deliberate defect replaces is not in protocol.ts, so it cannot pass as detected", () => {
+test("loadProtocol throws if the source text to replace for an injected defect is not found in protocol.ts", () => {
   expect(() => loadProtocol({ text: "no such text", by: "" })).toThrow('"no such text" is 0 times in protocol.ts');
 });

@@ -34,7 +34,7 @@ import { FAST_TIMING, Testbed, until, type Wrapper } from "./support/wrapper";
           60_000,
         );
 
-      test("acquires the lease, hands it over without a delay, and leaves no session behind", async () => {
+      test("acquires the lease, hands it to a standby without a lock-delay, and leaves no Consul session behind", async () => {
         const a = start("a");
         await waitForWorker("a");
         expect((await consul.readLease())?.Session).toBe(

@@ -58,7 +58,7 @@ async function acquireLease(leaseClient: ReturnType<typeof client>["leaseClient"
   return session;
 }
 
-test("each request of a lease's full lifecycle returns the expected event", async () => {
+test("each Consul request in a lease's full lifecycle returns the expected state machine event", async () => {
   const { leaseClient, lines } = client();
   expect(await leaseClient.perform({ type: "observe" })).toEqual({
     type: "observed",

@@ -122,7 +122,7 @@ test("when no endpoint responds, fails in time and reports each endpoint's error
   );
 });
 
-test("reports the refusal when one endpoint refuses the token and the others are unreachable", async () => {
+test("when one Consul endpoint rejects the ACL token and the others are unreachable, the error reports the rejection", async () => {
   agent.fault = () => ({ status: 403, body: "ACL not found" });
   await server.refuse();
   const { client } = endpoints();
@@ -138,7 +138,7 @@ test("404 and 409 are valid responses, and cause no failover", async () => {
   expect(server.requests).toHaveLength(0);
 });
 
-describe("the connection", () => {
+describe("a connection to Consul", () => {
   const connections = () => new Set(agent.requests.map(({ connection }) => connection)).size;
 
   test("is reused while requests succeed", async () => {
@@ -193,7 +193,7 @@ describe("the connection", () => {
   });
 });
 
-test("a connection is closed when its response is no longer needed", async () => {
+test("the connection to an unresponsive Consul agent is closed once another endpoint has answered the request", async () => {
   agent.fault = () => "silent";
   const { client } = endpoints();
   const response = client.send(PATH, READ);

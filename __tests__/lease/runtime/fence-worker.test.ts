@@ -33,7 +33,7 @@ describe("the worker's main thread", () => {
     [{ BUN_OPTIONS: `--preload=${PROGRAM}` }, {}],
     [{}, {}],
   ])(
-    "waits until the kill timer is armed, and removes the fence's settings from the environment %j so that child processes do not inherit them",
+    "waits for the kill timer to be armed, and removes the timer's settings from the environment %j that children inherit",
     async (options, left) => {
       const { started, armed } = arm({ ...options, WORKER_LEASE_FENCE: "3" });
       const [{ thread, options: threadOptions }] = started;
@@ -46,7 +46,7 @@ describe("the worker's main thread", () => {
 
   test.each([
     ["error", "no timer"],
-    ["exit", "has closed the fence's channel"],
+    ["exit", "has closed the channel"],
   ])(
     "does not run the worker's code if the kill timer's thread emits %s before the timer is armed",
     async (event, message) => {

@@ -106,7 +106,7 @@ test("kill deadlines are sent to the worker as milliseconds since boot, and are 
   expect(writtenDeadlines).toEqual(["1009021\n", "1009020\n"]);
 });
 
-test("the fence is armed once the worker confirms it, and no failure is reported", async () => {
+test("the kill timer (fence) counts as armed once the worker confirms it, and no failure is reported later", async () => {
   jest.useFakeTimers();
   const unarmed: string[] = [];
   const { fence, started, sendFromWorker, lines } = createFence();
@@ -118,7 +118,7 @@ test("the fence is armed once the worker confirms it, and no failure is reported
   expect([fence.state, unarmed, lines.map(({ event }) => event)]).toEqual(["armed", [], ["fence-armed"]]);
 });
 
-test("the fence is reported as unarmed after 30 s without confirmation, unless the worker has exited", async () => {
+test("the kill timer (fence) is reported as unarmed after 30 s without the worker's confirmation, unless the worker exited", async () => {
   jest.useFakeTimers();
   const unarmed: string[] = [];
   const first = createFence();
@@ -166,7 +166,7 @@ test.each([
 
 test("setting up the kill timer (fence) throws if the worker process has no channel on which to receive deadlines", () => {
   const { fence, started } = createFence();
-  expect(() => fence.guard({ ...started, channel: undefined }, 9_500, () => undefined)).toThrow("has no channel");
+  expect(() => fence.guard({ ...started, channel: undefined }, 9_500, () => undefined)).toThrow("without the channel");
 });
 
 test("the kill timer counts as armed on the worker's first 'armed' message; other messages, repeats and channel errors are ignored", () => {
@@ -181,7 +181,7 @@ test("the kill timer counts as armed on the worker's first 'armed' message; othe
   expect([fence.state, lines.length]).toEqual(["armed", 1]);
 });
 
-test("a previous worker's confirmation, exit and timeout do not affect the next worker's fence", async () => {
+test("a previous worker's confirmation, exit and timeout do not affect the next worker's kill timer (fence)", async () => {
   jest.useFakeTimers();
   const unarmed: string[] = [];
   const [previous, next] = [createFence(), createFence()];

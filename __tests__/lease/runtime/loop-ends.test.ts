@@ -143,7 +143,7 @@ test("when the worker is stopped because the owner key changed, the killing phas
   expect(lines.find(({ fields }) => fields.to === "killing")?.level).toBe("warning");
 });
 
-test("the lease is released only after the killed worker's exit is reported, or a second later", async () => {
+test("the lease is released once the killed worker's exit is reported, or after waiting one second for that report", async () => {
   const { startUntilActive, advance, containment, loop, lines } = createLoopFixture();
   await startUntilActive();
   containment.killAll = async () => undefined;

@@ -209,7 +209,7 @@ describe("while the worker runs", () => {
     ["for a stop signal", "draining", { exitCode: 0 }, 143, 143],
     ["after a failed start", "killing", { exitCode: 126 }, 137, 126],
   ])(
-    "the lease program's exit code is set only if the worker's exit should end the program: a worker that ends %s",
+    "a worker's exit (%s) sets the lease program's exit code only if the program should end too",
     (_, phase, change, code, exitCode) => {
       expect(apply(stateIn(phase, change), { type: "child-exited", code })).toMatchObject({
         state: {
@@ -229,7 +229,7 @@ describe("while the worker runs", () => {
   });
 });
 
-describe("after the kill", () => {
+describe("after the worker has been killed", () => {
   test("the lock is released, and then the session is destroyed", () => {
     expectStep(stateIn("killing"), { type: "dead" }, { ...enters("releasing", "earlier"), running: false }, RELEASE);
     expectStep(stateIn("releasing"), { type: "released", session }, enters("destroying", "earlier"), DESTROY);

@@ -138,7 +138,7 @@ test.each([
   ["one fast right answer loses against two wrong ones", [LISTED, UNLISTED, UNLISTED], false],
   ["a tie among three services stops no worker", [UNLISTED, LISTED, "none"], true],
   ["an IPv6 answer decides nothing", ["2001:db8::1"], null],
-])("the lookup services decide the public address by majority: %s", async (_, answers, expected) => {
+])("the node's public IP address is decided by a majority of the lookup services: %s", async (_, answers, expected) => {
   server.removeAllListeners("request").on("request", ({ url }, response) => {
     const index = Number(url!.slice(1));
     setTimeout(() => response.end(answers[index]), index * 30);

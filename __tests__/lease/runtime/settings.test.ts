@@ -148,7 +148,7 @@ test("the worker inherits the lease program's environment, except for Consul tok
   ).toEqual({ PATH: "/bin", CONSUL_HTTP_ADDR: "http://a", EMPTY: "" });
 });
 
-describe("each value", () => {
+describe("validation of individual lease settings", () => {
   const egress = { addresses: ["198.51.100.7", "2001:db8::1"], askedAt: ["https://lookup.invalid/ip"] };
 
   test.each<object>([
@@ -160,9 +160,7 @@ describe("each value", () => {
     { fence: "kernel-timer" },
     { egress },
     { timing: { ...TIMING, ttlMs: 86_400_000, lockDelayMs: 60_000, stopGraceMs: 1 } },
-  ])("in the valid lease settings %j passes validation", (change) =>
-    expect(errorsOf(settingsWith(change))).toEqual([]),
-  );
+  ])("accepts the valid settings %j", (change) => expect(errorsOf(settingsWith(change))).toEqual([]));
 
   test.each<[object, string]>([
     [{ node: " " }, 'node is " "'],
@@ -187,12 +185,9 @@ describe("each value", () => {
     [{ timing: { ...TIMING, ttlMs: 86_400_001 } }, "milliseconds, 10000 to 86400000, for example"],
     [{ timing: { ...TIMING, lockDelayMs: 0 } }, "milliseconds, 1 to 60000, for example"],
     [{ timing: { ...TIMING, stopGraceMs: 0 } }, "milliseconds, for example"],
-  ])(
-    "that is invalid in the lease settings %j is rejected with an error that names the setting or its valid range",
-    (change, message) => {
-      expect(errorsOf(settingsWith(change))).toEqual([expect.stringContaining(message)]);
-    },
-  );
+  ])("rejects the invalid settings %j with an error that names the setting or its valid range", (change, message) => {
+    expect(errorsOf(settingsWith(change))).toEqual([expect.stringContaining(message)]);
+  });
 });
 
 test.each(["null", "7"])(

@@ -58,7 +58,7 @@ async function serveWorkerMetrics(answer: (respond: (status: number, text: strin
   return `http://127.0.0.1:${portOf(server)}/metrics`;
 }
 
-test("/healthz reports the loop's health", async () => {
+test("/healthz reports whether the lease program's main loop is healthy", async () => {
   expect(await (await startServer({ active: true })).get("/healthz")).toEqual({
     status: 200,
     type: "application/json",
@@ -105,7 +105,7 @@ test("a request for an unknown path returns 404 and lists the available paths", 
   expect(await (await startServer({ active: true })).get("/constructor")).toMatchObject({ status: 404 });
 });
 
-test("/metrics returns the metrics of a held lease, followed by the worker's", async () => {
+test("while the lease is held, /metrics returns the lease metrics, followed by the worker's own metrics", async () => {
   const url = await serveWorkerMetrics((respond) =>
     respond(200, "# TYPE worker_orders_total counter\nworker_orders_total 9\n"),
   );

@@ -147,7 +147,7 @@ test.each([
   ["no", true],
   ["1", false],
 ])(
-  "with TIMESCALE_MARKET_DATA_ENABLED=%j, whether the lease can be acquired while Postgres is not ready is %s",
+  "with TIMESCALE_MARKET_DATA_ENABLED=%j and Postgres not ready, the lease can be acquired = %s",
   async (flag, isFree) => {
     postgresReply = STARTING;
     const environment = { TIMESCALE_MARKET_DATA_ENABLED: flag, TIMESCALE_OTHER_ENABLED: "false", NEWS_ENABLED: "true" };

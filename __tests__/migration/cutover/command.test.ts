@@ -33,7 +33,7 @@ test("cutover plan lists every step and changes nothing", async () => {
   expect([ledger.texts, clients.changes]).toEqual([[], []]);
 });
 
-test("all blockers are reported at once, and nothing is started", async () => {
+test("a cutover without a completed data move does not start, and cutover plan reports that as a blocker", async () => {
   operator.dataMove = "none";
   await operator.reads("the data was not moved", "run");
   expect(JSON.parse((await cutover("plan", "--json")).out)).toEqual({
@@ -84,7 +84,7 @@ test("a cutover that loses its lock stops and says so, and running the same comm
   expect(await cutover("run")).toMatchObject({ status: 0 });
 });
 
-test("a rollback that fails while no worker runs says so, also in status, and blocks another machine's procedure until it is finished", async () => {
+test("a rollback that fails with no worker running reports that, as does status, and blocks other operators until it finishes", async () => {
   await cutover("run");
   clients.before = async (call) => {
     if (call === "legacy.start worker") throw new Error("the connection is lost");
@@ -145,7 +145,7 @@ test.each([
   expect([await clients.switches(), clients.most]).toMatchObject([{ owner: "legacy", traffic: "legacy" }, 1]);
 });
 
-test("when Consul is unavailable, the status of a finished cutover says that it rests only on the recorded history (ledger)", async () => {
+test("when Consul is unavailable, cutover status warns that it reports a finished cutover from the recorded steps alone", async () => {
   await cutover("run");
   jest.spyOn(clients, "switches").mockRejectedValue(new Error("no leader"));
   expect(await cutover("status")).toMatchObject({

@@ -81,7 +81,7 @@ test.each([
   ["stops filling them after 20 minutes", 10, 30, undefined],
   ["fills none", 30, 10, undefined],
 ])(
-  "the cutover waits to switch traffic only while candle gaps keep shrinking, and stops otherwise: a worker that %s",
+  "the cutover delays the traffic switch while candle gaps shrink, and stops if they do not (case: the worker %s)",
   async (_, left, minutes, switched) => {
     const clients = new ClientsDouble();
     const began = clients.now;

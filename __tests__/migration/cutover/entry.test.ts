@@ -36,7 +36,7 @@ test("parsing the ledger's hash chain fails with the entry's number when an entr
   expect(() => parseAndVerifyLedgerEntries(["{}"])).toThrow(problem("unknown-entry", { entry: 1 }));
 });
 
-test("a hash depends on a value's content, not on its key order", () => {
+test("hashJson gives the same hash for the same content, whatever the order of the object keys", () => {
   expect(hashJson({ a: 1, b: { c: [1, { d: 2, e: 3 }] } })).toBe(hashJson({ b: { c: [1, { e: 3, d: 2 }] }, a: 1 }));
   fc.assert(
     fc.property(

@@ -51,7 +51,7 @@ test("a cutover killed before or after writing any ledger entry finishes when it
   }
 });
 
-test("a plan saved in a file resumes where it was after a kill at any step", async () => {
+test("a saved cutover plan that was killed at any step resumes from that step when it is run again", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = () =>
     runCutover({
@@ -77,9 +77,9 @@ test("a plan saved in a file resumes where it was after a kill at any step", asy
   expect(ledger.lines().filter((line) => line === "began preflight")).toHaveLength(1);
 });
 
-describe("a gate that does not pass stops the cutover", () => {
+describe("a step whose check does not pass stops the cutover", () => {
   test.each(FORWARD.flatMap(({ id }) => (["fail", "inconclusive"] as const).map((verdict) => [id, verdict] as const)))(
-    "at the step %s with the verdict %s, and a rerun finishes once it passes",
+    "the step %s with the verdict %s stops it, and a rerun finishes once that check passes",
     async (id, verdict) => {
       clients.outcomes.set(id, { verdict, detail: "not so", fix: "fix it" });
       expect(await run(ledger, clients)).toEqual({
@@ -98,7 +98,7 @@ describe("a gate that does not pass stops the cutover", () => {
     },
   );
 
-  test("an inconclusive gate can be accepted with a reason where that is allowed, and the reason is recorded", async () => {
+  test("an operator can accept an inconclusive check with a reason if the step allows it, and the reason is recorded", async () => {
     clients.outcomes.set("smoke", { verdict: "inconclusive", detail: "no data", fix: "wait" });
     expect(await run(ledger, clients, { accept: { smoke: "the exchange is closed" } })).toEqual({
       outcome: "finished",
@@ -106,7 +106,7 @@ describe("a gate that does not pass stops the cutover", () => {
     expect(ledger.lines()).toContain("accepted smoke: the exchange is closed");
   });
 
-  test("an operator cannot override a failed check, or an inconclusive one-writer check, with --accept", async () => {
+  test("--accept cannot override a failed check, or an inconclusive check that only one worker runs (one-writer)", async () => {
     clients.outcomes.set("smoke", { verdict: "fail", detail: "500", fix: "retry" });
     expect(await run(ledger, clients, { accept: { smoke: "never mind" } })).toMatchObject({
       outcome: "stopped",
@@ -252,7 +252,7 @@ test("if two cutover runs both get the lock, the one that appends to the ledger 
   expect(both.find(({ status }) => status === "rejected")).toMatchObject({ reason: { name: "LedgerConflictError" } });
 });
 
-test("Ctrl-C stops the run between steps or during one, and the same command resumes", async () => {
+test("Ctrl-C stops the cutover between steps or during one, and running the same command again resumes it", async () => {
   const controller = new AbortController();
   ledger.afterAppend = (body) =>
     Promise.resolve(void (body.kind === "ended" && body.step === "give-worker" && controller.abort()));

@@ -89,7 +89,7 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
   ["watch", "fresh data", (w) => (w.planted.freshData = NO_CHECKS), /nothing was checked/],
   ["watch", "a comparison", (w) => (w.planted.workerReport = UNCOMPARED), /first comparison/],
   ["watch", "the worker's report", (w) => (w.planted.workerReport = new Error("404")), /cannot be read: 404/],
-  ["watch", "guardian entries", (w) => (w.guardianEntries = async () => []), /wrote nothing/],
+  ["watch", "guardian entries", (w) => (w.guardianEntries = async () => []), /recorded no status/],
   ["retire-legacy", "a worker", (w) => (w.planted.notTaken = true), /no worker runs/],
   ["retire-legacy", "fresh data", (w) => (w.planted.freshData = NO_CHECKS), /nothing was checked/],
   ["retire-legacy", "a comparison", (w) => (w.planted.workerReport = UNCOMPARED), /first comparison/],
@@ -132,7 +132,7 @@ test("every cutover and rollback step has a test case in which the thing that it
 });
 
 test.each(ABSENT)(
-  "the step %s stops the cutover or rollback when what it must verify is silently absent: %s",
+  "the step %s stops the cutover or rollback if its expected result is missing although no call failed: %s",
   async (step, _, plant, message) => {
     const [ledger, clients] = [new MemoryLedger(), new ClientsDouble()];
     const isForward = FORWARD.includes(step);

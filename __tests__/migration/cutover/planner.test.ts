@@ -111,7 +111,7 @@ test("after a rollback, the whole cutover is planned again, and there is nothing
   expect(steps(planCutover(inputs(await entries(), "roll-back")))).toEqual(BACK);
 });
 
-test("all blockers are reported at once", () => {
+test("the cutover planner reports all blockers at once, such as a missing data move and a retired legacy host", () => {
   const said = problems(planCutover(inputs([], "forward", { retired: true, evidence: { dataMove: "none" } })));
   expect(said).toMatch(/"data-move".*gvfx data move$/m);
   expect(said).toMatch(/legacy\.retired = false/);

@@ -101,7 +101,7 @@ test.each<[string, RegExp, Partial<PreflightOptions>]>([
   expect((await checks(undefined, planted))[id]).toMatch(outcome);
 });
 
-test("detects no leader, a missing voter, a drained or unknown node, and an unreachable host", async () => {
+test("the preflight detects a missing Nomad leader or voter, a drained or unknown node, and an unreachable legacy host", async () => {
   answers["/v1/status/leader"] = "";
   answers["/v1/nodes"] = [{ ...READY[0], SchedulingEligibility: "ineligible" }];
   legacy = () => Promise.reject(new Error("nobody there"));

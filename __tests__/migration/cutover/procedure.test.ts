@@ -50,7 +50,7 @@ test("a cutover and its rollback can be repeated, and legacy serves again after 
   expect([clients.most, clients.watchEvidence]).toEqual([1, "none"]);
 });
 
-describe("each gate stops the cutover before any harm is done", () => {
+describe("each step's check stops the cutover before any harm is done", () => {
   /** The step that must stop the cutover, the fault's name, the fault, and the changes that are allowed by then. */
   const faults: readonly (readonly [string, string, (clients: ClientsDouble) => void, readonly string[]])[] = [
     ["preflight", "a node is unhealthy", (w) => (w.planted.doctor = FAIL), []],
@@ -303,7 +303,7 @@ test("a roll-back trigger that is still failing does not keep the rollback from 
   expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
 });
 
-test("every step documents what it proves, what is normal, how to check and what to do", () => {
+test("every cutover step documents its purpose, its expected result, commands to check it, and what to do if it fails", () => {
   expect(all.map(({ id }) => id)).toEqual([...new Set(all.map(({ id }) => id))]);
   for (const { id, title, proves, normal, checkCommands, otherwise } of all)
     expect([

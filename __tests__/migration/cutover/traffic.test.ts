@@ -71,7 +71,7 @@ test("the traffic check counts 5xx responses, broken or refused connections, and
   });
 });
 
-test("an aborted check throws instead of returning a result", async () => {
+test("an aborted traffic check throws instead of returning a result", async () => {
   await expect(
     countGatewayResponsesBySide({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
   ).rejects.toThrow();

@@ -110,7 +110,7 @@ test("a cutover killed in the retire-legacy step checks the worker again on resu
   expectLegacyKept(clients);
 });
 
-test("the smoke test includes the observation period's data freshness checks, and the worker's allowed downtime exceeds a failover's", () => {
+test("the smoke test includes the observation period's freshness checks, and the worker's downtime budget covers a failover", () => {
   const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
   expect(ids).toEqual(expect.arrayContaining(FRESH_DATA_CHECK_IDS));
   expect(WORKER_DOWNTIME_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);

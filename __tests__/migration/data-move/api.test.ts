@@ -93,7 +93,7 @@ describe("Consul", () => {
   const value = (text: string): unknown => [{ Value: Buffer.from(text).toString("base64"), ModifyIndex: 7 }];
   const keys = (...addresses: string[]) => createMoveConsulKeys(addresses, "tok", kvPaths("gvfx"));
 
-  test("the owner keys and the data move's verdict are read, a missing key is undefined, and a server without a leader is skipped", async () => {
+  test("the client reads the worker owner, traffic and data move verdict keys, and skips a server without a leader", async () => {
     const lost = await serve({
       "GET /v1/kv/gvfx/worker-owner?consistent": 500,
       "GET /v1/kv/gvfx/traffic?consistent": 500,

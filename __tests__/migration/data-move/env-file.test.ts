@@ -13,7 +13,7 @@ test("a value with shell metacharacters is quoted", () => {
   expect(replaceEnvValues("A=1\n", { A: "p$w'd `x`" })).toBe("A='p$w'\\''d `x`'\n");
 });
 
-test("a key that a file does not set is not added", () => {
+test("replacing values in an env file does not add a key that the file lacks", () => {
   expect(replaceEnvValues("A=1\n", { B: "2" })).toBe("A=1\n");
   expect([hasAssignment("#A=1", "A"), hasAssignment("export A=", "A"), hasAssignment("AA=1", "A")]).toEqual([
     false,
@@ -27,7 +27,7 @@ const line = fc.oneof(
   fc.string({ unit: "grapheme-ascii" }).filter((text) => !/[\r\n]/.test(text) && !/CONVEX_URL\s*=/.test(text)),
 );
 
-test("a value set and set back leaves the file as it was, for any content and any value", () => {
+test("replacing a value in an env file and then restoring it gives the original text, for any content and any value", () => {
   fc.assert(
     fc.property(
       fc.array(line),

@@ -250,7 +250,7 @@ test("the move stops if the pass verdict stored in Consul belongs to another mov
     });
   }));
 
-test("a worker that restarts between export and import is detected", () =>
+test("the move stops if the legacy worker starts again between the export and the import", () =>
   stops("a worker that comes back", ({ snapshots, state }) => {
     const { validate } = snapshots;
     Object.assign(snapshots, {

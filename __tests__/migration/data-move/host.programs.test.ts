@@ -172,8 +172,8 @@ test("when a legacy process's start command fails, the error includes its output
   ).rejects.toThrow(/no bun here.*\b5\b/);
 });
 
-describe("files", () => {
-  test("on the legacy host are replaced byte for byte, keeping their mode and a backup, and only if unchanged since they were read", async () => {
+describe("files on the legacy host", () => {
+  test("are replaced byte for byte, keeping their mode and a backup, and only if unchanged since they were read", async () => {
     const legacy = host();
     const path = join(checkout, "backend/.env");
     const odd = Buffer.concat([readFileSync(path), Buffer.from([0xff, 0xfe, 0x0d, 0x0a, 0x27, 0x24])]);

@@ -37,7 +37,7 @@ test("journal entries persist when the journal is reopened, and its file and fol
   expect(statSync(join(folder, "m1")).mode & 0o777).toBe(0o700);
 });
 
-test("after truncation at any point, the complete lines are kept, and later entries are readable", () => {
+test("a journal file that is truncated at any byte keeps its complete lines, and can be appended to afterwards", () => {
   const path = written();
   const bytes = readFileSync(path);
   fc.assert(

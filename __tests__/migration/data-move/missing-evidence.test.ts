@@ -80,7 +80,7 @@ test("every data move step has a test case in which the thing that it verifies i
 });
 
 for (const [id, what, plant, message, gate = id] of ABSENT)
-  test(`the move stops when a result that the step ${id} needs is silently absent: ${what}`, async () => {
+  test(`the step ${id} stops the move if its expected result is missing although no call failed: ${what}`, async () => {
     const { clients, mover, situation } = createMove();
     const plan = MOVE_STEPS.map((step): DataMoveStep => ({
       ...step,

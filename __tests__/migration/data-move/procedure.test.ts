@@ -214,7 +214,7 @@ test("an interrupt stops the move between two steps, and the journal matches the
   expect(clients.state.running).toEqual({ worker: true, api: true });
 });
 
-test("the data move's step IDs are unique, and its steps are grouped by phase in the order prepare, freeze, thaw", () => {
+test("the data move's step IDs are unique, and its phases run in the order prepare, freeze (stop legacy), thaw (restart it)", () => {
   expect(new Set(MOVE_STEPS.map(({ id }) => id)).size).toBe(MOVE_STEPS.length);
   expect(MOVE_STEPS.map(({ phase }) => phase).join(" ")).toMatch(/^(prepare ?)+(freeze ?)+(thaw ?)+$/);
 });

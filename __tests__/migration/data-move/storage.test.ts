@@ -65,7 +65,7 @@ test("a first move does not erase the platform's Convex, and its undo erases it 
   expect(clients.state.target).toEqual({ rows: {}, variables: {}, functions: "v2" });
 });
 
-test("data left by a rehearsal is erased before trading halts, and a move killed between the two can be resumed or undone without loss", async () => {
+test("a rehearsal's data is erased before trading halts, and a move killed after the erase can be resumed or undone safely", async () => {
   const whole = rehearsed();
   await performMove(options(whole.clients, whole.journal));
   const { calls } = whole.clients;
@@ -152,7 +152,7 @@ test("neither a move nor its undo erases the platform's Convex if it has an envi
 });
 
 test.each(["resumed", "undone"])(
-  "a move whose journal predates the erase, capacity and backup steps can be %s, and erases nothing",
+  "a move that was started by a release without the erase, capacity and backup steps can be %s, and erases nothing",
   async (action) => {
     const { clients, journal } = rehearsed();
     clients.hasChangeLog = false;

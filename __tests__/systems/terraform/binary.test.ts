@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { terraformBinary } from "../../../scripts/systems/terraform/binary";
 import { ensureInitialized } from "../../../scripts/systems/terraform/stack";
 
-test("a stack's init is run again only when TERRAFORM_BINARY_NAME selects a different binary", async () => {
+test("terraform init is run again for a stack only when TERRAFORM_BINARY_NAME selects a different binary", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-binary-"));
   const saved = process.env.TERRAFORM_BINARY_NAME;
   const initialized: string[] = [];

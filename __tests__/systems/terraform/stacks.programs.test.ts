@@ -65,7 +65,7 @@ describeUnless(skipped, "an image without a digest", () => {
   }
   const REFUSED = /gvfx-api\s[\s\S]*images\.lock\.json/;
 
-  test("is planned, and refused when it is deployed", async () => {
+  test("passes terraform plan, but is refused by terraform apply", async () => {
     write(unpinned, true);
     expect(await folder.run("init", "-input=false")).toMatchObject({ status: 0 });
     const plan = await folder.run("plan", "-input=false", "-detailed-exitcode");

@@ -25,6 +25,6 @@ test("TFE_TOKEN is passed to Terraform as the state backend host's token, unless
   }
 });
 
-test("an exported NOMAD_CACERT is removed, because the provider refuses it beside the stack's CA", () => {
+test("an exported NOMAD_CACERT is hidden from Terraform, because the Nomad provider refuses it when the stack also sets a CA", () => {
   expect({ NOMAD_CACERT: "ca.pem", ...terraformCredentialVariables(environment, "app") }.NOMAD_CACERT).toBeUndefined();
 });

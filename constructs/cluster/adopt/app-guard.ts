@@ -1,6 +1,6 @@
 /**
- * Fails every plan of the foundation stack while an adopted cluster also runs the app in jobs that the platform did not
- * register.
+ * Fails every plan of the foundation stack while a pre-existing (adopted) Nomad cluster runs the trading app in jobs
+ * outside the platform's namespace.
  */
 import { DataNomadAllocations } from "@cdktf/provider-nomad/lib/data-nomad-allocations";
 import type { ITerraformDependable } from "cdktf";

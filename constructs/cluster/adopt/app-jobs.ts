@@ -10,7 +10,10 @@
 export const APP_JOB_ID =
   "^gvfx-(api|frontend|rl-service|convex|postgres|objectstore|worker|worker-egress-check|binance-worker|binance-backfill|bingx-full-backfill)(/|$)";
 
-/** Matches the specification of an app job that was renamed: one of the app's images, or the worker's entry point. */
+/**
+ * Recognizes a job that runs the trading app under another job ID: its specification names one of the app's images, or
+ * the worker's entry point.
+ */
 export const APP_JOB_CONTENT = "tv-goldviewfx-(backend|frontend|rl-service)|jobs/(binance_)?worker[.]ts";
 
 /** Part of an error message: why the platform refuses to adopt a Nomad cluster that already runs the trading app. */

@@ -1,6 +1,6 @@
 /**
  * Shell functions that inspect an existing Nomad cluster through one of its servers, and decide whether it can be
- * adopted. Used by foundation and the CLI.
+ * adopted. Used by the foundation stack and the CLI.
  */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
@@ -23,8 +23,8 @@ const OLDEST_VERSION = "1.10.0";
 const REPLACED_FLAGS = "config|server|bootstrap-expect|data-dir|bind|dc|region|node|log-level|join|retry-join|encrypt";
 
 /**
- * Returns the shell variables for the script that checks whether an existing Nomad cluster can be adopted (SURVEY),
- * which also needs `ownershipSettings`. Empty unless `nomad.adopt` is set.
+ * Returns the shell variables for the script that checks whether an existing Nomad cluster can be adopted (SURVEY).
+ * That script also needs the variables from `ownershipSettings`. Returns none unless `nomad.adopt` is set.
  * @param root prefix of every path, for tests
  */
 export function adoptionSettings(env: Environment, name: string, root: string = ""): Readonly<Record<string, string>> {
@@ -58,8 +58,8 @@ export function adoptionSettings(env: Environment, name: string, root: string = 
 const { nomadHttp, nomadRpc, nomadSerf } = CLUSTER_PORTS;
 
 /**
- * Shell functions that query the former Nomad agent's API. Nodes have no jq, so they rely on `?pretty`, which prints
- * one value per line.
+ * Shell functions that query the API of the Nomad agent that is being adopted. Nodes have no jq, so the functions
+ * request `?pretty` output, which has one value per line.
  */
 const FORMER_AGENT_API_FUNCTIONS = loadShellScript("constructs/cluster/adopt/former-agent-api.sh", {
   HTTP_PORT: nomadHttp,

@@ -11,7 +11,7 @@ export const WATCHDOG_UNIT = "gvfx-adoption.service";
 /**
  * Body of the watchdog script, which confirms or rolls back the switch to the new Nomad agent. Each node decides
  * independently, but on the same condition: every agent is healthy over TLS. One failed node therefore rolls back all
- * three, and the cluster is never left split. `arm_watchdog` prepends the script's variables.
+ * three, and the cluster is never left split. The shell function `arm_watchdog` prepends the script's variables.
  */
 const WATCHDOG = loadShellScript("constructs/cluster/adopt/watchdog.sh", {
   WATCHDOG_UNIT,

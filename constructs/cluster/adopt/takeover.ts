@@ -20,7 +20,7 @@ const CONFIG_CARRY_OVER_FUNCTIONS = loadShellScript("constructs/cluster/adopt/ca
 });
 
 /**
- * All shell functions that take over an existing Nomad agent: backup, configuration copy, trial start and switch.
- * Requires SURVEY, BUNDLE_FILES and the variables of `applySettings`.
+ * All shell functions that take over an existing Nomad agent: back up its files, copy its configuration, test the
+ * merged configuration, and replace the agent. Requires SURVEY, BUNDLE_FILES and the variables of `applySettings`.
  */
 export const TAKEOVER = [KILL_AGENT, BACKUP_FUNCTIONS, CONFIG_CARRY_OVER_FUNCTIONS, TRIAL, SWITCH].join("");

@@ -1,7 +1,10 @@
-/** Shell functions that unpack a node's bundle, compare it with the installed files, and install it. */
+/**
+ * Shell functions that unpack a node's bundle of configuration files, compare it with the installed files, and install
+ * it.
+ */
 import { loadShellScript } from "../../shell-script";
 
-/** First word of the header line that precedes each file in a node's bundle. */
+/** Prefix of the header line that precedes each file in a node's bundle of configuration files. */
 export const FILE_MARK = "@@file";
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Shell functions that install a pinned version of Nomad or Consul. Used by the apply script and by the witness's
- * first-boot script.
+ * Shell functions that install a pinned version of Nomad or Consul. Used by the script that configures a node, and by
+ * the first-boot script of the witness (the third Nomad server).
  */
 import { loadShellScript } from "../../shell-script";
 

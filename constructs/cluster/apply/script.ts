@@ -61,12 +61,14 @@ export interface ApplyTimings {
   /** Interval between health checks. @default 2 s: each check makes three requests, a negligible load for a server */
   readonly poll: Duration;
   /**
-   * How long an adopted cluster has to become healthy before it is rolled back.
-   * @default 60 s: the original Nomad agents are then running again within 90 s
+   * How long an adopted cluster has to become healthy under the platform's Nomad agents before the adoption is rolled
+   * back.
+   * @default 60 s, so that the original agents run again within 90 s
    */
   readonly switchWait?: Duration;
   /**
-   * How long an adopted server waits for the other servers to stop their former Nomad agents before it rolls back.
+   * During adoption, how long a server waits for the other servers to stop their original Nomad agents before it
+   * restores its own.
    * @default 15 s, because the original cluster's leader marks a client down after 20 s without a heartbeat
    */
   readonly switchGrace?: Duration;
@@ -96,7 +98,8 @@ export function applyHead(mode: ApplyMode): string {
 }
 
 /**
- * Returns the node-specific part of the apply script: its variables, and the functions `others` and `volumes`.
+ * Returns the node-specific part of the apply script: its variables, and the shell functions `others` (lists the other
+ * servers) and `volumes` (lists the host volume directories).
  * @param nodes all nodes of the cluster
  * @param root prefix of every path on the node, for tests.
  * @default ""

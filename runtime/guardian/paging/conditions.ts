@@ -1,4 +1,7 @@
-/** Types of alert conditions, and of the pages that group them (docs/decisions/0036-paging.md). */
+/**
+ * Types of alert conditions, and of pages: open alerts that each group related conditions
+ * (docs/decisions/0036-paging.md).
+ */
 
 export const OPEN_PAGES_PATH = "/pages";
 /** ID of the alert that groups an outage's causes and symptoms. Each is listed and silenced under its own ID. */
@@ -17,12 +20,12 @@ export interface AlertCondition {
   /** Distinguishes the conditions within one alert, such as two down nodes. A new key notifies again. @default "" */
   readonly key?: string;
   readonly severity: Severity;
-  /** Magnitude of the fault. A higher level pages again. @default 0 */
+  /** Magnitude of the fault. An increase sends a new notification. @default 0 */
   readonly level?: number;
   readonly summary: string;
   /** Further fields of the JSON alert. */
   readonly facts?: object;
-  /** How long the condition must last, without being inhibited, before it pages. @default 0 */
+  /** How long the condition must last, without being suppressed, before its alert fires. @default 0 */
   readonly delayMs?: number;
   /** How long the condition has lasted, if the monitor knows. @default the time since it was first reported */
   readonly ageMs?: number;
@@ -37,7 +40,7 @@ export interface AlertMessage {
 
 /** An open alert's latest message and its history, from which later notifications are formatted. */
 export interface PageRecord extends AlertMessage {
-  /** When the first of the page's conditions began. */
+  /** When the alert's earliest condition began. */
   readonly since: number;
   /** Number of times that the alert has fired or escalated. */
   readonly revision: number;
@@ -54,7 +57,7 @@ export interface PageOptions {
    * Otherwise the condition stays open, because a failed check does not prove recovery.
    */
   readonly describeRecovery?: (key: string, page: PageRecord) => string | Partial<AlertMessage> | undefined;
-  /** How long a condition must be absent before it resolves, so that a crash loop pages only once. */
+  /** How long a condition must be absent before it resolves, so that a crash loop causes only one alert. */
   readonly resolveAfterMs?: number;
   /** Whether the alert's conditions share a cause, so that the first to fire is sent together with the pending ones. */
   readonly hasCommonCause?: boolean;
@@ -66,9 +69,9 @@ export interface OpenPage {
   readonly id: string;
   readonly severity: string;
   readonly summary: string;
-  /** Severity and level of the page's conditions, by condition ID. */
+  /** Severity and level of the alert's conditions, by condition ID. */
   readonly conditions: Readonly<Record<string, ConditionSeverityLevel>>;
-  /** When the silence expires. Set while all of the page's conditions are silenced. */
+  /** When the silence expires. Set while all of the alert's conditions are silenced. */
   readonly silencedUntil?: string;
 }
 
@@ -81,7 +84,7 @@ export const isAtMostAsSevere = (rank: ConditionSeverityLevel, limit: ConditionS
 export const fingerprintFailureCause = (text: string): string =>
   text.replace(/(?<!Exit Code: \d*|answered \d*)\b(?=[a-f-]*\d)[\w.:-]+/g, "#").slice(0, 300);
 
-/** Joins the first `limit` items and counts the rest, so that a page fits every destination. */
+/** Joins the first `limit` items and counts the rest, so that an alert stays within every destination's size limit. */
 export function joinWithLimit(items: readonly string[], limit: number, separator: string): string {
   const rest = items.length > limit ? [`and ${items.length - limit} more`] : [];
   return [...items.slice(0, limit), ...rest].join(separator);

@@ -8,7 +8,7 @@ export interface OldFormatPagingState {
   halt?: { paged: string[] };
 }
 
-/** Maps a page ID pattern to its alert kind, for pages whose kind is not the first part of their ID. */
+/** Maps an alert ID pattern to the alert's kind, for alerts whose kind is not the first part of their ID. */
 const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^(late|backup-stream|storage:(local|s3))/, "backup"],
   [/^storage/, "disk"],
@@ -18,7 +18,10 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^outage/, "kill-switch"],
 ];
 
-/** Migrates open alerts stored by releases up to 1.2.0. They lack a delivery time, so a reminder soon lists them. */
+/**
+ * Migrates open alerts stored by releases up to 1.2.0. That format has no delivery time, so their reminders are due
+ * immediately.
+ */
 export function migrateOldFormatPages({ pages = [], outage, halt }: OldFormatPagingState, now: number): StoredPage[] {
   const common = { since: now, revision: 1, history: [], deliveredAt: 0, severity: "critical" } as const;
   const killSwitch = {

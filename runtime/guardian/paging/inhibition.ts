@@ -1,7 +1,9 @@
 /** The rules by which one alert condition inhibits (suppresses) another. docs/guides/alerts.md has the same table. */
 import { FEED_NAMES } from "../../../contracts/markets";
 
-/** Intentional states, such as planned downtime. They never page, but inhibit the conditions that they cause. */
+/**
+ * Intentional states, such as planned downtime. They send no alert, and suppress the alert conditions that they cause.
+ */
 export type AlertSuppressingPlannedState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
 
 export interface InhibitionRule {
@@ -11,7 +13,7 @@ export interface InhibitionRule {
    */
   readonly by: readonly string[];
   readonly hides: readonly string[];
-  /** How long the inhibition continues after the planned state or open page has ended. @default 0 */
+  /** How long the suppression continues after the planned state or alert that causes it has ended. @default 0 */
   readonly lingerMs?: number;
 }
 
@@ -83,7 +85,10 @@ export const INHIBITION_RULES: readonly InhibitionRule[] = [
   },
 ];
 
-/** Returns the ending of `id` that the pattern's `*` matches, "" for an exact match, and otherwise undefined. */
+/**
+ * Matches an alert condition ID against a pattern. Returns the suffix that `*` matches, "" for an exact match, or
+ * undefined for no match.
+ */
 function match(pattern: string, id: string): string | undefined {
   if (pattern.endsWith("*")) return id.startsWith(pattern.slice(0, -1)) ? id.slice(pattern.length - 1) : undefined;
   return pattern === id ? "" : undefined;

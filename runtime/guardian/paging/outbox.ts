@@ -21,7 +21,10 @@ const MAX_PAUSE_MS = { critical: 55_000, other: 600_000 };
 export const isCritical = ({ severity }: Alert): boolean => severity === "critical";
 const isAbout = ({ pages = [] }: Alert, id: string): boolean => pages.some((page) => page.id === id);
 
-/** Critical alerts go first, but never overtake an earlier alert about the same page. */
+/**
+ * Selects the next notification to deliver. Critical ones go first, but never overtake an earlier notification about
+ * the same alert.
+ */
 function selectNext(waiting: readonly Alert[]): Alert {
   const urgent = waiting.find(isCritical) ?? waiting[0];
   return waiting.find((alert) => urgent.pages?.some(({ id }) => isAbout(alert, id))) ?? urgent;

@@ -8,7 +8,10 @@ import {
   type ConditionSeverityLevel,
 } from "./conditions";
 
-/** Maximum number of no longer reported conditions per alert. Bounds an alert whose causes keep changing. */
+/**
+ * Maximum number of conditions that an alert keeps after monitors stop reporting them. Limits the size of an alert
+ * whose causes keep changing.
+ */
 const MAX_CONDITIONS = 500;
 const MAX_HISTORY = 20;
 /** How long a pending condition is kept after its last report, if there is no evidence of recovery. */
@@ -18,7 +21,9 @@ const REDISCOVERY_MS = 180_000;
 
 export interface TrackedCondition {
   readonly key: string;
-  /** The worst severity and level that lasted for the condition's `delayMs`. Set once the condition is open. */
+  /**
+   * The worst severity and level that the condition has sustained for its `delayMs`. Set once the condition has fired.
+   */
   rank?: ConditionSeverityLevel;
   /** Whether a message for the current `rank` has been queued. */
   isSent?: boolean;
@@ -28,13 +33,13 @@ export interface TrackedCondition {
   pendingSince?: number;
   /** The condition as a monitor last reported it to this guardian. */
   report?: AlertCondition;
-  /** Whether the condition was in the monitor's last report for this page. */
+  /** Whether the condition was in the monitor's last report for this alert. */
   isCurrent?: boolean;
 }
 
 export interface StoredPage extends PageRecord {
   readonly id: string;
-  /** When the alert destination last accepted a message about this page. */
+  /** When the destination last accepted a notification about this alert. */
   readonly deliveredAt: number;
   /** The alert's firing conditions. If absent (unknown), the conditions reported next count as already sent. */
   readonly conditions?: readonly Omit<TrackedCondition, "seenAt">[];
@@ -104,7 +109,7 @@ export class Page {
     return typeof recovery === "string" ? { summary: recovery } : recovery;
   }
 
-  /** Builds the message for `conditions`. If none of them is currently reported, reuses the page's last message. */
+  /** Builds the message for `conditions`. If none of them is currently reported, reuses the alert's last message. */
   describe(conditions: readonly TrackedCondition[]): AlertMessage {
     const isCritical = conditions.some(({ rank, report }) => (rank ?? report)?.severity === "critical");
     const severity = isCritical ? "critical" : "warning";

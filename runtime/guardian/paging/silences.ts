@@ -5,18 +5,21 @@ import type { OpenPage, ConditionSeverityLevel } from "./conditions";
 export const SILENCES_VARIABLE = "gvfx/guardian/silences";
 
 export interface Silence {
-  /** ID of the page. */
+  /** ID of the silenced alert. */
   readonly id: string;
   /** ISO time at which the silence expires. */
   readonly until: string;
-  /** The silenced conditions, by ID. Any other condition of the page, or a worse one, still pages. */
+  /**
+   * The silenced conditions, by ID. Any other condition of the same alert, or a more severe one, still sends a
+   * notification.
+   */
   readonly conditions: Readonly<Record<string, ConditionSeverityLevel>>;
 }
 
 /** The response to GET /pages. */
 export interface OpenPagesResponse {
   readonly pages: readonly OpenPage[];
-  /** False until the previous guardian's pages have been read. */
+  /** False until the open alerts that the previous guardian stored have been loaded. */
   readonly isComplete: boolean;
   readonly silences: readonly Silence[];
   /** Set while the destination does not accept alerts. */

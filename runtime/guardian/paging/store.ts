@@ -1,4 +1,7 @@
-/** Turns alert conditions into notifications (fired, escalated, reminder, resolved). No other code pages. */
+/**
+ * Turns alert conditions into notifications (fired, escalated, reminder, resolved). All of the guardian's alerts go
+ * through this module.
+ */
 import type { PageUpdate } from "../../shared/alert-formats";
 import { formatDuration } from "../../shared/format";
 import type { ClockAndLogger } from "../clock-and-logger";
@@ -20,14 +23,17 @@ const WARNING_REPEAT_MS = 86_400_000;
 const REMINDER_WAIT_FRACTION = 1 / 12;
 /** Time after startup in which no reminders are sent, so that the guardian can first resolve outdated stored alerts. */
 const FIRST_CHECKS_MS = 20_000;
-/** Total length of the summaries in one reminder, so that every page fits within each destination's size limit. */
+/**
+ * Maximum total length of the alert summaries in one reminder, so that all of them fit within each destination's size
+ * limit.
+ */
 const REMINDER_LENGTH = 1_400;
-/** How long a recovered condition stays listed, so that a crash loop never looks healthy. */
+/** How long a recovered condition stays in the list of open alerts, so that a crash loop never looks healthy. */
 const LISTED_AFTER_RECOVERY_MS = 10_000;
 
 export interface MessageSink {
   send(message: AlertMessage, update?: PageUpdate): void;
-  /** Returns whether a message about this page awaits delivery. */
+  /** Returns whether a notification about this alert awaits delivery. */
   isQueued(id: string): boolean;
 }
 
@@ -75,18 +81,18 @@ export class PageStore {
     this.report(id, [condition], { kind });
   }
 
-  /** Reports evidence that all conditions of a page have ended. */
+  /** Reports evidence that all conditions of an alert have ended. */
   resolve(id: string, resolution: string | Partial<AlertMessage>, resolveAfterMs: number = 0): void {
     const kind = this.pages.get(id)?.record.kind ?? "";
     this.report(id, [], { kind, describeRecovery: () => resolution, resolveAfterMs });
   }
 
-  /** Sends a notice of an event, which has no condition and is never open. */
+  /** Sends a one-time notification of an event. It opens no alert, so it needs no resolution. */
   notify(message: AlertMessage, update?: PageUpdate): void {
     this.sink.send(message, update);
   }
 
-  /** Sends an update about an open page, without adding or resolving a condition. */
+  /** Sends an update about an open alert, without adding or resolving a condition. */
   comment(id: string, message: Omit<AlertMessage, "kind">): void {
     const [page, now] = [this.pages.get(id), this.now()];
     this.inhibit(now);
@@ -99,7 +105,10 @@ export class PageStore {
     this.inhibit(this.now());
   }
 
-  /** Sends the conditions that are no longer silenced or inhibited, and one message for all due reminders. */
+  /**
+   * Sends notifications for the alert conditions whose silence or suppression has ended, and combines all due reminders
+   * into one message.
+   */
   remind(): void {
     const now = this.now();
     this.inhibit(now);
@@ -126,7 +135,7 @@ export class PageStore {
     this.send(pages, "reminder", { kind, severity, summary: lines.join("\n"), facts });
   }
 
-  /** Records that a message was delivered, which restarts the reminder interval of its pages. */
+  /** Records that a notification was delivered, which restarts the reminder interval of the alerts that it covers. */
   recordDelivery({ change, pages }: Partial<PageUpdate>): void {
     if (change === "resolved" || change === "update") return;
     for (const page of pages?.flatMap(({ id }) => this.pages.get(id) ?? []) ?? []) page.deliveredAt = this.now();
@@ -137,7 +146,7 @@ export class PageStore {
     return [...this.pages.keys()].filter((id) => id.startsWith(prefix));
   }
 
-  /** Returns the keys of a page's open conditions. */
+  /** Returns the keys of an alert's firing conditions. */
   listOpenKeys(id: string): string[] {
     return this.pages.get(id)?.conditions.flatMap(({ key, rank }) => (rank ? [key] : [])) ?? [];
   }
@@ -155,7 +164,7 @@ export class PageStore {
     return this.silences.some((silence) => isSilenceActive(silence, this.now()) && id in silence.conditions);
   }
 
-  /** Lists the open pages, including the silenced ones. */
+  /** Lists the open alerts, including the silenced ones. */
   list(): OpenPage[] {
     const now = this.now();
     return [...this.pages.values()].flatMap((page) => {
@@ -181,7 +190,10 @@ export class PageStore {
     return [...this.pages.values()].map((page) => page.toStored()).filter(({ summary }) => summary !== "");
   }
 
-  /** Restores a previous guardian's pages, except those that this one has already sent itself. */
+  /**
+   * Restores the open alerts that the previous guardian stored, except those that this guardian has already sent
+   * itself.
+   */
   restore(pages: readonly StoredPage[]): void {
     for (const page of pages)
       if (!this.pages.get(page.id)?.record.revision) this.pages.set(page.id, new Page(page, this.now()));

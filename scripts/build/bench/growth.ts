@@ -1,4 +1,7 @@
-/** Synthesizes an app stack with 1, 10 and 100 times the services and prints the milliseconds of each as JSON. */
+/**
+ * Synthesizes an app stack with 1, 10 and 100 copies of every job, and prints each synthesis time in milliseconds as
+ * JSON.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,7 +1,7 @@
 /**
- * `npm run bench:sqlite -- IMAGE 15MiB 30MiB` imports that many bytes of candles into a container of Convex's image on
- * SQLite, and exports them with the default page size and with one page. It prints the figures that calibrate
- * SQLITE_LOAD_COST_PER_ROW in scripts/data/convex/reference-figures.ts.
+ * `npm run bench:sqlite -- IMAGE 15MiB 30MiB`: for each size, imports that amount of candle data into a Convex
+ * container backed by SQLite. It then exports the data twice, with the default page size and as a single page, and
+ * prints the figures that calibrate SQLITE_LOAD_COST_PER_ROW in scripts/data/convex/reference-figures.ts.
  */
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -27,7 +27,10 @@ const SECRET = randomBytes(32);
 const START_TIMEOUT_MS = 300_000;
 const docker = new DockerClient();
 
-/** Runs `use` against a newly started backend, so that its peak memory is that of `use` alone. */
+/**
+ * Runs the callback `use` against a newly started Convex container, so that earlier operations do not affect the
+ * container's peak memory.
+ */
 async function withBackend<T>(
   image: string,
   pageSize: number,

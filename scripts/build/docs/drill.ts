@@ -1,4 +1,7 @@
-/** Writes the failure drill's measurements into docs/. Without a recorded drill, the pages keep their figures. */
+/**
+ * Writes the failure drill's measurements into docs/. If no drill was recorded, the documents keep their existing
+ * figures.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { renderDrillCasesTable } from "../../drill/cases-table";
 import { DRILL_SUMMARY_PATH, JSON_FORMAT_VERSION, type SummarizedDrillReport } from "../../drill/report/json";
@@ -17,7 +20,7 @@ export function readDrillRecord(file = DRILL_SUMMARY_PATH): SummarizedDrillRepor
   const record = JSON.parse(readFileSync(file, "utf8")) as SummarizedDrillReport;
   if (record.format !== JSON_FORMAT_VERSION)
     throw new Error(
-      `${file} has format ${record.format}, and this code reads ${JSON_FORMAT_VERSION}, so ${DRILL_PAGE_PATH} cannot be made from it; run the drill again and record it`,
+      `${file} has format version ${record.format}, but this code reads version ${JSON_FORMAT_VERSION}, so ${DRILL_PAGE_PATH} cannot be generated from it; run the drill again and record it`,
     );
   return record;
 }

@@ -1,6 +1,9 @@
 /** Generates docs/reference/foundation.md: the components of the foundation stack, with their Terraform addresses. */
 
-/** The sections of a stack's Terraform JSON from which addresses are derived. */
+/**
+ * The sections of a stack's Terraform JSON from which the addresses of its resources, data sources and outputs are
+ * derived.
+ */
 export interface TerraformStackJson {
   readonly resource?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
   readonly data?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;

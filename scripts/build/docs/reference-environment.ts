@@ -44,8 +44,9 @@ interface Field {
   readonly fallback?: unknown;
   readonly optional?: boolean;
   /**
-   * True if the field has no doc comment, and may be described by its parent's comment, which contains `<key>`. The
-   * field's example is then omitted, because it would not fit that generic text.
+   * True if the field has no doc comment of its own, so that its parent's comment may serve as a template, with `<key>`
+   * replaced by the field's name. The field's example value is then omitted, because it would not fit that generic
+   * text.
    */
   readonly templated?: boolean;
 }
@@ -83,9 +84,9 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
     const { schema, path, comment, fallback, optional } = field;
     const complete = schema.safeParse(fallback).success;
     const row = buildFieldRow({ ...field, fallback: complete && !optional ? fallback : undefined }, "object");
-    // Detect repeated objects, so that their fields are listed only once. An object with a complete default is compared
-    // with its siblings by field names, because they can differ only in their defaults. Any other object is compared by
-    // schema identity.
+    // Detect repeated objects, so that their fields are listed only once. If an object's default value is valid as a
+    // whole, compare the object with its siblings by field names, because such siblings differ only in their defaults.
+    // Compare any other object by schema identity.
     const key = complete
       ? `${parentPath(path)} ${joinSortedFieldNames(Object.keys(zodDefinition(schema).shape!))}`
       : schema;

@@ -21,8 +21,8 @@ export function joinSortedFieldNames(names: readonly string[]): string {
 const SPREAD = "...";
 
 /**
- * Returns the doc comments of the schema object that has exactly the given fields. Falls back to an object whose spread
- * (`...`) could supply the fields that it lacks.
+ * Returns the doc comments of the schema object that has exactly the given fields. If there is none, uses an object
+ * that declares some of these fields and has a spread element (`...`), which may supply the rest.
  */
 export function findFieldComments(
   comments: SchemaComments,

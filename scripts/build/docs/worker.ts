@@ -119,7 +119,7 @@ export function replaceMarkedTables(
     const [from, to] = [text.indexOf(begin), text.indexOf(end)];
     if (from < 0 || to < from)
       throw new Error(
-        `${file} has no "${begin}" with an "${end}" after it, so its table cannot be placed; put both lines where it belongs`,
+        `${file} has no "${begin}" with an "${end}" after it, so the generated table cannot be inserted; add both marker lines where the table belongs`,
       );
     return `${text.slice(0, from)}${begin}\n${rows}\n${text.slice(to)}`;
   }, page);

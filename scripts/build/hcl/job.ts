@@ -30,7 +30,7 @@ type FieldMapping<T> = { readonly [K in keyof T]-?: string | typeof LABEL | Conv
 
 function throwUnsupportedField(path: string): never {
   throw new Error(
-    `${path} has no HCL form\nThe job file would differ from the job that Terraform submits.\nFix: add it to scripts/build/hcl/job.ts`,
+    `${path} cannot be converted to HCL\nThe job file would differ from the job that Terraform submits.\nFix: add it to scripts/build/hcl/job.ts`,
   );
 }
 

@@ -16,7 +16,8 @@ export function withDigestPlaceholders(lock: ImageLock): ImageLock {
   const runtime = selectRuntimeImage(lock);
   return {
     ...lock,
-    // Set the runtime image's digest. Without one, jobs would fall back to the backend image and its placeholder.
+    // Always give the runtime image a digest. Otherwise jobs would fall back to the backend image, whose digest is only
+    // a placeholder here.
     runtime: { ...runtime, digest: runtime.digest ?? UNPINNED_DIGEST },
     ...Object.fromEntries(APP_IMAGE_ROLES.map((role) => [role, { digest: placeholder(role), source: null }])),
   };

@@ -51,14 +51,17 @@ export function formatValue(value: unknown): string {
   if (typeof value === "number" || typeof value === "boolean") return String(value);
   if (!Array.isArray(value))
     throw new Error(
-      `${JSON.stringify(value)} has no HCL form\nOnly scalars and lists do.\nFix: extend scripts/build/hcl/syntax.ts`,
+      `${JSON.stringify(value)} cannot be converted to HCL\nOnly scalars and lists are supported.\nFix: extend scripts/build/hcl/syntax.ts`,
     );
   const elements = value.map(formatElement);
   const line = `[${elements.join(", ")}]`;
   return line.length <= WIDTH ? line : ["[", ...elements.map((element) => indent(`${element},`)), "]"].join("\n");
 }
 
-/** Nomad parses a map in a driver's settings as a list with one object, so objects are written only in lists. */
+/**
+ * Formats a list element, which may be an object. Objects are written only inside lists, because Nomad parses a map in
+ * a driver's settings as a list with one object.
+ */
 function formatElement(value: unknown): string {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return formatValue(value);
   const entries = Object.entries(value).map(([key, item]) => `${quoteHclString(key)} = ${formatValue(item)}`);

@@ -12,8 +12,8 @@ import type { Runbook } from "./runbook";
 import { inlineCode } from "./shell";
 
 /**
- * Lists the service jobs that restoring a backup does not redeploy: all but the data, app and system jobs. They keep
- * the deployment that Nomad started on the replacement machines.
+ * Lists the service jobs that a restore does not redeploy: all except the data-plane, app and system jobs. The listed
+ * jobs keep the deployment that Nomad started on the replacement machines.
  */
 function listUnrestoredJobs(env: Environment): string[] {
   const excluded = [...DATA_PLANE_JOBS, ...listAppWriters(env), ...SYSTEM_JOBS];

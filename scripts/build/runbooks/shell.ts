@@ -29,7 +29,8 @@ export function credentialSetupParagraphs(env: Environment, gvfx: string): [stri
 /** Returns the ssh command that logs in to a Nomad server. */
 export function sshCommandForServer(env: Environment, name: string): string {
   const { ssh, tailnetAddress } = [...env.nodes, env.witness].find((server) => server.name === name)!;
-  // Fall back to the Consul DNS name, which a recreated witness keeps although its address changes.
+  // Fall back to the Consul DNS name, which stays the same when the tie-breaker server (witness) is recreated with a
+  // new address.
   const host = ssh.host ?? tailnetAddress ?? `${name}.node.${env.consul.domain}`;
   return `ssh ${ssh.port === 22 ? "" : `-p ${ssh.port} `}${ssh.user}@${host}`;
 }

@@ -1,4 +1,7 @@
-/** Runbook for the loss of everything except the S3 bucket and the recovery kit. */
+/**
+ * Runbook for the loss of everything except the S3 backup bucket and the recovery kit (the encrypted archive of secrets
+ * and Terraform states).
+ */
 import type { Environment } from "../../../environments/schema";
 import { kvPaths } from "../../../contracts/kv";
 import {

@@ -118,8 +118,8 @@ async function backfillPair(
         "calls-used-up",
         `${open.join(", ")} ${open.length === 1 ? "does" : "do"} not reach back ${settings.history}; repeat with more --max-calls or --max-batches`,
       );
-    // One batch count applies to all candle intervals of a call, so use the smallest count that any interval needs. A
-    // larger count would fetch years of daily candles.
+    // An ingest call fetches the same number of batches for every candle interval, so request the smallest number that
+    // any interval needs. A larger number would fetch years of daily candles.
     const batches = Math.min(maxBatches, ...(open.length > 0 ? [...needed.values()].map((need) => need.batches) : [1]));
     const called = await ingestWhenLockIsFree(
       { pair, intervals: open.length > 0 ? open : settings.intervals, maxBatches: batches },
@@ -136,8 +136,8 @@ async function backfillPair(
     const after = await readCandleEdges(data, pair, settings);
     for (const [interval, { isFresh }] of needed) {
       const [was, is] = [edges.get(interval), after.get(interval)];
-      // An interval has no more history if the call added no candles. If its series was already up to date, ignore new
-      // candles at the end: the app's worker adds those.
+      // The exchange has no more history for a candle interval if the call added no candles to it. If the interval
+      // already had its newest candle, look only for older ones, because the app's worker adds the new ones.
       if (was?.oldest === is?.oldest && (isFresh || was?.newest === is?.newest)) exhausted.add(interval);
     }
     edges = after;

@@ -25,8 +25,8 @@ import { listExchangeCandleGaps } from "./worker-report";
 import { numericWorkerSetting } from "../../../environments/worker-tuning";
 
 /**
- * Default limit on batches per ingest call. It matches the app's limit for filling a gap (DATA_GAP_HEAL_MAX_BATCHES).
- * For fourteen candle intervals, such a call takes about a minute.
+ * Default limit on batches of 500 candles per ingest call. It matches the app's limit for filling a gap
+ * (DATA_GAP_HEAL_MAX_BATCHES). For fourteen candle intervals, such a call takes about a minute.
  */
 const DEFAULT_MAX_BATCHES = 10;
 /**
@@ -37,8 +37,8 @@ const COVERAGE_POLL_INTERVAL = Duration.seconds(15);
 const VERDICT_EXIT_CODES: Readonly<Record<CoverageVerdict, number>> = {
   pass: EXIT_CODE.ok,
   fail: EXIT_CODE.failed,
-  // An inconclusive coverage check exits with `EXIT.error` for compatibility: that exit code was released before the
-  // CLI had a shared table of exit codes.
+  // An inconclusive coverage check exits with `EXIT_CODE.error` instead of `EXIT_CODE.inconclusive`, for backward
+  // compatibility.
   inconclusive: EXIT_CODE.error,
 };
 

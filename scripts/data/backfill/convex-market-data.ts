@@ -1,7 +1,8 @@
 /**
- * Reads market data from Convex through the app's public functions, in pages where the table has an index. Trades and
- * order books have only `data:query`, which scans the whole table and exceeds Convex's limits on a large one. The
- * fallback is the system query of the Convex CLI, which reads newest first and needs the admin key.
+ * Reads market data from Convex through the app's public functions, paginated if the table has an index. For trades and
+ * order books, the app offers only `data:query`, which scans the whole table and exceeds Convex's limits on a large
+ * one. Such a table is read with the system query that the Convex CLI uses, which returns the newest rows first and
+ * needs the admin key.
  */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
@@ -198,8 +199,8 @@ async function readAllPages(
 }
 
 /**
- * Returns the timestamps since `from` by pair, reading the table newest first. Stops at the first row created before
- * `from`, because a row is always written after its own timestamp.
+ * Returns the timestamps since `from` by trading pair, reading the table newest first. Stops at the first row inserted
+ * before `from`: a row's market timestamp precedes its insertion, so no earlier row can match.
  */
 async function readRecentTimesByPair(
   calls: ConvexQueryClient,

@@ -92,8 +92,8 @@ function formatCellStatistics({ series }: PairFeedCoverage): string[] {
     formatTimestamp(times("oldest")[0]),
     formatTimestamp(times("newest").at(-1)),
     gaps === 0 ? "none" : missing === undefined ? String(gaps) : `${gaps} (${missing} missing)`,
-    // For candles, show the longest gap of the shortest candle interval. In a long interval, such as 1d, even
-    // consecutive candles are far apart.
+    // For candles, show the longest gap of the shortest candle interval, such as 1m. Longer intervals would mislead:
+    // even consecutive 1d candles are a day apart.
     formatDuration(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
   ];
 }

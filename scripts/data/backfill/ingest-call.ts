@@ -21,8 +21,8 @@ import type { MarketDataReader } from "./market-data";
  */
 const MIN_ATTEMPTS = 21;
 /**
- * Maximum delay between ingest attempts. The delay grows by a second each time, because the app audits every call that
- * it skips.
+ * Maximum delay between ingest attempts. The delay grows by a second per attempt, because the app writes an audit log
+ * entry for every call that it skips while its ingest lock is held.
  */
 const MAX_RETRY_SECONDS = 15;
 

@@ -72,7 +72,10 @@ export interface BackfillJournal {
 }
 
 const LOCK_FILE = "running.pid";
-/** An older journal is not resumed, because the pairs that it lists as complete are out of date. */
+/**
+ * Maximum age of a journal from which a backfill resumes. In an older one, the trading pairs listed as complete would
+ * lack recent data.
+ */
 const MAX_RESUME_AGE = Duration.hours(24);
 
 /**

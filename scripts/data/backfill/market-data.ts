@@ -43,8 +43,8 @@ export interface MarketDataReader {
   /** Returns the timestamps of a feed's rows since `from`, in ascending order. */
   times(feed: Exclude<Feed, "candles">, pair: string, from: number): Promise<readonly number[]>;
   /**
-   * Returns the newest row's timestamp for each feed in `windows`, in one query. Optional: for stores with slow
-   * queries. Returns undefined if the feeds must be read separately.
+   * Returns the newest row's timestamp for each feed in `windows`, in one query, or undefined if the feeds must be read
+   * separately. Only data stores with slow queries implement it.
    */
   newestTimes?(
     pair: string,

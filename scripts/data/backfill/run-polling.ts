@@ -23,8 +23,9 @@ export interface IngestionRunPollingOptions {
   /** Time after which the app treats an unfinished ingestion run as timed out (INGESTION_RUN_TIMEOUT_MIN). */
   readonly runTimeout: Duration;
   /**
-   * Interval of the worker's scheduler (BINGX_MARKET_DATA_INTERVAL_MIN).
-   * @default a backfill does not wait for the worker to poll the exchange
+   * Interval at which the worker polls the exchange (BINGX_MARKET_DATA_INTERVAL_MIN). A backfill uses it to pause when
+   * a poll is due.
+   * @default the backfill never pauses for the worker
    */
   readonly workerInterval?: Duration;
   readonly wait: (time: Duration) => Promise<void>;
@@ -85,9 +86,9 @@ export async function waitForIngestOutcome(
 }
 
 /**
- * Waits until the run that holds the app's ingest lock ends, because a call made meanwhile would be skipped. A run
- * older than the app's run timeout is ignored: the next ingest takes over its lock. If the worker's next poll of the
- * exchange is nearly due, waits for that too.
+ * Waits until the ingestion run that holds the app's ingest lock ends, because the app skips ingest calls meanwhile. A
+ * run older than the app's run timeout is ignored: the next ingest call takes over its lock. If the worker is about to
+ * poll the exchange, also waits for that poll.
  * @param now returns the database's time. It must not block: the lock may be free for only a few seconds
  * @returns the recent runs once the lock is free, or undefined if another run has already taken it
  */
@@ -104,7 +105,10 @@ export async function waitForIngestLock(
     const running = runs.find((run) => !run.finished && now() - run.startedAt <= runTimeout.milliseconds);
     if (!running) {
       if (!workerInterval || !shouldWaitForWorkerPoll(runs, now(), workerInterval)) return runs;
-      if (!isYielding) say("waiting for the worker's next poll, which keeps the trading agent's feeds fresh");
+      if (!isYielding)
+        say(
+          "pausing the backfill until the worker has polled the exchange, so that the trading agent's market data stays fresh",
+        );
       isYielding = true;
       await wait(RUN_POLL_INTERVAL);
       continue;

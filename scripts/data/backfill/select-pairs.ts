@@ -23,7 +23,7 @@ export function selectPairs(
   if (unknown.length > 0)
     throw new Error(
       `${unknown.join(", ")} ${unknown.length === 1 ? "is" : "are"} not in the market catalog, ` +
-        `so nothing ingests ${unknown.length === 1 ? "it" : "them"}; there are ${catalog.join(", ")} (markets in the environment)`,
+        `so nothing ingests ${unknown.length === 1 ? "it" : "them"}; choose from ${catalog.join(", ")} (set by markets in the environment file)`,
     );
   const chosen = named
     ? named.map((pair) => catalog.find((known) => normalizePair(known) === normalizePair(pair))!)

@@ -1,7 +1,7 @@
 /**
- * Times a backfill's ingest calls so that the app's worker can still poll the exchange. The worker skips polling for
- * one scheduler interval after any ingest, including its own, so a call made in that idle interval delays nothing. A
- * later call delays the next poll, and stale market data pauses the trading agent.
+ * Times a backfill's ingest calls so that the app's worker can still poll the exchange. After any ingestion, including
+ * its own, the worker does not poll for one scheduler interval. An ingest call early in that interval costs little, but
+ * a later one postpones the worker's next poll, and stale market data pauses the trading agent.
  */
 import type { Duration } from "../../../contracts/units";
 import type { IngestionRun } from "./market-data";
@@ -9,7 +9,10 @@ import type { IngestionRun } from "./market-data";
 /** The next ingest call is assumed to take up to this many times as long as the previous call. */
 const CALL_MARGIN = 1.5;
 const MIN_CALL_MS = 15_000;
-/** The worker counts as stopped if it has not polled the exchange this many scheduler intervals after an ingest. */
+/**
+ * The worker counts as stopped if it has not polled the exchange within this many scheduler intervals after the last
+ * ingestion.
+ */
 const INTERVALS_UNTIL_POLL = 2.5;
 
 /**

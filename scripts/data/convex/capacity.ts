@@ -61,7 +61,8 @@ export function planImportCapacity(whole: ImportSize, usage: StorageUsage, erase
   const growth = written("database") - (erasesConvex ? usage.convexDatabaseBytes : 0);
   const postgresAfter = usage.postgresBytes + growth;
   const { fileBytes } = size;
-  // The backup node holds the streamed WAL and objects until the next base backup is stored, so count both.
+  // The backup node holds the streamed WAL and objects until the next base backup is stored, so it needs space for the
+  // stream and the base backup at once.
   const stream = wal + fileBytes;
   const repository = BACKUP_COMPRESSED_SIZE_RATIO * (wal + postgresAfter) + fileBytes;
   const fileSystems = sumByFileSystem([

@@ -33,9 +33,12 @@ import {
 } from "./format-results";
 
 interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
-  /** Opens the store of Convex's admin key. @default the environment's secret store */
+  /** Opens the secret store that holds Convex's admin key. @default the environment's secret store */
   readonly keys?: (connection: Connection) => AdminKeyStore;
-  /** Opens the storage behind the platform's Convex. @default the app nodes, over SSH */
+  /**
+   * Creates the client for the disks, database and backups that Convex on Nomad uses.
+   * @default reaches the app nodes over SSH
+   */
   readonly storage?: (connection: Connection, signal: AbortSignal) => PlatformStorage;
 }
 
@@ -230,7 +233,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const storeName = secretStoreName(task.env);
         if (of === "legacy" && store)
           throw new Error(
-            "legacy's key is never stored: it comes from legacy.commands.convexAdminKey or LEGACY_CONVEX_ADMIN_KEY.\nFix: remove --store",
+            "the admin key of legacy's Convex is never stored: it comes from legacy.commands.convexAdminKey or LEGACY_CONVEX_ADMIN_KEY.\nFix: remove --store",
           );
         const found = of === "nomad" ? await keys(connection).read() : undefined;
         const access = await open(connection, of);

@@ -58,7 +58,8 @@ export interface ComparisonReport {
     readonly uncheckable: readonly { readonly place: string; readonly why: string }[];
   };
   /**
-   * Number of sampled ingestion runs that differ only because the import changed their "running" status, as intended.
+   * Number of sampled ingestion runs that differ from the snapshot only because the import marked these unfinished runs
+   * as ended. Such a difference is expected.
    */
   readonly closedRuns: number;
   /** Empty when every check passed. */

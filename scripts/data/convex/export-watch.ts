@@ -18,13 +18,13 @@ const POLL_INTERVAL = Duration.seconds(1);
 const MAX_FAILED_ATTEMPTS = 3;
 /**
  * Number of status polls with unchanged progress after which an export counts as stuck: at least 15 minutes. Convex
- * reports progress every five seconds, except within one stored file. Unanswered polls do not count, because an export
- * from SQLite blocks requests.
+ * updates the progress every five seconds, except while it copies a single stored file. Unanswered polls do not count,
+ * because an export from SQLite blocks requests.
  */
 const MAX_IDLE_POLLS = 900;
 /**
- * After this many consecutive status polls, a running export is assumed to be this command's own. Convex runs one
- * export at a time, so it would have rejected this command by then if another client's export were running.
+ * A running export counts as started by this command once it appears in this many consecutive status polls. Convex runs
+ * one export at a time, so if the export were another client's, this command would have been rejected by then.
  */
 const OWNERSHIP_POLLS = 3;
 /** Timeout for canceling an export. A Convex on SQLite answers only after it has loaded the current page of rows. */
@@ -112,7 +112,8 @@ export async function runExportWithFailureDetection(
   const finishWithoutCli = async (error: unknown): Promise<void> => {
     if (!(error instanceof CliFailure && STATUS_TIMEOUT_PATTERN.test(error.lines.join(" ")))) throw error;
     const instance = new ConvexInstance(access, { signal });
-    // Treat the newest export as this command's own: the Convex CLI polls only after its export request was accepted.
+    // Assume that this command started the newest export, because the Convex CLI polls the status only after its export
+    // request was accepted.
     ownId ??= (await instance.latestExport())?.id;
     await watching;
     if (failure !== undefined || signal?.aborted) throw error;

@@ -21,8 +21,8 @@ export interface ImportBackupResult {
 }
 
 /**
- * Requests a base backup, and waits for it if the backup job can be started. Throws only if interrupted, because the
- * import has succeeded whatever happens to its backup.
+ * Requests a base backup, and waits for it if the backup job can be started. Throws only if interrupted, because a
+ * failed backup does not make the import fail.
  * @param streamBefore id of the WAL stream before the import
  */
 export async function backUpAfterImport(
@@ -54,7 +54,8 @@ export async function backUpAfterImport(
       async (): Promise<{ readonly baseBackup?: string; readonly reason?: string }> => {
         const { newestBase } = await storage.backupState();
         if (isAfterImport(newestBase)) return { baseBackup: newestBase };
-        // Repeat the request: a base backup that began during the import clears it, but lacks the imported data.
+        // Request the base backup again: a backup that began during the import consumed the first request, but lacks
+        // the imported data.
         request = await storage.requestBaseBackup();
         if (request === "scheduled")
           return {

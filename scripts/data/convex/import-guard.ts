@@ -23,7 +23,8 @@ export async function requireImportCapacity(
   { tables, files }: SnapshotValidationReport,
   { yes, say }: ImportGuardOptions,
 ): Promise<string | undefined> {
-  // Skip the disk space check if an import is already running: it is too late to refuse it, and some space is used.
+  // Skip the disk space check if an import is already running: it is too late to refuse it, and the space that it has
+  // used would be counted twice.
   if ((await instance.imports()).some(({ state }) => state === "in_progress")) return undefined;
   const size = computeDataSize(tables, files, await readIndexCounts(instance));
   const inspected = await Promise.all([storage.usage(), storage.backupState()]).catch((error: Error) => {

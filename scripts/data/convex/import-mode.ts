@@ -4,8 +4,8 @@ import { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 
 /**
- * How long the backup lag alert stays suppressed after each renewal. It lets the backup stream catch up after the load,
- * and expires if the operator's machine dies.
+ * How long the backup lag alert stays suppressed each time import mode is switched on or renewed. The backup stream can
+ * catch up in this time, and the suppression expires by itself if the operator's machine dies.
  */
 export const BACKUP_LAG_ALERT_MUTE_DURATION = Duration.minutes(10);
 const RENEWAL_INTERVAL = Duration.minutes(1);
@@ -25,7 +25,8 @@ export function buildImportModeSql(on: boolean): string {
 }
 
 /**
- * Runs a bulk load in import mode. Failing to enter or leave that mode only warns, so as not to prolong a trading halt.
+ * Runs a bulk load with Postgres's `max_wal_size` raised (import mode). A failure to raise or reset it is only a
+ * warning, so that trading is not halted for longer.
  */
 export async function withImportMode<T>(
   storage: PostgresImportModeControl,
@@ -37,7 +38,7 @@ export async function withImportMode<T>(
       .setImportMode(true)
       .catch((error: unknown) =>
         say(
-          `Warning: import mode could not be enabled, so the import may write more WAL and fire the backup lag alert: ${errorMessage(error)}`,
+          `Warning: Postgres could not be tuned for the import (max_wal_size), so the import may write more WAL and fire the backup lag alert: ${errorMessage(error)}`,
         ),
       );
   let entered = enter();

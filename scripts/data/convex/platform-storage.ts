@@ -1,4 +1,6 @@
-/** Reaches the storage behind the platform's Convex over SSH: the nodes' disks, its database and its backups. */
+/**
+ * Accesses, over SSH, the storage that Convex on Nomad uses: the nodes' disks, its Postgres database and its backups.
+ */
 import { z } from "zod";
 import { CONVEX_ROLE, convexDatabase } from "../../../constructs/jobs/postgres";
 import { loadShellScript } from "../../../constructs/shell-script";

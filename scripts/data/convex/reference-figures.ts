@@ -1,6 +1,6 @@
 /**
- * The rates and expansion factors from which the duration of a data move's trading halt, and an import's disk use, are
- * estimated. Calibrate them with `npm run bench:convex-move`.
+ * Throughput and size factors for estimating how long `gvfx data move` halts trading, and how much disk space an import
+ * uses. Calibrate them with `npm run bench:convex-move`.
  */
 import { MIN_CONVEX_MEMORY, convexSettings } from "../../../contracts/convex-settings";
 import type { ConvexDataSize } from "./size";
@@ -14,7 +14,8 @@ type Cost = Readonly<
 >;
 
 /**
- * Assumed document count from which every insert causes full-page writes, so that the cost per document stops rising.
+ * Assumed document count above which an import's cost per document stops rising, because every insert already causes
+ * full-page writes in Postgres's WAL.
  */
 const SLOWDOWN_END_DOCUMENTS = 6e6;
 
@@ -49,7 +50,10 @@ export const OPERATION_SECONDS_COEFFICIENTS = {
 /** Seconds per byte to copy or to compare the app's Postgres tables. `copy` includes one comparison. */
 export const POSTGRES_SECONDS_PER_BYTE = { copy: 120 / GB, compare: 45 / GB } as const;
 
-/** Fixed time for setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
+/**
+ * Fixed part of a data move's trading halt: turning the kill switch on and off, stopping and starting the app's
+ * processes, and rewriting their env files.
+ */
 export const TRADING_HALT_OVERHEAD_SECONDS = 30;
 
 /** Bytes that Convex counts against its write throttle: each document and index entry, with its ids and timestamp. */
@@ -77,8 +81,8 @@ export const BACKUP_COMPRESSED_SIZE_RATIO = 0.71;
 export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
 
 /**
- * Time and memory for a Convex on SQLite to load one candle, with a margin on the memory. Larger documents take more.
- * `pagedBytes` replaces `bytes` if a table is exported in several pages: each page reloads the table, and the process
- * keeps the freed memory.
+ * Time and memory that a SQLite-backed Convex needs to load one candle document; the memory includes a safety margin.
+ * Larger documents take more. `pagedBytes` applies instead of `bytes` to a paginated export, because each page reloads
+ * the table and the process does not return the freed memory.
  */
 export const SQLITE_LOAD_COST_PER_ROW = { seconds: 16e-6, bytes: 3_000, pagedBytes: 18_000 } as const;

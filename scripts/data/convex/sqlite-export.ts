@@ -14,7 +14,10 @@ import { SQLITE_LOAD_COST_PER_ROW } from "./reference-figures";
  * Maximum time that an export may spend reloading rows. Convex on SQLite reloads the rest of a table for every page.
  */
 const MAX_RELOAD_TIME = Duration.minutes(5);
-/** Assumed number of copies of a loaded table that stay in memory on macOS, which swaps out older ones. */
+/**
+ * Number of copies of a table that Convex is assumed to keep in RAM on macOS. Each export loads a new copy, and macOS
+ * swaps out the older ones.
+ */
 const MACOS_TABLE_COPIES = 2;
 const START_MEMORY_NOTE = "The backend's start needs about twice its SQLite file's size in memory";
 
@@ -29,7 +32,8 @@ export interface SqliteExportPlan extends SqliteConvexBackend {
 type InspectedInstance = Pick<ConvexInstance, "access" | "counts">;
 
 /**
- * Predicts the cost of exporting without reading a document. Returns undefined unless the backend is on SQLite.
+ * Estimates the memory and time that an export needs, from document counts alone. Returns undefined unless the Convex
+ * backend is on SQLite.
  * @param exports number of exports that the command makes
  */
 export async function planSqliteExport(
@@ -58,7 +62,10 @@ export async function planSqliteExport(
 const computeOnePageBytes = (rows: number, { mac }: SqliteConvexBackend, copies: number): number =>
   rows * SQLITE_LOAD_COST_PER_ROW.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
 
-/** Returns the memory that an export can use. With a single malloc arena, Convex also reuses memory it holds. */
+/**
+ * Returns the memory available to an export. With a single malloc arena, that includes the memory that Convex has
+ * already allocated.
+ */
 const computeUsableBytes = ({ availableBytes = 0, heldBytes = 0, singleArena }: SqliteConvexBackend): number =>
   availableBytes + (singleArena ? heldBytes : 0);
 

@@ -5,9 +5,9 @@ import type { ConvexInstance } from "../../systems/convex/instance";
 import { STORAGE_TABLE } from "../snapshot/members";
 
 /**
- * How far in the future to set the cursor (a timestamp) when querying the end of Convex's change log. For a future
- * cursor, Convex returns the end without reading any change. For a past cursor, a backend on SQLite loads all later
- * changes into memory, so the offset must exceed any clock skew.
+ * How far in the future to set the timestamp cursor when querying the latest position of Convex's change log. For a
+ * future cursor, Convex returns that position without reading any change. For a past cursor, a backend on SQLite loads
+ * all later changes into memory, so the offset must exceed any clock skew.
  */
 const FUTURE_OFFSET_MS = 365 * 24 * 3_600_000;
 

@@ -21,7 +21,10 @@ interface DatasetOptions {
   readonly fileShare?: number;
   /** Number of stored files. @default 64, or fewer if each would be smaller than 1 KiB */
   readonly files?: number;
-  /** @default tables outside the app's schema that contain every value type */
+  /**
+   * The tables to generate.
+   * @default test tables that are not in the app's schema, and together contain every Convex value type
+   */
   readonly tables?: readonly DatasetTable[];
   /** Receives progress updates. @default silent */
   readonly progress?: ProgressReporter;

@@ -169,8 +169,8 @@ type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & {
 };
 
 /**
- * Parses the flags of `data restore`, and rejects those that conflict with a time, such as `--at`. Commander's
- * conflict check cannot be used, because the same flags are valid with `--to <node>`.
+ * Parses the flags of `data restore`, and rejects flags such as `--at` if a target time is also given. Commander's
+ * conflict check cannot do this, because `--to` takes either a time or a node, and only a time conflicts.
  */
 function parseRestoreFlags({ to, time, node, ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
   const names = nodes.map(({ name }) => name);

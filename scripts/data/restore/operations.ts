@@ -25,7 +25,10 @@ export interface BackupStreamVerificationResult extends WalReplayEnd {
   readonly mirrored: number;
   /** Objects that are missing or changed. */
   readonly objectProblems?: readonly string[];
-  /** WAL commits after the backup's last recovery point. Replayed only with `--accept-damage unmarked-wal`. */
+  /**
+   * WAL commits that are newer than the backup stream's last recorded recovery point. Replayed only with
+   * `--accept-damage unmarked-wal`.
+   */
   readonly unmarked?: CommitsAfterLastRecoveryPoint;
 }
 

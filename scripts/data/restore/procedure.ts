@@ -66,7 +66,10 @@ interface RestoreRunOptions extends Pick<ProcedureLockOptions, "mutex" | "claim"
   readonly gvfx: string;
   /** Halts trading before the volumes are swapped. @default nothing is halted */
   readonly beforeSwap?: () => Promise<void>;
-  /** Returns the maximum downtime when the given jobs are stopped. @default no downtime is declared */
+  /**
+   * Returns the maximum downtime caused by stopping the given jobs, which is recorded as planned downtime.
+   * @default none is recorded
+   */
   readonly downtime?: (jobs: readonly string[]) => Duration;
 }
 
@@ -123,7 +126,7 @@ export async function runRestore(
   return { outcome: "done", steps: records, ...found, error: undefined, next, halfDone: isHalfDone(), ...failure };
 
   async function recover(step: RestoreStep["kind"], error: Error): Promise<void> {
-    // The report also lists the step that an interrupt kept from starting.
+    // If an interrupt kept this step from starting, still list it as failed in the report.
     if (!reached(step)) {
       records.push({ step, seconds: 0, note: `failed: ${error.message}` });
       progress.step(STEP_TITLES[step]).failed("aborted");

@@ -20,8 +20,8 @@ export interface BackupStreamReplay {
   /** The stream's id. */
   readonly stream: string;
   /**
-   * Id of the backup run at whose base backup the WAL and objects in `source` begin. The restore may start from a later
-   * base backup.
+   * Id of the backup run that took the base backup from which the WAL and objects in `source` continue. The restore
+   * itself may start from a later base backup.
    */
   readonly base: string;
   /** Where the WAL and objects are read: a restic snapshot, or the folder in which a node receives them. */
@@ -35,9 +35,9 @@ export interface BackupStreamReplay {
   /** The recovery point: what was committed up to this time is restored. Not after `until`. */
   readonly to: Date;
   /**
-   * Id of the restic snapshot from which the saved state of Nomad, Consul and Vault is taken when `source` is a folder
-   * on a node: the stream's newest snapshot.
-   * @default that state is taken from the base backup
+   * Id of the stream's newest restic snapshot. It supplies the saved state of Nomad, Consul and Vault when `source` is
+   * a folder on a node, which lacks that state.
+   * @default the base backup supplies that state
    */
   readonly cluster?: string;
   /**
@@ -88,13 +88,13 @@ export interface RestoredFolder {
   readonly shortId: string;
   readonly state: "unfinished" | "proven" | "damaged";
   /**
-   * Whether a restore was interrupted while replacing the live volumes with this folder's. If so, the volumes may be
-   * inconsistent, and no job may start on them.
+   * Whether a restore was interrupted while replacing the live volumes with the restored volumes in this folder. If so,
+   * the live volumes may be inconsistent, and no job may start on them.
    */
   readonly begun: boolean;
   /**
-   * Which backup the folder holds, as saved in it, so that the restore can finish without the backup repository. Absent
-   * if the folder is unverified or that file is unreadable.
+   * Identifies the backup that was restored into this folder. It is read from a file in the folder, so that the restore
+   * can finish without the backup repository. Absent if the folder is unverified or the file is unreadable.
    */
   readonly record?: RestorePointWithSource;
 }

@@ -4,8 +4,8 @@ import type { DamageKind } from "./verify/damage";
 /** Thrown when a verification step finds that the backup is damaged or incomplete. */
 export class VerificationFailed extends Error {
   /**
-   * @param problems every mismatch found. The error message quotes the first
-   * @param kind set if `--accept-damage` can accept the problems
+   * @param problems every mismatch between the restored data and the backup. The error message quotes the first
+   * @param kind the `--accept-damage` value that would tolerate these problems, if there is one
    */
   constructor(
     readonly problems: readonly string[],

@@ -131,7 +131,7 @@ class HandleReader extends yauzl.RandomAccessReader {
     position: number,
     callback: (error: Error | null, bytesRead?: number) => void,
   ): void {
-    // Validate the read position, because a damaged zip directory can contain any offset.
+    // Validate the read position, because a damaged zip central directory can contain any offset.
     if (!Number.isSafeInteger(position) || position < 0)
       return callback(new Error(`an offset in the zip file points to byte ${position}, which is out of range`));
     this.handle.read(buffer, offset, length, position).then(

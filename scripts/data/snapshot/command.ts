@@ -26,8 +26,8 @@ interface ValidateFlags {
 }
 
 /**
- * Builds the validate and diff commands.
- * @param environment called only for `--against`
+ * Builds `gvfx data validate` and `gvfx data diff`.
+ * @param environment loads the environment; called only when `--against` is given
  */
 export function snapshotCommands(environment: () => Environment, io: SnapshotCommandDependencies = {}): Command[] {
   const run = createCommandActionFactory(environment, io, {

@@ -73,8 +73,8 @@ interface TableDifferOptions {
 }
 
 /**
- * Diffs one table. The first snapshot's ids and document hashes go into a hash table, and the second snapshot's ids are
- * marked in it. Ids left unmarked were removed.
+ * Diffs one table of two snapshots. Stores the first snapshot's ids and document hashes in a hash table, and flags each
+ * id that the second snapshot also has. Unflagged ids are removed documents.
  */
 class TableDiffer {
   private readonly samples: { id: string; kind: DiffKind }[] = [];
@@ -153,7 +153,7 @@ class TableDiffer {
     if (this.samples.length < this.options.samples) this.samples.push({ id: id(), kind });
   }
 
-  /** Calls `onDocument` for each document after its text was added to `hash`. */
+  /** Reads the table from `snapshot`. Adds each document's text to the digest `hash`, then calls `onDocument`. */
   private async forEachDocument(
     snapshot: OpenedSnapshot,
     hash: MultisetDigest,

@@ -6,8 +6,8 @@ import { hash } from "node:crypto";
 
 const LANE_COUNT = 8;
 /**
- * Number of lines between carry propagations. The sum is stored as doubles, each of which adds 32-bit words exactly up
- * to 2^53.
+ * Number of lines added between carry propagations. The 256-bit sum is stored as eight doubles that each accumulate one
+ * 32-bit word, and a double is exact only up to 2^53.
  */
 const LINES_PER_CARRY = 2 ** 20;
 const LANE_MODULUS = 2 ** 32;

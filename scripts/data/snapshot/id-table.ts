@@ -18,7 +18,10 @@ const MAX_LOAD_FACTOR = 0.7;
 const MAX_SLOTS = 2 ** 23;
 
 interface DocumentIdHashTableOptions {
-  /** Whether each id carries a 64-bit value. This doubles the memory per id, and halves the ids per pass. */
+  /**
+   * Whether to store a 64-bit value with each id. This doubles the memory per id, so half as many ids fit in one pass
+   * over the data.
+   */
   readonly values?: boolean;
   /** Maximum number of slots. @default as many as fit in 64 MiB */
   readonly mostSlots?: number;
@@ -57,7 +60,10 @@ type IdLookupResult = "new" | "again" | "elsewhere";
 export class DocumentIdHashTable {
   private ids!: Uint32Array;
   private values: Uint32Array | undefined;
-  /** One flag per slot, set by `mark`. Allocated only if the table has values. */
+  /**
+   * One flag per hash table slot, which `mark` sets when a diff finds the id in the second snapshot. Allocated only if
+   * the table stores values.
+   */
   private marks: Uint8Array | undefined;
   private slots = 0;
   private filled = 0;
@@ -65,7 +71,9 @@ export class DocumentIdHashTable {
   private slot = -1;
   private readonly withValues: boolean;
   private readonly mostSlots: number;
-  /** The current partition holds the ids for which `(high & mask) === part`. */
+  /**
+   * The table holds one subset (partition) of the ids at a time: those whose hash satisfies `(high & mask) === part`.
+   */
   private mask = 0;
   private part = 0;
   /** Subsets of the ids that did not fit in memory. Each needs another pass over the data, and may be split again. */
@@ -77,7 +85,7 @@ export class DocumentIdHashTable {
     this.allocate(Math.min(INITIAL_SLOTS, this.mostSlots));
   }
 
-  /** Number of ids stored for the current partition. */
+  /** Number of ids in the hash table, which holds one subset (partition) of all ids at a time. */
   get size(): number {
     return this.filled;
   }
@@ -137,19 +145,19 @@ export class DocumentIdHashTable {
     return this.values![2 * this.slot] === high >>> 0 && this.values![2 * this.slot + 1] === low >>> 0;
   }
 
-  /** Marks the most recently added or found id. Returns false if it was already marked. */
+  /** Flags the most recently added or found id as seen. Returns false if it was already flagged. */
   mark(): boolean {
     const fresh = this.marks![this.slot] === 0;
     this.marks![this.slot] = 1;
     return fresh;
   }
 
-  /** Returns whether the most recently added or found id is marked. */
+  /** Returns whether `mark` has flagged the most recently added or found id as seen. */
   isMarked(): boolean {
     return this.marks![this.slot] === 1;
   }
 
-  /** Counts the unmarked ids. */
+  /** Counts the stored ids that `mark` has not flagged as seen. */
   countUnmarked(): number {
     return this.filled - this.marks!.reduce((sum, mark) => sum + mark, 0);
   }
@@ -172,8 +180,8 @@ export class DocumentIdHashTable {
   }
 
   /**
-   * Rebuilds the table from a compact copy of the retained entries, so that the old and new tables are not needed at
-   * the same time.
+   * Rebuilds the hash table with `slots` slots, keeping only the ids that the current pass handles. Copies them to a
+   * compact array first, so that the old and new tables need not be in memory together.
    */
   private rehash(slots: number): void {
     const stays = (slot: number): boolean =>

@@ -24,8 +24,8 @@ export interface LineBlock {
 
 /**
  * Regroups a stream's chunks into blocks of complete lines. Adds a newline to the last line if it has none.
- * @param buffer allocates at least the given number of bytes for the next block. The block's consumer then owns that
- * memory
+ * @param buffer function that allocates at least the given number of bytes for the next block. The block's consumer
+ * then owns that memory
  */
 export async function* splitIntoLineBlocks(
   chunks: AsyncIterable<Buffer>,

@@ -48,9 +48,9 @@ export class IntAndFloatCounter {
   private readonly names = new Map<number, string>();
 
   /**
-   * Counts an int64. The first time that a field is seen, its name is parsed from the line.
+   * Counts one int64 value of a document field. The first time that a field is seen, its name is parsed from the line.
    * @param path hash of the field's path
-   * @param at offset of the number, in the line that starts at `lineStart`
+   * @param at offset of the number in `bytes`, where its line starts at `lineStart`
    */
   int64(path: number, bytes: Uint8Array, lineStart: number, at: number): void {
     const slot = this.findOrAddSlot(path, bytes, lineStart, at);

@@ -9,7 +9,10 @@ import { forEachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
 import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
 
-/** Maximum number of repeated id hashes that are checked against the full ids. More means a corrupt snapshot. */
+/**
+ * Maximum number of repeated id hashes that are checked against the full ids. Only a corrupt snapshot has more; the
+ * excess is just counted.
+ */
 const MAX_SUSPECTED_DUPLICATES = 10_000;
 
 export class DuplicateIdDetector {

@@ -120,5 +120,8 @@ export async function checkSchema(
 const UPGRADE_CONVEX_FIX =
   "Upgrade that Convex first: export a copy, then docker compose pull && docker compose up -d with its compose file, and export again";
 
-/** Accepted schema values. An older Convex test double wrote "any", with documents in the same notation. */
+/**
+ * Accepted contents of generated_schema.jsonl. An older version of the lab's Convex test double wrote "any", but
+ * formatted its documents like a "uniform" export.
+ */
 const ACCEPTED_SCHEMAS: ReadonlySet<string> = new Set(['"uniform"', '"any"']);

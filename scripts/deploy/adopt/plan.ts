@@ -21,7 +21,10 @@ interface PreAdoptionNomadAgent {
   readonly version: string;
   readonly unit: string;
   readonly files: readonly string[];
-  /** Settings in the agent's configuration files that the adoption changes. */
+  /**
+   * True if an unfinished takeover already replaced the Nomad agent on some servers, so that the original cluster
+   * cannot be inspected.
+   */
   readonly replaced: readonly ReplacedSetting[];
 }
 
@@ -35,13 +38,16 @@ export interface AdoptionPlan {
   /** Nomad clients other than the platform's three nodes. */
   readonly clients: readonly { readonly name: string; readonly address: string; readonly status: string }[];
   readonly notes: readonly string[];
-  /** Problems that prevent the adoption. Deploying the foundation stack fails until all are fixed. */
+  /**
+   * Problems that prevent taking over the existing Nomad cluster. Deploying the foundation stack fails until all are
+   * fixed.
+   */
   readonly problems: readonly AdoptionProblem[];
 }
 
 /**
- * Surveys the three nodes over SSH and returns the adoption plan.
- * @param machine returns the SSH target of an app node or the witness
+ * Inspects the three nodes over SSH, and returns the plan for taking over (adopting) their existing Nomad cluster.
+ * @param machine returns the SSH target of an app node or the witness (the quorum-only server)
  * @returns undefined if there is nothing to adopt
  * @throws SshFailure
  */

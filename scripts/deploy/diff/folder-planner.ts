@@ -43,7 +43,7 @@ function listPlanFolder(folder: string): string[] {
     if (code !== "ENOENT" && code !== "ENOTDIR") throw error;
     throw new Error(
       `${folder} ${code === "ENOENT" ? "does not exist" : "is not a folder"}, so no plan was read.\n` +
-        `Fix: name the folder of STACK.json, as \`terraform show -json PLAN\` prints it`,
+        `Fix: name a folder that contains each stack's plan as STACK.json, as \`terraform show -json PLAN\` prints it`,
       { cause: error },
     );
   }

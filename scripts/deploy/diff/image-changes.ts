@@ -5,7 +5,8 @@ import { abbreviateCommit, parseCommitFromImageSource } from "../../systems/app/
 import { formatRedactedValue } from "./value-changes";
 
 /**
- * Each image's tag or commit (`source` in the lock file), by digest. Stacks deployed by earlier releases record none.
+ * Each image's tag or commit (`source` in the image lock file), by digest. Stacks deployed by earlier platform releases
+ * do not record these.
  */
 export type ImageSourceByDigest = Readonly<Record<string, unknown>>;
 

@@ -121,7 +121,7 @@ const DESCRIPTION_RULES: readonly DescriptionRule[] = [
   ],
   [/^Templates\/([^/]+)\/(.+)$/, (leaf, [, file, key]) => `file ${file}: ${describeSettingChange(key, leaf)}`],
   [/^Meta\/variables$/, () => "its Nomad variables changed, so it is redeployed"],
-  // Meta.rationale is only documentation, but Nomad replaces a job's allocations whenever its Meta changes.
+  // Meta.rationale is only explanatory text, but Nomad replaces a job's allocations whenever its Meta changes.
   [/^Meta\/rationale$/, () => "its rationale changed, so it is redeployed"],
   [
     /^(KillTimeout|ShutdownDelay)$/,

@@ -35,9 +35,9 @@ export function formatCodeBlock(lines: readonly string[], room: number): string[
 }
 
 /**
- * Returns the lines that fit in `room` characters, followed by a count of the omitted ones. Each line must be complete
- * Markdown, because the text may be cut after any line.
- * @param before prefix of the line with that count
+ * Returns the lines that fit in `room` characters, followed by a line that counts the omitted ones. Each line must be
+ * complete Markdown, because the text may be cut after any line.
+ * @param before text to put at the start of that last line
  */
 export function truncateLinesToFit(lines: readonly string[], room: number, before = ""): string[] {
   if (countCodePoints(lines.join("\n")) <= room) return [...lines];

@@ -125,7 +125,7 @@ export interface StackPlan {
   readonly changes: readonly PlannedChange[];
   /** Names of outputs that change; never their values. */
   readonly outputs: readonly string[];
-  /** The versions of the deployed and the planned images. @default none */
+  /** The tag or commit of each deployed or planned image, by digest. @default none */
   readonly imageVersions?: ImageSourceByDigest;
   /** Addresses of the resources that can be planned only after this apply. */
   readonly deferred: readonly string[];
@@ -146,7 +146,9 @@ export function readPlan(stack: string, json: unknown): StackPlan {
       `the plan of ${stack} is not output of \`terraform show -json PLAN\`: ${z.prettifyError(parsed.error)}`,
     );
   if (!PLAN_ONLY_KEYS.some((key) => key in (json as object)))
-    throw new Error(`the plan of ${stack} is a state, or empty.\nFix: name the plan file: terraform show -json PLAN`);
+    throw new Error(
+      `the plan of ${stack} is empty, or is a Terraform state instead of a plan.\nFix: name the plan file: terraform show -json PLAN`,
+    );
   const {
     resource_changes: resources,
     resource_drift: drift,
@@ -200,7 +202,10 @@ export function readPlan(stack: string, json: unknown): StackPlan {
 
 type ResourceChange = z.output<typeof changeSchema>;
 
-/** Converts an entry of Terraform's `resource_changes`. @param outside its drift since the last apply */
+/**
+ * Converts an entry of Terraform's `resource_changes` to a `PlannedChange`.
+ * @param outside the resource's drift: changes made outside Terraform since the last apply
+ */
 function toPlannedChange(
   { address, previous_address: movedFrom, type, deposed, change, action_reason: reason }: ResourceChange,
   action: PlannedAction,

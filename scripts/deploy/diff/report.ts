@@ -26,7 +26,10 @@ export const diffSchema = z.object({
   environment: z.string(),
   /** The result for each stack, in dependency order. */
   stacks: z.array(outcomeSchema).readonly(),
-  /** The number of guardrails that passed (0 if they were not counted), or the violation that prevented planning. */
+  /**
+   * The number of synth-time safety checks (guardrails) that passed, 0 if they were not counted, or the violation that
+   * prevented planning.
+   */
   guardrails: z.union([z.object({ held: z.number() }), z.object({ broken: z.string() })]),
 });
 
@@ -34,7 +37,10 @@ export interface EnvironmentDiff {
   readonly environment: string;
   /** The result for each stack, in dependency order. */
   readonly stacks: readonly StackPlanOutcome[];
-  /** The number of guardrails that passed (0 if they were not counted), or the violation that prevented planning. */
+  /**
+   * The number of synth-time safety checks (guardrails) that passed, 0 if they were not counted, or the violation that
+   * prevented planning.
+   */
   readonly guardrails: { readonly held: number } | { readonly broken: string };
 }
 

@@ -25,7 +25,7 @@ export type RegistryClientFactory = (host: string) => Pick<RegistryClient, "dige
  */
 export function selectImageTagToPin(role: ImageRole, lock: ImageLock): string | undefined {
   const tested: Partial<Record<ImageRole, string>> = TESTED_TAGS;
-  // Convex's `source` is a description whose last word is the tag (a commit hash).
+  // In the image lock file, Convex's `source` is a description whose last word is the tag (a commit hash).
   return lock[role].source?.trim().split(/\s+/).at(-1) || tested[role];
 }
 

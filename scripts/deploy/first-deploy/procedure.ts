@@ -170,8 +170,8 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
       async run() {
         const changed = await writeCaFile(env, terraform);
         connection = (await connectWithManagementToken()) ?? connection;
-        // An exported NOMAD_TOKEN is older than the tokens that foundation created. Unset it, so that each stack reads
-        // its token from foundation's state.
+        // A NOMAD_TOKEN exported in the operator's shell predates the tokens that the foundation stack just created.
+        // Unset it, so that each stack reads its token from the foundation stack's state.
         if (env.backend.kind === "local") delete process.env.NOMAD_TOKEN;
         else
           write(

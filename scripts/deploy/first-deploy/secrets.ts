@@ -1,6 +1,6 @@
 /**
- * Collects the operator's secrets before any machine is changed, although the secret store may not exist until
- * foundation is deployed.
+ * Collects the operator-supplied secrets before any machine is changed. The secret store may not exist yet, because the
+ * foundation stack creates it.
  */
 import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
@@ -22,8 +22,8 @@ export async function collectSecrets(
   input: OperatorSuppliedSecrets,
 ): Promise<OperatorSuppliedSecrets> {
   const state = computeSecretsState(env, stored);
-  // Validate the input now, so that a misspelled secret in the dotenv file fails before foundation is deployed, even if
-  // that secret could be generated.
+  // Validate the supplied secrets up front, so that a misspelled one in the dotenv file fails before the foundation
+  // stack is deployed, even if gvfx could generate that secret.
   for (const one of state.secrets)
     if (one.state === "missing") await createMissingSecretSupplier(input)(one.secret, false);
   const required = missingSecretsByJob(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));

@@ -48,15 +48,15 @@ const VOLUMES = [
   { job: JOBS.objectstore, hasData: "-d .minio.sys" },
 ] as const;
 /**
- * How long a first-boot permit is valid: enough for a pause at the confirmation prompt and for image pulls. A resumed
- * deploy renews it.
+ * How long a permit file, which lets a job initialize an empty volume, is valid: enough for a pause at the confirmation
+ * prompt and for image pulls. A resumed deploy renews it.
  */
 const PERMIT_VALIDITY = Duration.hours(6);
 const VOLUME_STATES = ["data", "permitted", "empty"];
 
 /**
- * Writes a permit file that lets each empty volume be initialized. Safe to repeat: the first boot is recorded in Consul
- * only after the permit files are written, and before any job can consume them.
+ * Writes a permit file to each empty volume, which lets its job initialize it. Safe to repeat: the Consul key that
+ * records the platform's first boot is written after the permit files, and before any job can use them.
  * @param options.resumed true if an earlier first deploy stopped before the platform was healthy
  * @returns a message for the operator
  * @throws ProblemError if a volume is empty although the platform has run before
@@ -78,14 +78,15 @@ export async function permitVolumeInitialization(
   const consul = systems.consul();
   const recorded = await consul.read(key);
   const blank = [...inState("permitted"), ...empty];
-  // Look for evidence that the platform has run before, which would mean lost data. A volume that still has its permit
-  // file does not count as empty: its first boot was interrupted.
+  // An empty volume means lost data if the platform has run before, so look for evidence of that. A volume that still
+  // has the file permitting its initialization does not count as empty: its first boot was interrupted.
   const evidence =
     (empty.length > 0 && recorded && `Consul's key ${key} records a first boot (${recorded.value})`) ||
     (empty.length > 0 && withData.length > 0 && `${withData[0]} has data`) ||
     (await findCutoverKey(env, systems)) ||
-    // If a resumed deploy finds a permit file on every blank volume, a deployed stateless job does not prove that the
-    // volumes once held data: such a job is registered even if the stateful jobs never started.
+    // Ignore deployed stateless jobs if this deploy is resumed and every volume without data still has its
+    // initialization permit file. Those jobs are registered even if the stateful jobs never started, so they do not
+    // prove data loss.
     ((empty.length > 0 || !resumed) && (await findDeployedStatelessJob(systems)));
   if (evidence) throw lostVolumeError(env, blank, evidence);
   const writePermit = (folder: string): string =>
@@ -104,7 +105,7 @@ async function inspectVolumes(
   const lines = await onDataNode(
     VOLUMES.map(
       ({ job, hasData }, at) =>
-        // Report missing permissions: without root, the Postgres folder would appear empty.
+        // Report an inaccessible volume as unreadable: without root, the Postgres folder would appear empty.
         `if ! cd ${quoted(folders[at])} || [ ! -w . ] || { [ -e pgdata ] && [ ! -x pgdata ]; }; then echo ${job}=unreadable
 elif [ ${hasData} ]; then echo ${job}=data
 elif [ -e ${FIRST_BOOT_PERMIT} ]; then echo ${job}=permitted
@@ -124,8 +125,8 @@ else echo ${job}=empty; fi`,
 }
 
 /**
- * Returns evidence of an earlier boot if the cutover stack's Consul key exists. Environments deployed by earlier
- * releases, or by cdktf alone, have no first-boot record.
+ * Returns evidence that the platform has run before if the cutover stack's Consul key exists. Needed for environments
+ * deployed by earlier platform releases or by cdktf alone, which did not record their first boot in Consul.
  */
 async function findCutoverKey(env: Environment, { consul }: FirstBootClients): Promise<string | undefined> {
   const { workerOwner } = kvPaths(env.nomad.namespace);
@@ -133,8 +134,8 @@ async function findCutoverKey(env: Environment, { consul }: FirstBootClients): P
 }
 
 /**
- * Returns evidence that the platform has run before if a stateless job exists in Nomad or in data-plane's state.
- * Stateless jobs are deployed after the two jobs with volumes.
+ * Returns evidence that the platform has run before if a stateless job exists in Nomad or in the data-plane stack's
+ * Terraform state. Stateless jobs are deployed after the two jobs with volumes.
  */
 async function findDeployedStatelessJob({ knownJobs }: FirstBootClients): Promise<string | undefined> {
   const known = await knownJobs();

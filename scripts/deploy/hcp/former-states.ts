@@ -1,5 +1,6 @@
 /**
- * Compatibility module: the main.ts of release 6530c7e imports it, and an operator may still have a copy of that file.
+ * Compatibility re-export of `requireExistingState`. The main.ts of platform release 6530c7e imports this module, and
+ * an operator may still use a copy of that main.ts.
  */
 import { requireExistingState } from "../../../constructs/state/former-states";
 

@@ -35,7 +35,9 @@ interface StateMovePlan extends UnmigratedLocalState {
   readonly id: string;
   readonly text: string;
   readonly state: State;
-  /** Set if the workspace already has this state or a newer one: the message to print instead of uploading. */
+  /**
+   * Message to print instead of uploading, if the workspace already has this state or a newer one; otherwise undefined.
+   */
   readonly there: string | undefined;
 }
 

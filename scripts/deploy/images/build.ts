@@ -78,7 +78,7 @@ export async function hashImageInputs(
   const [backend, frontend, rlService] = APP_IMAGE_ROLES.map((role) => hashes[APP_IMAGE_NAMES[role]]);
   if (backend && frontend && rlService) return { backend, frontend, rlService };
   throw new Error(
-    "a fresh checkout of the commit has changes, so its images cannot be identified\n" +
-      "Fix: run git status in a new clone of the app. Look for names that differ only in case, and for line endings",
+    "git reports modified files in a fresh checkout of the commit, so the images' build inputs cannot be hashed\n" +
+      "Fix: run git status in a new clone of the app. Look for file names that differ only in case, and for converted line endings",
   );
 }

@@ -163,7 +163,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
         const missing = found.filter(({ digest }) => digest === undefined);
         if (missing.length > 0)
           throw new Error(
-            `not in the registry, and nothing was pinned: ${missing.map(({ role, tag }) => `${env.images[role]}:${tag}`).join(", ")}`,
+            `these images are not in the registry, so nothing was pinned: ${missing.map(({ role, tag }) => `${env.images[role]}:${tag}`).join(", ")}`,
           );
         for (const { role, tag, platforms } of found)
           requireImageForNodeArchitecture(`${env.images[role]}:${tag}`, platforms?.keys(), nodePlatform(env));
@@ -198,9 +198,9 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
           );
         const platform = nodePlatform(env);
         const home = parseImageLocation(origin);
-        // Pull by the digest for the nodes' CPU platform, because Docker may have cached another platform under the
-        // multi-platform digest. If gvfx cannot read the source registry (only Docker can log in), use the
-        // multi-platform digest and let Docker select.
+        // Pull the digest specific to the nodes' CPU architecture, because Docker may have cached another architecture
+        // under the multi-platform digest. If only Docker can log in to the source registry, pull the multi-platform
+        // digest and let Docker choose.
         const platforms = await registry(task.connection, home.host)
           .platforms(home.repository, digest)
           .catch(() => undefined);

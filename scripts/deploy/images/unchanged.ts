@@ -11,8 +11,8 @@ import type { PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
 
 /**
- * Returns the lock entries for pushed images. An image's digest changes with every commit, because a label names the
- * commit. If the currently pinned image has the same build inputs, its digest is kept, as `gvfx release` does.
+ * Returns the image lock file's entries for pushed images. Every commit gives an image a new digest, because an image
+ * label names the commit. So if the pinned image has the same build inputs, its digest is kept, as in `gvfx release`.
  */
 export async function keepDigestsOfUnchangedImages(
   env: Environment,

@@ -14,8 +14,8 @@ export interface DiscoveredNode extends NodeFacts {
 }
 
 /**
- * Returns the node's name for the environment file: its Consul node name, because the worker's lease is a session on
- * that node, or else its tailnet name.
+ * Returns the node's name for the environment file: its Consul node name if it has one, otherwise its tailnet name. The
+ * Consul name comes first because the worker's lease is a Consul session bound to that name.
  */
 export function chooseNodeName({ consul, device }: DiscoveredNode): string {
   return machineName("").safeParse(consul?.Config.NodeName).data ?? device.name;
@@ -28,7 +28,7 @@ export function chooseNodeName({ consul, device }: DiscoveredNode): string {
 export function requireSameValueOnNodes<T>(what: string, values: readonly (readonly [node: string, value: T])[]): T {
   if (new Set(values.map(([, value]) => value)).size === 1) return values[0][1];
   throw new UserError(
-    `The machines differ in ${what}: ${values.map(([node, value]) => `${node} has ${value}`).join(", ")}. An environment has one for all.\n` +
+    `The machines differ in ${what}: ${values.map(([node, value]) => `${node} has ${value}`).join(", ")}. An environment needs the same value on all machines.\n` +
       "Fix: make them agree, or choose other machines",
   );
 }
@@ -61,8 +61,8 @@ export function buildConsulSection(
   const domain = common("domain", ({ DebugConfig }) => DebugConfig.DNSDomain.replace(/\.$/, ""));
   common("servers", ({ peers }) => peers.toSorted().join(" "));
   const existingAgents = nodes.filter(({ consul, device }) => consul && !servers.includes(device.address));
-  // Use TLS only if foundation must install a Consul agent or the Consul servers run on other machines. Otherwise the
-  // nodes' existing agents are enough, and those must serve plain HTTP.
+  // Connect to Consul over TLS only if the foundation stack must install a Consul agent, or the Consul servers run on
+  // other machines. Otherwise the platform uses the nodes' existing agents, which must serve plain HTTP.
   const selfContained = nodes.every(({ consul }) => consul) && nodes.some(({ consul }) => consul?.Config.Server);
   const server = agents.find(({ Config }) => Config.Server)?.DebugConfig;
   const tls = !selfContained && server !== undefined && server.HTTPSPort > 0;
@@ -157,7 +157,8 @@ export function findNomadCluster(
     .filter(({ address }) => !nodes.some(({ device }) => device.address === address));
   return {
     region: common("region", "Region"),
-    // Prefer an app node's datacenter, because the witness runs no jobs. App nodes come first in `found`.
+    // Prefer an app node's datacenter, because the witness (the quorum-only server) runs no jobs. App nodes come first
+    // in `found`.
     datacenter: found[0].nomad.Datacenter,
     dataDir: common("data directory", "DataDir"),
     clients: [...new Set(others.flatMap(({ address }) => address ?? []))].sort(),

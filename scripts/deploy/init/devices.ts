@@ -8,8 +8,8 @@ const MAX_LISTED = 20;
 const isUsable = ({ expired, shared }: TailscaleStatusDevice): boolean => !expired && !shared;
 
 /**
- * Returns the devices that match a name or address. Host names are matched too, unless the device with that tailnet
- * name is online and usable, because a reinstalled machine rejoins as "name-1" with its old host name.
+ * Returns the tailnet devices that match a name or address. Unless the device with that tailnet name is online and
+ * usable, host names match too, because a reinstalled machine keeps its host name but rejoins the tailnet as "name-1".
  * @param word a tailnet name, host name or address
  */
 export function matchDevices({ devices }: DiscoveredTailnet, word: string): TailscaleStatusDevice[] {

@@ -68,7 +68,7 @@ interface DiscoveryContext extends DiscoverySources {
   readonly note: (text: string) => void;
 }
 
-/** Tailscale tags for the default environment. Only it gets them, because environments cannot share tags. */
+/** Tailscale tags that `gvfx init` assigns only to the default environment, because environments cannot share tags. */
 const DEFAULT_ENVIRONMENT_TAILNET_TAGS = {
   server: "tag:nomad-server",
   client: "tag:nomad-client",
@@ -196,7 +196,7 @@ async function discoverConsul(
     );
     if (!server)
       throw new UserError(
-        `No Consul server answers ${from.name} at ${servers.join(", ")} on port 8500 or 8501. The worker's lease needs them.\n` +
+        `${from.name} cannot reach a Consul server at ${servers.join(", ")} on port 8500 or 8501. The trading worker needs Consul for its lease.\n` +
           "Fix: start Consul with its API on the tailnet address, or correct --consul-servers",
       );
     agents.push(server);
@@ -218,7 +218,7 @@ async function discoverNomad(
 ): Promise<EnvironmentFile["nomad"]> {
   const found = findNomadCluster(nodes, tailnet);
   if (!found) {
-    say("Nomad: not running; foundation installs it");
+    say("Nomad: not running; the foundation stack will install it");
     return undefined;
   }
   const { region, datacenter, dataDir, clients, unmatched } = found;

@@ -1,6 +1,6 @@
 /**
- * Finds the app's checkout on the legacy host, and reads the settings that the data move needs. No password leaves that
- * host.
+ * Finds the app's checkout on the legacy host, and reads the settings that the data migration needs. No password leaves
+ * that host.
  */
 import { quoted } from "../../../contracts/shell";
 import type { EnvironmentFile } from "../../../environments/schema";

@@ -1,4 +1,7 @@
-/** Selects the tailnet devices for the app nodes, the witness and the legacy host, with their SSH addresses. */
+/**
+ * Selects the tailnet devices for the app nodes, the witness (the quorum-only server) and the legacy host, with their
+ * SSH addresses.
+ */
 import { port } from "../../../contracts/units";
 import type { FieldPath } from "../../../environments/schema/paths";
 import { UserError } from "../../command/errors";
@@ -14,13 +17,16 @@ interface SelectedMachine {
   readonly ssh: SshAddress;
 }
 
-/** Path of each machine's section in the environment file: the two app nodes, the witness and the legacy host. */
+/**
+ * Path of each machine's section in the environment file: the two app nodes, the witness (the quorum-only server) and
+ * the legacy host.
+ */
 const MACHINE_FIELD_PATHS: readonly FieldPath[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
 
 /**
  * Selects the environment's machines from the tailnet's devices.
  * @param localUser the SSH user for the legacy host, if gvfx runs on that host
- * @returns the two app nodes, the witness and the legacy host, in this order
+ * @returns the two app nodes, the witness (the quorum-only server) and the legacy host, in this order
  */
 export async function chooseMachines(
   tailnet: DiscoveredTailnet,

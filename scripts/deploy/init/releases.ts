@@ -34,7 +34,7 @@ export async function fetchReleaseChecksum(
   const file = new URL(archive).pathname.split("/").at(-1);
   const refuse = (reason: string): never => {
     throw new UserError(
-      `The checksum of ${file} is unknown: ${reason}. Nodes install no archive without one.\n` +
+      `The checksum of ${file} is unknown: ${reason}. Nodes do not install an archive without a checksum.\n` +
         `Fix: name a mirror with --releases URL, or add --set versions.${program}.sha256=CHECKSUM`,
     );
   };

@@ -71,7 +71,7 @@ function imagesText(unpinned: PlatformModel["images"], all: number, required: bo
 }
 
 interface MergedCrossStackReference extends CrossStackReference {
-  /** The stacks that have this same reference to another stack's output. */
+  /** Ids of the stacks that read this output of another stack in the same way. */
   readonly to: readonly string[];
 }
 

@@ -9,7 +9,10 @@ import type { NetworkFlowEndpoint } from "./model/flows";
 /** Monospaced, so that labels fit their boxes: Graphviz cannot measure the font that the browser will use. */
 const FONT = { fontname: "Courier", fontsize: 12 };
 
-/** Participants drawn without arrows. They connect to nearly every job, which would hide the request and data flows. */
+/**
+ * Topology nodes that are drawn without arrows. They connect to nearly every job, so their arrows would hide the
+ * request and data flows.
+ */
 const WITHOUT_ARROWS: readonly string[] = ["operators", "nomad", "consul", "vault", JOBS.guardian, JOBS.metrics];
 
 function formatLabel({ id, label, detail }: NetworkFlowEndpoint, jobs: PlatformModel["jobs"]): string {

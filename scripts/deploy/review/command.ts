@@ -117,7 +117,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
           ...(/^[1-9]\d*$/.test(number) ? [] : [`--number as a number, not "${number}"`]),
         ];
         if (!token || !repository || missing.length > 0)
-          throw new Error(`nothing was written; needed: ${missing.join("; ")}`);
+          throw new Error(`no pull request comment was written, because it needs: ${missing.join("; ")}`);
         // Skip missing and empty files: a `gvfx diff` that was killed prints nothing.
         const printed = files
           .filter((file) => existsSync(file))
@@ -148,7 +148,10 @@ interface Comment {
   readonly isEmpty: boolean;
 }
 
-/** Returns the pull request comment for Terraform plans, or the separate one for a diff of synthesized stacks. */
+/**
+ * Builds the pull request comment from the merged diffs. Diffs from Terraform plans and offline diffs (of synthesized
+ * stacks) each have their own comment.
+ */
 function composeComment(
   diffs: readonly ParsedDiff[],
   { revision, ...options }: DiffMergeOptions & Pick<CommentFlags, "revision">,

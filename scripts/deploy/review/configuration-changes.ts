@@ -21,7 +21,10 @@ import { omitCdktfMetadata, type ChangedStack } from "./changed-stacks";
 
 /** Lines shown per change, so that one rewritten script leaves room for the other changes. */
 const MAX_LINES_PER_CHANGE = 15;
-/** Name fragment of the Terraform locals that list unpinned images. The diff omits them: they repeat image changes. */
+/**
+ * Name fragment of the Terraform locals that list unpinned images. The diff omits these locals, because it already
+ * reports the image changes.
+ */
 const UNPINNED_IMAGES_LOCAL = "unpinned-images";
 /** Terraform arguments that can change without forcing the resource to be replaced. */
 const IN_PLACE_ARGUMENTS: ReadonlySet<string> = new Set(["lifecycle", "depends_on", "provisioner", "description"]);

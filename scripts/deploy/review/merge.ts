@@ -23,7 +23,10 @@ export function parseDiffJson(text: string, from: string): ParsedDiff {
 
 export interface DiffMergeOptions {
   readonly environment: string;
-  /** The stacks that the change affects. Any that no diff covers is reported as having no plan. */
+  /**
+   * The stacks that the reviewed change affects. A stack that is in none of the merged diffs is reported as having no
+   * plan.
+   */
   readonly expected: readonly string[];
   /** The message for a stack without a plan: why it may have none, and how to get one. */
   readonly absent: string;
@@ -44,7 +47,7 @@ export function mergeDiffs(
     );
   if (diffs.length > 1 && diffs.some(({ offline }) => offline))
     throw new Error(
-      "the output of `gvfx review diff` cannot be merged with another diff: a reader could take it for a live plan.\n" +
+      "the output of `gvfx review diff` cannot be merged with another diff: it is computed offline, and could be mistaken for a Terraform plan of the live cluster.\n" +
         "Fix: run `gvfx review comment` separately for that file",
     );
   const broken = diffs.find(({ guardrails }) => "broken" in guardrails);

@@ -29,7 +29,7 @@ export async function readCrashOutput(
     // Drop a truncated first line, because a partial secret in it would not be redacted.
     const whole = Buffer.byteLength(tail) < TAIL_BYTES ? tail : tail.replace(/^[^\n]*/, "");
     const lines = redactOutput(whole, secrets).split(/[\r\n]+/);
-    // Drop stack frames, which would displace the error message, and the lines that each restart repeats.
+    // Drop stack frames, which would crowd out the error message, and duplicate lines from repeated restarts.
     const relevant = lines.filter((line, at) => !/^\s*$|^\s+at /.test(line) && lines.lastIndexOf(line) === at);
     return relevant.slice(-MAX_LINES[stream]).map((line) => line.slice(0, MAX_LINE_LENGTH));
   };

@@ -32,7 +32,8 @@ const UNREADABLE_FIX = `see why Convex does not answer (gvfx why ${JOBS.convex})
 
 /**
  * Runs the data plane drill.
- * @param artefact stands in for a model: it is stored first, and read back after all restarts
+ * @param artefact content of a test file that simulates a trained model. It is stored first, and read back after all
+ * restarts
  */
 export async function runDataPlaneDrill(
   cluster: DrillCluster,
@@ -161,7 +162,7 @@ function describeUnsteadyTargets(histories: readonly ProbeHistory[], since: numb
 
 /**
  * Evaluates the API probes since Convex's restart began at `from`. The result is inconclusive if no request failed or
- * was delayed, because the requests may then not have reached this Convex.
+ * was delayed, because the API may then not be using the Convex instance that was restarted.
  */
 function judgeApiLoad(histories: readonly ProbeHistory[], from: number, restartedAt: number): CheckOutcome {
   const unsteady = describeUnsteadyTargets(histories, restartedAt);
@@ -184,7 +185,8 @@ async function verifyFiles(
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<CheckOutcome> {
-  if (stored.size === 0) return failedOutcome("Convex acknowledged no test file write", UNREADABLE_FIX);
+  if (stored.size === 0)
+    return failedOutcome("Convex did not confirm storing any of the drill's test files", UNREADABLE_FIX);
   const report = createProgressReporter(clock, say);
   const lost: string[] = [];
   for (const [index, [id, content]] of [...stored].entries()) {
@@ -204,7 +206,7 @@ async function verifyFiles(
   return lost.length === 0
     ? passedOutcome(`${stored.size} of ${stored.size} files are present and intact`)
     : failedOutcome(
-        `${lost.length} of ${stored.size}: ${lost.slice(0, 5).join("; ")}`,
+        `${lost.length} of ${stored.size} test files are missing or changed: ${lost.slice(0, 5).join("; ")}`,
         `${RESTORE_FIX}, and see Postgres' and the object store's logs`,
       );
 }

@@ -22,8 +22,8 @@ const MOVABLE_JOBS: readonly string[] = jobsOf({}, ({ appImage }) => appImage !=
 /** Longest ingestion gap allowed: a planned worker handover, plus the normal one-second interval between rows. */
 const MAX_INGESTION_GAP_MS = 6_000;
 /**
- * Default timeout for the cluster to converge. A drain waits for requests in flight, but no training runs in this
- * drill.
+ * Default timeout for the jobs to become healthy after a drain. A drain waits for requests in flight, but this drill
+ * sends no long model-training requests.
  */
 const CONVERGENCE_TIMEOUT_MS = 180_000;
 const POLL_INTERVAL_MS = 1_000;
@@ -112,7 +112,7 @@ export async function runFailoverDrill(
         value: gap === undefined ? undefined : Math.round(gap),
       });
     }
-    // An interrupt ends the probes, so their samples would not cover the drill.
+    // Fail on an interrupt: it stops the availability probes, so their samples would not cover the whole drill.
     signal.throwIfAborted();
   } finally {
     // Make the nodes eligible again even after a failure: an ineligible node goes unnoticed until the other node is
@@ -153,19 +153,22 @@ function judgeAvailability(watched: readonly ProbeHistory[]): CheckOutcome {
   return failed.length === 0
     ? passedOutcome(`${requestCount} of ${requestCount} requests were answered`)
     : failedOutcome(
-        `${failed.length} of ${requestCount} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms at most`,
-        "see the gateway and the drain of that service in docs/guides/lab.md",
+        `${failed.length} of ${requestCount} requests failed (the first: ${failed[0]}); the longest outage lasted ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms`,
+        "check the gateway, and how that service's allocations drain (docs/guides/lab.md)",
       );
 }
 
 function judgeIngestionGap(ms: number | undefined): CheckOutcome {
   const fix = "see who ran when: gvfx lease status, and the worker's log";
   if (ms === undefined)
-    return failedOutcome("no row was written since the drain began", `${fix}; check this computer's clock`);
+    return failedOutcome(
+      "no market data row was written since the node drain began",
+      `${fix}; check this computer's clock`,
+    );
   return ms <= MAX_INGESTION_GAP_MS
     ? passedOutcome(`${ms} ms`)
     : failedOutcome(
-        `${ms} ms, and ${MAX_INGESTION_GAP_MS} ms are allowed`,
+        `ingestion paused for ${ms} ms; the limit is ${MAX_INGESTION_GAP_MS} ms`,
         `a busy node delays the worker's start, so check its CPU load; ${fix}`,
       );
 }
@@ -215,7 +218,8 @@ async function evacuateNode(
 
 /**
  * Imitates a drain: stops one allocation per job, and the next once its replacement is healthy. The worker moves first
- * and alone, because its start is part of the ingestion gap, and three other starts would compete with it for the CPU.
+ * and alone, because no market data is ingested until it has started, and other starting jobs would compete with it for
+ * the CPU.
  * @returns the failed outcome, or undefined on success
  */
 async function migrateAllocations(

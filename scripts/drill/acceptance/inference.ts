@@ -31,7 +31,10 @@ export interface InferenceDrillOptions {
    * @default the drill kills and starts the node itself
    */
   readonly instruct?: (line: string) => void;
-  /** Runs `work` while holding the drill's lock (claim) in Consul. @default runs it without a lock */
+  /**
+   * Runs `work` while holding the Consul lock that blocks conflicting gvfx commands.
+   * @default runs it without a lock
+   */
   readonly underClaim?: <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
 }
 
@@ -102,7 +105,8 @@ export async function runInferenceDrill(
       });
     });
     if (!watch) return loss;
-    // Wait for recovery only after releasing the drill's lock, which keeps the guardian from rebalancing replicas.
+    // Release the drill's Consul lock before waiting for recovery: while it is held, the guardian (watchdog job) does
+    // not rebalance replicas.
     const back = await waitForRecovery(run, before, listReplicas);
     watch.stop();
     const watched = await watch.done;
@@ -150,7 +154,7 @@ async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): 
   const durations: number[] = [];
   const warmUp = async (): Promise<void> => {
     // Warm up the RL service, whose replicas load libraries on their first calls. Three inferences and three training
-    // runs reach both replicas, and one of the training runs lands on a warm replica.
+    // runs reach both replicas, so at least one training run is timed without that loading delay.
     for (let n = 0; n < 3; n++) await cluster.infer(dataNode);
     for (let n = 0; n < 3; n++) {
       const began = clock.now();
@@ -278,9 +282,12 @@ function judgeTrainings(trainings: readonly Training[], lostAt: number): CheckOu
   if (ends.length < trainings.length || failed.some(({ isOwnTimeout }) => isOwnTimeout))
     return failedOutcome("a training got no response, and the drill stopped waiting for it", updateGateway);
   if (failed.length === 0)
-    return failedOutcome("both succeeded: one was repeated, or none was on the lost node", seeLogs);
+    return failedOutcome(
+      "both training requests succeeded, although one should have failed: it was retried, or neither ran on the lost node",
+      seeLogs,
+    );
   if (failed.length > 1)
-    return failedOutcome(`both failed: ${failed.map(({ failure }) => failure).join("; ")}`, seeLogs);
+    return failedOutcome(`both training requests failed: ${failed.map(({ failure }) => failure).join("; ")}`, seeLogs);
   const [{ at, failure }] = failed;
   const detail = `one succeeded, one failed after ${toSeconds(at - lostAt)} s: ${failure}`;
   return at - lostAt <= DEAD_NODE_LIMIT_MS
@@ -308,7 +315,8 @@ function judgeInference(watched: readonly ProbeHistory[], gap: number): CheckOut
       `${gap} ms without a response (${failed[0]?.failure ?? "slow"}), and ${MAX_OUTAGE_MS} ms are allowed`,
       fix,
     );
-  if (hung) return failedOutcome(`a request failed only after ${toSeconds(hung.tookMs)} s: ${hung.failure}`, fix);
+  if (hung)
+    return failedOutcome(`a request hung for ${toSeconds(hung.tookMs)} s before it failed: ${hung.failure}`, fix);
   return passedOutcome(
     `${samples.length - failed.length} of ${samples.length} answered, at most ${gap} ms without a response`,
   );
@@ -335,7 +343,10 @@ async function waitForRecovery(
   return isBack ? passedOutcome(took) : failedOutcome(`after ${took}: ${problems.join("; ")}`, "see why: gvfx why");
 }
 
-/** Describes how the replicas' placement falls short of that before the fault, such as a node left without one. */
+/**
+ * Compares the RL service's replicas with those before the fault, and reports a node left without one or a missing
+ * replica.
+ */
 function findRecoveryProblems(before: readonly HealthyAllocation[], now: readonly HealthyAllocation[]): string[] {
   const emptyNodes = [...new Set(before.map(({ node }) => node))].filter(
     (name) => !now.some(({ node }) => node === name),

@@ -5,8 +5,8 @@ import type { MarketDataReader } from "../../data/backfill/market-data";
 const LOOK_BACK_MS = 10_000;
 
 /**
- * Returns the longest ingestion gap between `since` and now, in milliseconds. A gap that spans `since` counts in full,
- * because a stopped worker also loses rows from before the stop.
+ * Returns the longest time without an order book row between `since` and now, in milliseconds. A gap that began before
+ * `since` counts in full, because a stopped worker also loses the rows that it had not yet written.
  * @returns undefined if no row was written after `since`
  */
 export async function longestIngestionGap(

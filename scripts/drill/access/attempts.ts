@@ -22,11 +22,11 @@ export function listTailnetPortsToTest({ grants }: Pick<TailnetPolicy, "grants">
 }
 
 /**
- * Lists the connections to attempt from one machine, limited to those that the platform's tailnet policy decides. No
- * port of an untagged (user-owned) machine is expected to be blocked, because tailnet rules that the operator wrote
- * also apply to it.
+ * Lists the connections to attempt from one machine, limited to those that the platform's tailnet policy governs. No
+ * port of an untagged (user-owned) machine is expected to be blocked, because the operator's own tailnet rules also
+ * apply to it.
  * @param machines the environment's machines; traffic between two machines without a platform tag is not tested
- * @param people groups whose access a machine with a user identity may also have
+ * @param people Tailscale user groups whose grants may also apply to a machine that is logged in as a user
  */
 export function planConnectionAttempts(
   policy: Pick<TailnetPolicy, "grants" | "ownedTags" | "sharedTags">,
@@ -54,8 +54,8 @@ export function planConnectionAttempts(
 }
 
 /**
- * Adds the tailnet address and identity to the probe host that stands for the local machine, if that machine is one of
- * the environment's, such as the legacy host.
+ * If `host` represents the local machine, and that machine belongs to the environment (for example as the legacy host),
+ * returns `host` with that machine's tailnet address and identity. Otherwise returns it unchanged.
  */
 export function identifyLocalHost<T extends Party>(
   host: T,

@@ -17,7 +17,9 @@ interface ConnectionResult {
   readonly port: number;
   readonly granted: boolean;
   readonly reached: boolean;
-  /** False if no connection at all succeeded for the source or for the target machine, which may be offline. */
+  /**
+   * False if the source or the target machine had no successful connection in the whole drill, and so may be offline.
+   */
   readonly conclusive: boolean;
 }
 

@@ -23,7 +23,10 @@ export interface RecoveryLab {
   readonly injectFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
   readonly healFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadTestResult[]>;
-  /** Returns the total time with two platform workers running, and the longest with none, in ms after `since`. */
+  /**
+   * Returns the total time in which two of the platform's workers ran at once, and the longest time in which none ran.
+   * Both are in milliseconds, and count from `since`.
+   */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
   /** Probes until `signal` aborts, and returns the longest time in which no gateway served the API, in milliseconds. */
   readonly notServing: (signal: AbortSignal) => Promise<number>;
@@ -59,8 +62,8 @@ export const RECOVERY_TIME_LIMIT = Duration.minutes(2);
 /** An outage of the worker or the API that lasts this long must have paged the operator. */
 export const OUTAGE_ALERT_TIME_LIMIT = Duration.seconds(60);
 /**
- * Time to wait for an alert to resolve. The guardian resolves it after a few healthy checks, but may never do so if it
- * restarted after paging.
+ * Time to wait for an alert to resolve. The guardian (the alerting job) resolves it after a few healthy checks, but may
+ * never do so if it restarted after sending the alert.
  */
 const ALERT_RESOLVE_TIMEOUT = Duration.seconds(40);
 /** A job that has not recovered within this time needs an operator. */
@@ -73,9 +76,9 @@ const MIN_HEALTHY_TIME = Duration.seconds(6);
 const POLL_INTERVAL = Duration.seconds(1);
 
 /**
- * Injects one fault during one operation, and measures paging and recovery.
- * @throws Error if the lab is unhealthy before the fault, or its requests or workers were not observed, because the
- * result would prove nothing
+ * Injects one fault during one operation, such as a deploy, and measures alerting and recovery.
+ * @throws Error if the lab is unhealthy before the fault, or the drill saw no successful request or no worker, because
+ * the result would prove nothing
  */
 export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: RecoveryLab): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
@@ -84,7 +87,8 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
     throw new Error(
       `the lab is unhealthy, so the drill would be inconclusive: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
-  // Wait for one guardian heartbeat before the fault. Without it, a later gap in the heartbeats cannot be detected.
+  // Before the fault, wait for one heartbeat from the guardian (the alerting job). Without it, a later gap in the
+  // heartbeats cannot be detected.
   await waitUntil(
     scene,
     "a heartbeat of the guardian",
@@ -100,8 +104,8 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   let backAt: number;
   let faultAt: number;
   let extendedMs: number;
-  // Start the operation before the fault if the fault may take down what the operation needs: Nomad's API, or the
-  // container engine on an app node.
+  // Start the operation to be interrupted, such as a deploy, before the fault if the fault may take down what it needs:
+  // Nomad's API, or the container engine on an app node.
   const momentFirst = fault.stopsNomad || fault.at.some((target) => typeof target !== "string");
   try {
     try {
@@ -125,7 +129,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   } finally {
     stop.abort();
   }
-  // Wait for the outage alert to resolve. An open alert would suppress the page for the next fault.
+  // Wait for the outage alert to resolve. While it is open, the next fault would raise no new alert.
   await waitUntil(
     scene,
     "the alert to resolve",
@@ -212,8 +216,8 @@ async function waitUntilHealthy(
 }
 
 /**
- * Returns whether the worker or the API was down for a minute without alerting anyone: no page arrived in time, and the
- * guardian's heartbeat to the dead man's switch did not stop.
+ * Returns whether the worker or the API was down for a minute without alerting anyone: no critical alert arrived in
+ * time, and the heartbeats to the dead man's switch did not stop.
  */
 export function isUnalertedOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
   const paged = page !== null && page.afterSeconds <= OUTAGE_ALERT_TIME_LIMIT.seconds;

@@ -11,20 +11,24 @@ export interface RecoveryFault {
   readonly title: string;
   readonly action: FaultAction;
   /**
-   * Targets of the fault: machines, groups or jobs as `gvfx lab break` takes them, or a role if the name depends on the
-   * environment.
+   * Targets of the fault: names of machines, machine groups or jobs, as `gvfx lab break` accepts them, or a role such
+   * as "data-node" if the name depends on the environment.
    */
   readonly at: readonly (string | { readonly role: "data-node" | "other-node" | "nodes" | "everything" })[];
-  /** Restores the app nodes 30 s before or after the machines that they depend on. @default all at once */
+  /**
+   * Whether the app nodes come back 30 s before ("first") or after ("last") the machines that they depend on.
+   * @default all at once
+   */
   readonly nodesComeBack?: "first" | "last";
   /** Restricts the fault to a lab on a tailnet. @default false */
   readonly tailnet?: true;
   /**
-   * Whether Nomad accepts no job during the fault. If so, the operation to be interrupted starts just before the fault.
+   * Whether Nomad cannot accept jobs during the fault. If so, the drill starts the operation to be interrupted, such as
+   * a deploy, just before the fault.
    * @default false
    */
   readonly stopsNomad?: true;
-  /** Whether the fault also stops the lab's alert receiver, so that no page can arrive during it. @default false */
+  /** Whether the fault also stops the lab's alert receiver, so that no alert can arrive during it. @default false */
   readonly stopsReceiver?: true;
 }
 
@@ -129,8 +133,8 @@ export interface RecoveryMatrixCell {
   readonly moment: InterruptedOperation;
   readonly lasts: Duration;
   /**
-   * Maximum duration of the fault. If nobody has been paged after the normal duration (`lasts`), the fault continues
-   * until a page arrives or this limit is reached.
+   * Maximum duration of the fault. If no critical alert has arrived after the normal duration (`lasts`), the fault
+   * continues until one arrives or this limit is reached.
    * @default lasts
    */
   readonly atMost?: Duration;
@@ -156,7 +160,7 @@ const QUICK_CELLS: readonly (readonly [fault: string, moment: InterruptedOperati
   ["power", "steady", SHORT_FAULT_DURATION],
 ];
 
-/** Fault duration just over one minute, the time within which an outage must trigger a page. */
+/** Fault duration just over one minute, the time within which an outage must trigger a critical alert. */
 const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
 
 /**

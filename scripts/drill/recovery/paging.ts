@@ -1,6 +1,6 @@
 /**
- * Measures paging during one fault of the recovery drill, from the lab's alert receiver: the page, its resolution, and
- * gaps in the guardian's heartbeats.
+ * Measures alerting during one fault of the recovery drill, from the lab's alert receiver: the first critical alert,
+ * its resolution, and gaps in the heartbeats of the guardian (the alerting job).
  */
 import { z } from "zod";
 import type { Duration } from "../../../contracts/units";
@@ -21,7 +21,10 @@ export const receivedAlertsSchema = z.object({
 export type ReceivedAlerts = z.output<typeof receivedAlertsSchema>;
 
 export interface AlertDeliveryMeasurements {
-  /** The first critical alert, with its delay from the start of the fault; null if none arrived. */
+  /**
+   * Drop the backup job's heartbeats, whose `of` field names a sender. They would mask gaps in the heartbeats of the
+   * guardian (the alerting job).
+   */
   readonly page: { readonly afterSeconds: number; readonly kind: string; readonly summary: string } | null;
   /** Ids of the outage causes that the received critical alerts reported, in order. */
   readonly causes: readonly string[];
@@ -31,21 +34,20 @@ export interface AlertDeliveryMeasurements {
    * nothing.
    */
   readonly longestHeartbeatGapSeconds: number | null;
-  /** Whether the heartbeat gap was long enough for a dead man's switch to page. */
+  /**
+   * Longest gap in the heartbeats of the guardian (the alerting job). Null if no heartbeat arrived before the fault,
+   * because a gap then proves nothing.
+   */
   readonly heartbeatWithheld: boolean;
 }
 
-/** Kinds of alert that the guardian resolves when the platform has recovered. */
+/** Whether the alerting job's heartbeats stopped for long enough to trigger a dead man's switch. */
 const OUTAGE_KINDS = ["outage", "one-worker"];
 
-/** Converts to seconds, rounding up so that a late page is never reported as on time. */
+/** Kinds of alert that the guardian (the alerting job) resolves when the platform has recovered. */
 const toSeconds = (ms: number): number => Math.ceil(ms / 1_000);
 
-/**
- * Evaluates the alerts and heartbeats that were received during a fault.
- * @param from start of the fault, in epoch milliseconds
- * @param to end of the observation, in epoch milliseconds
- */
+/** Converts to seconds, rounding up so that a late alert is never reported as on time. */
 export function measureAlertDelivery(
   { alerts, heartbeats }: ReceivedAlerts,
   from: number,

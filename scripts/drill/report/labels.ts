@@ -94,7 +94,10 @@ function lineCrossesLabel(one: LabelBox, other: LabelBox): boolean {
 }
 
 interface DurationMarker {
-  /** Start of the timeline marker for a period with two workers or none. Like `to`, a fraction of the width. */
+  /**
+   * Start of the timeline marker for a period in which two workers or none ran, as a fraction of the timeline's width.
+   * `to` has the same unit.
+   */
   readonly from: number;
   readonly to: number;
   readonly text: string;

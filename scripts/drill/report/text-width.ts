@@ -1,6 +1,8 @@
 /** Measures and truncates the labels of the report's SVG timeline. */
 
-/** An ordinary letter's width in pixels: the font size, times its ratio in the widest common system font. */
+/**
+ * Width of an ordinary letter in pixels: the font size times the width-to-size ratio of the widest common system font.
+ */
 const LETTER_WIDTH = 11.5 * 0.64;
 
 /** Estimates a text's width in pixels. Overestimates, because the reader's fonts are unknown. */

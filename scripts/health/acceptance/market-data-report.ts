@@ -11,7 +11,7 @@ export const CANDLE_FEED_PAUSED_FIX = "resume the candle feed in the app";
 /** Returns a failed check listing the functions that the worker's preload script needs but the app does not export. */
 export function failCheckForMissingAppExports(missing: readonly string[]): CheckOutcome {
   return failedOutcome(
-    `the app lacks ${missing.join(", ")}, which the worker's preload needs`,
+    `the app lacks ${missing.join(", ")}, which the worker's preload script needs`,
     "restore the export in the app, or update runtime/app-preload/app-functions.ts",
   );
 }
@@ -27,14 +27,18 @@ export function checkMarketDataMatchesExchange(report: MarketDataReportOrError, 
   const { comparison, comparisonError, isPaused, isRepairOff } = report;
   const current = comparison && comparison.validUntil >= now ? comparison : undefined;
   if (current && current.differing.length > 0)
-    // With market data repair off, differing rows may be an earlier worker's, so the check is only inconclusive.
+    // With `marketDataRepair` off, rows that differ from the exchange's may have been written by an earlier worker, so
+    // the check is inconclusive instead of failed.
     return (isRepairOff ? inconclusiveOutcome : failedOutcome)(
       `the worker's rows differ from the exchange's in ${formatTruncatedList(current.differing)}` +
         (current.example ? ` (${current.example})` : ""),
       "see docs/reference/app-faults.md, and check that neither marketDataCorrections nor marketDataRepair is false",
     );
   if (isPaused)
-    return inconclusiveOutcome("the candle feed is paused, so the worker compares nothing", CANDLE_FEED_PAUSED_FIX);
+    return inconclusiveOutcome(
+      "the candle feed is paused, so the worker does not compare its market data with the exchange's",
+      CANDLE_FEED_PAUSED_FIX,
+    );
   if (current) return passedOutcome(`${pluralize(current.rows, "row")} equal the exchange's`);
   if (comparisonError !== undefined)
     return inconclusiveOutcome(

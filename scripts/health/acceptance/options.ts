@@ -100,8 +100,9 @@ export function describeDuplicateWorkers({ verdict, runs, seen: { unleased } }: 
 }
 
 /**
- * Returns which Convex database (legacy's or Nomad's) the legacy or the Nomad deployment writes to. Legacy uses Nomad's
- * once Consul records a successful data migration, and is assumed to use its own if that record cannot be read.
+ * Returns whose Convex database, the legacy host's or the Nomad cluster's, the app on `side` writes to. The legacy app
+ * uses the cluster's once Consul records a successful data migration, and is assumed to use its own if that record
+ * cannot be read.
  */
 async function resolveConvexSide(connection: Connection, side: CutoverSide): Promise<CutoverSide> {
   if (side === "nomad") return side;
@@ -156,8 +157,8 @@ export function rlServiceAddresses(connection: Connection, side: CutoverSide): s
 }
 
 /**
- * Returns the public IP address that the running worker reports, or else that of the first allocation. Before the
- * handover to Nomad, the allocation is in standby but has already looked up its address.
+ * Returns the public IP address that the running worker reports, or else that of the first worker allocation. While the
+ * worker still runs on the legacy host, Nomad's allocation is in standby but has already looked up its address.
  */
 export function selectWorkerPublicAddress(states: readonly WorkerState[]): WorkerState["publicAddress"] {
   return (states.find(({ childPid }) => childPid !== null) ?? states.at(0))?.publicAddress;

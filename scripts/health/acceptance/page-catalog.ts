@@ -44,10 +44,13 @@ export function checkPageTradingPairs(
   const expected = wanted.join(", ");
   if (offered.includes(expected)) return passedOutcome(`a page with ${expected}`);
   if (offered.length > 0)
-    return failedOutcome(`/${section} offers ${offered[0]}, and the catalog has ${expected}`, REBUILD_FRONTEND_FIX);
+    return failedOutcome(
+      `/${section} offers ${offered[0]}, but the market catalog has ${expected}`,
+      REBUILD_FRONTEND_FIX,
+    );
   if (scripts.some((script) => script.includes(`NEXT_PUBLIC_MARKET_${section.toUpperCase()}_PAIRS`)))
     return failedOutcome(
-      `/${section} was built without a catalog, and offers the app's default pairs`,
+      `/${section} was built without the market catalog, and offers the app's default pairs`,
       REBUILD_FRONTEND_FIX,
     );
 
@@ -55,9 +58,9 @@ export function checkPageTradingPairs(
   const missing = wanted.filter((pair) => !html.includes(pair));
   if (missing.length === 0) return passedOutcome(`a page with ${expected}`);
   if (scripts.length === 0)
-    return failedOutcome(`/${section} does not name ${missing.join(", ")}`, REBUILD_FRONTEND_FIX);
+    return failedOutcome(`/${section} does not list the trading pairs ${missing.join(", ")}`, REBUILD_FRONTEND_FIX);
   return inconclusiveOutcome(
-    `no catalog was found in /${section} or its ${scripts.length} scripts`,
+    `no list of trading pairs was found in /${section} or its ${scripts.length} scripts`,
     "open the page; if it works, the app reads its pairs in a new way: adapt scripts/health/acceptance/page-catalog.ts",
   );
 }

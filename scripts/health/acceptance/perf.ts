@@ -1,6 +1,6 @@
 /**
- * Measures a deployment's latency relative to a recorded baseline, such as legacy's. It compares ratios, because
- * absolute latency depends on the machine.
+ * Measures the app's latency relative to a recorded baseline, such as that of the legacy host. It compares ratios,
+ * because absolute latency depends on the machine.
  */
 import { join } from "node:path";
 import { z } from "zod";
@@ -26,8 +26,8 @@ interface LoadTestSettings {
 }
 
 /**
- * Default load for `gvfx perf`. The concurrency matches the app's own scripts/perf; their 20 requests are raised to
- * 200, enough for a 95th percentile.
+ * Default load for `gvfx perf`. The concurrency matches the app's own performance scripts (scripts/perf). It sends 200
+ * requests instead of their 20, enough for a 95th percentile.
  */
 export const DEFAULT_LOAD_TEST_SETTINGS: LoadTestSettings = { concurrency: 5, iterations: 200 };
 
@@ -123,7 +123,7 @@ export function compareWithBaseline(
       });
     const outcome = () => {
       if (failed > 0) return failedOutcome(`${pluralize(failed, "request")} failed`, "see why: gvfx smoke");
-      if (ratio === undefined) return inconclusiveOutcome("no baseline was recorded for it", record);
+      if (ratio === undefined) return inconclusiveOutcome("no latency baseline was recorded for this request", record);
       if (before!.failed > 0)
         return inconclusiveOutcome(
           `${pluralize(before!.failed, "request")} failed when the baseline was recorded`,

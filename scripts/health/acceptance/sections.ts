@@ -113,10 +113,7 @@ function candlesCheck(
   };
 }
 
-/**
- * Sends a request to the app on Nomad even while the gateway routes traffic to legacy, whose pages are not the ones
- * being checked.
- */
+/** Sends a request to the app on Nomad, even while the gateway routes normal traffic to the legacy host. */
 const requestNomadSide = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
   sendAppRequest(url, { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT });
 
@@ -133,10 +130,7 @@ async function checkEveryUrl(
         return outcome.verdict === "pass" ? outcome : { ...outcome, detail: `${url}: ${outcome.detail}` };
       } catch (error) {
         signal.throwIfAborted();
-        return failedOutcome(
-          `${url}: ${(error as Error).message}`,
-          "see the gateway of that node: the job gvfx-gateway",
-        );
+        return failedOutcome(`${url}: ${(error as Error).message}`, "check the job gvfx-gateway on that node");
       }
     }),
   );
@@ -166,17 +160,20 @@ async function checkSectionRoute(
     return status === 404
       ? passedOutcome("404 from the gateway")
       : failedOutcome(
-          `/${section} answered ${status} while it must be closed`,
+          `/${section} answered ${status} although the gateway should block this section`,
           "check the sections key in Consul, and whether the gateway has read it",
         );
   }
   if (status === 404 && SECTION_CLOSED_PATTERN.test(text))
     return failedOutcome(
-      `/${section} is closed at the gateway`,
-      "the gateway has not read the switch: see the job gvfx-gateway",
+      `/${section} should be open, but the gateway blocks it`,
+      "the gateway has not read the sections key in Consul: see the job gvfx-gateway",
     );
   if (status !== 200 || !/text\/html/.test(headers["content-type"] ?? ""))
-    return failedOutcome(`/${section} answered ${status}, without a page`, "see the log of the frontend");
+    return failedOutcome(
+      `/${section} answered ${status}; expected 200 with an HTML page`,
+      "see the log of the frontend",
+    );
   const sources = findPageScriptUrls(text, url);
   const scripts = await Promise.all(sources.map((source) => requestNomadSide(source, undefined, signal)));
   const broken = scripts.findIndex((script) => script.status !== 200);
@@ -219,7 +216,7 @@ function checkPairList(answer: HttpResponse, section: Section, wanted: readonly 
   return wrong.length === 0
     ? passedOutcome(`${wanted.length} pairs, in order`)
     : failedOutcome(
-        `the API's list of ${section}: ${wrong.join("; ")}`,
-        "deploy app, so it reads this environment's market catalog",
+        `the API's list of trading pairs for ${section} is wrong: ${wrong.join("; ")}`,
+        "deploy the app stack, so that the API reads this environment's market catalog",
       );
 }

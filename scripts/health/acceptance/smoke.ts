@@ -26,13 +26,13 @@ import { sendAppRequest } from "../../systems/app/request";
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 /**
- * Time allowed for a new worker to write rows for the feeds that it polls. Its first poll starts a minute after the
- * previous worker's last poll, and takes 85 s at 300 ms per request. The remaining time allows for a second poll, in
- * case the first skips the trades feed.
+ * Time allowed for a new worker to write rows for the market data feeds that it polls. Its first poll starts a minute
+ * after the previous worker's last poll, and takes 85 s at 300 ms per request. The remaining time allows for a second
+ * poll, in case the first skips the trades feed.
  */
 export const POLLED_FEED_WRITE_TIMEOUT = Duration.minutes(5);
 
-/** How often a feed is read while a new row is awaited. */
+/** Number of times that the smoke check queries the market data while waiting for a new row. */
 const NEW_ROW_READS = 5;
 
 export interface SmokeOptions {
@@ -48,16 +48,19 @@ export interface SmokeOptions {
   /** Pairs that the worker ingests. */
   readonly pairs: readonly string[];
   readonly data: MarketDataReader;
-  /** Longest time without a row of each feed while the worker runs (coverage.maxSilence of the environment). */
+  /**
+   * For each market data feed, the longest time allowed without a new row while the worker runs (the environment's
+   * `coverage.maxSilence`).
+   */
   readonly maxSilence: Readonly<Record<Feed, Duration>>;
   /** Candle interval to query: the shortest that is ingested. */
   readonly interval: string;
-  /** A new row must arrive within this time. */
+  /** Time within which a new market data row must arrive. */
   readonly apart: Duration;
   /** Returns whether a worker is known to be running, which decides whether missing rows are a failure. */
   readonly workerRuns: () => Promise<boolean>;
   /**
-   * Describes the running workers if there are two, or if one runs on legacy while Nomad should run it, or the reverse.
+   * Describes the running workers if there are two, or if one runs on the legacy host although it is not allowed to.
    * Omitted if this cannot be determined.
    */
   readonly twoWorkers?: () => Promise<string | undefined>;
@@ -143,8 +146,8 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       title: "GET /ops/alerts",
       run: read("/ops/alerts", RESPONSE_SCHEMAS.alerts, rowCountFormatter("alert")),
     },
-    // The following checks use API routes that fail when the app's data store fails; the routes checked above still
-    // return 200. No trading agent can run without that store.
+    // The following checks use API routes that fail when the app's data store is down, unlike the routes above, which
+    // still return 200. The store matters because no trading agent can run without it.
     {
       id: "api-agents",
       title: "GET /agents",
@@ -247,7 +250,10 @@ function publicAddressCheck(
         );
       return found.expected
         ? passedOutcome(found.address)
-        : failedOutcome(`orders come from ${found.address}, which is not in egress.addresses: they are refused`, see);
+        : failedOutcome(
+            `orders come from ${found.address}, which is not in egress.addresses, so the exchange refuses them`,
+            see,
+          );
     },
   };
 }
@@ -260,8 +266,8 @@ const rowCountFormatter =
   };
 
 /**
- * Sends a read request to legacy or Nomad, and verifies that the response came from that side. A request header
- * overrides the gateway's traffic switch, and a response header names the side. Legacy is requested directly.
+ * Sends a read request to the app on `side`. For Nomad, a request header overrides the gateway's routing, and a
+ * response header must confirm that Nomad answered. The legacy host is requested directly.
  */
 async function requestSide(
   side: CutoverSide,
@@ -272,7 +278,9 @@ async function requestSide(
   const answer = await sendAppRequest(url, { side, token, signal, responseTimeout: RESPONSE_TIMEOUT });
   const answeredBy = answer.headers[SIDE_HEADER];
   if (side === "nomad" && answeredBy !== side)
-    throw new Error(`answered ${answer.status} by ${answeredBy ?? "the gateway itself"}, and not by ${side}`);
+    throw new Error(
+      `the response (status ${answer.status}) came from ${answeredBy ?? "the gateway itself"}, not from ${side}`,
+    );
   return answer;
 }
 
@@ -345,7 +353,10 @@ function checkHtmlPage({ status, headers, text }: HttpResponse): CheckOutcome {
   if (status !== 200) return failedOutcome(`the page answered ${status}`, "see the log of the frontend");
   return /text\/html/.test(headers["content-type"] ?? "") && /<html/i.test(text)
     ? passedOutcome("a page")
-    : failedOutcome("it answered 200 without a page", "check what is listening there: it is not the app");
+    : failedOutcome(
+        "the frontend answered 200, but not with an HTML page",
+        "check what is listening there: it is not the app",
+      );
 }
 
 /**

@@ -57,7 +57,7 @@ Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test co
         const [task] = runningTasks(await nomad(connection).allocations(), env.nodes, JOBS.guardian);
         if (!task)
           throw new UserError(
-            `${JOBS.guardian} is not running, so no outage is reported.\nFix: ${gvfx} deploy cutover`,
+            `${JOBS.guardian} is not running, so an outage would raise no alert.\nFix: ${gvfx} deploy cutover`,
           );
         const command = ["docker", "exec", task.container, "bun", "-e", TEST_ALERT_SCRIPT].map(quoted).join(" ");
         const output = await script(connection.machine(task.node.name), `${command}\n`);

@@ -24,7 +24,7 @@ const LONGEST_SILENCE = Duration.days(7);
 const CONFIRM_WITHIN = Duration.seconds(15);
 
 export interface SilenceDependencies extends CommandIo {
-  /** Reads the firing alerts and the silences. @default queries the running guardian */
+  /** Reads the firing alerts and the silences. @default queries the running guardian (the alerting job) */
   readonly readPages?: (connection: Connection) => Promise<OpenPagesResponse>;
   /** Access to the Nomad cluster that stores the silences. @default the environment's cluster */
   readonly store?: Pick<Connection, "nomad">;
@@ -60,7 +60,7 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
         if (id !== undefined) return changeSilence(context, io, id, options);
         if (options.for || options.end)
           throw new UserError(
-            `No page was named.\nFix: add the id that ${gvfxInvocation(context.env.name)} status shows`,
+            `No alert was specified.\nFix: add the id that ${gvfxInvocation(context.env.name)} status shows`,
           );
         const silences = (await readSilences(io.store ?? context.connection)).filter((it) =>
           isSilenceActive(it, Date.now()),
@@ -110,7 +110,7 @@ async function changeSilence(
   if (!end) {
     if (!duration || duration.milliseconds <= 0 || duration.milliseconds > LONGEST_SILENCE.milliseconds)
       throw new UserError(
-        `A silence needs a duration of at most ${LONGEST_SILENCE}, so that the page is not forgotten.\nFix: ${gvfx} alerts silence ${formatId(given)} --for 4h`,
+        `A silence needs a duration of at most ${LONGEST_SILENCE}, so that the alert is not forgotten.\nFix: ${gvfx} alerts silence ${formatId(given)} --for 4h`,
       );
     const conditions = plannable
       ? { [id]: { severity: "critical", level: 0 } as const }
@@ -146,5 +146,5 @@ function findOpenPage(pages: readonly OpenPage[], id: string, { nodes, witness }
   const page = pages.find((it) => it.id === id);
   if (page) return page;
   const ids = [...pages.map((it) => formatId(it.id)), ...[...nodes, witness].map(({ name }) => `node:${name}`)];
-  throw new UserError(`No open page has the id ${id}, so nothing was silenced.\nFix: use one of ${ids.join(", ")}`);
+  throw new UserError(`No open alert has the id ${id}, so nothing was silenced.\nFix: use one of ${ids.join(", ")}`);
 }

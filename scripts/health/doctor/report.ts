@@ -54,7 +54,10 @@ function targetLines(results: readonly DoctorCheckResult[], width: number): stri
   });
 }
 
-/** Formats a fix. Lines after the first are commands, left unindented so that a here-document can be pasted. */
+/**
+ * Formats the suggested fix for a failed check. Lines after the first are shell commands, left unindented so that a
+ * here-document can be pasted.
+ */
 function formatFix(fix: string): string {
   const [first, ...commands] = fix.split("\n");
   return [`      Fix: ${first}`, ...(commands.length > 0 ? ["", ...commands, ""] : [])].join("\n");

@@ -37,7 +37,7 @@ export async function runChecks(
         outcome:
           outcome === "ended"
             ? inconclusiveOutcome(
-                `no response before the run ended (${check.needs.join(", ") || "this machine"})`,
+                `the check had not finished when the doctor command ended (waiting for: ${check.needs.join(", ") || "this machine"})`,
                 "Run gvfx doctor again",
               )
             : outcome,

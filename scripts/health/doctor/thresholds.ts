@@ -24,8 +24,9 @@ export const MAX_DISK_SYNC_LATENCY_P99 = Duration.ms(10);
 export const MIN_SYNC_WRITE_SAMPLES = 20;
 
 /**
- * Minimum free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk.
- * Raised to the size of the app's data if that is larger, because the backup job copies the data to Nomad's directory.
+ * Minimum free space for Nomad's state, allocation logs and ephemeral disks, in addition to the disk space reserved on
+ * the node. If the app's data is larger, its size is required instead, because the backup job copies that data to
+ * Nomad's data directory.
  */
 export const MIN_NOMAD_DISK_SPACE = Size.gibibytes(1);
 /** Free space for a Consul agent's services, checks and logs. */
@@ -42,14 +43,15 @@ export const CONTAINERD_IMAGE_SPACE_FACTOR = 1.5;
 /** Default of `dataPlane.expectedSize`. Doctor cannot measure the data, because it runs before the data migration. */
 export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
 /**
- * Free space for the data volumes, as a multiple of the data's size: Postgres with its WAL, MinIO, and a snapshot
- * import, which temporarily doubles the data. `maxSlotWal` is added to this.
+ * Free space required for the data volumes, as a multiple of the data's size. Covers Postgres with its WAL, MinIO, and
+ * a snapshot import, which temporarily doubles the data. `maxSlotWal` (the WAL limit of a replication slot) is added to
+ * the result.
  */
 export const VOLUME_SPACE_FACTOR = 4;
 /**
- * Free space for backups, as a multiple of the data's size: the first base backup, and weeks of changes. restic
- * compresses, and each base backup adds only its changed pages. Twice `maxSlotWal` is added to this, because the WAL
- * receiver writes up to `maxSlotWal` to disk when it catches up, and a backup run stores that WAL again.
+ * Free space required for backups, as a multiple of the data's size. Covers the first base backup and weeks of changes,
+ * given that restic compresses and stores only changed pages. Twice `maxSlotWal` (the WAL limit of a replication slot)
+ * is added: once for the WAL that the receiver writes to disk when it catches up, and once for the backup of that WAL.
  */
 export const BACKUP_SPACE_FACTOR = 6.4;
 /** Minimum fraction of free inodes. Without free inodes, writes fail as if the disk were full. */

@@ -1,4 +1,4 @@
-/** Reads past alerts from Prometheus, and from the event log (ledger) of the guardian, the monitoring job. */
+/** Reads past alerts from two sources: Prometheus, and the event log that the guardian (the monitoring job) writes. */
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import type { Connection } from "../../systems/connection";
 import { NomadVariablesClient, type VariableItems } from "../../systems/nomad/variables";
@@ -69,8 +69,8 @@ function mergeIntoIntervals(times: readonly number[], step: number): { from: num
 }
 
 /**
- * Returns the rollbacks, kill switches, outages, monitoring gaps and worker count alerts from the event log (ledger) of
- * the guardian, the monitoring job. Skips routine check results, of which there are about a hundred per night.
+ * Returns the rollbacks, kill switch activations, outages, monitoring gaps and worker count alerts that the guardian
+ * (the monitoring job) has logged. Skips routine check results, of which there are about a hundred per night.
  */
 async function readGuardianEvents(connection: Connection, since: number): Promise<HistoryEvent[]> {
   const variables = new NomadVariablesClient(connection.nomad("reader"));

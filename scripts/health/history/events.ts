@@ -15,7 +15,8 @@ export interface HistoryEvent {
   readonly who: string;
   readonly what: "away" | "closed" | "nothing ran" | "deployed" | "deploy failed" | "alert" | "said" | "killed";
   /**
-   * Detail of the event: the node that took over, why a deploy failed or a task was killed, or the text of a message.
+   * Additional text that depends on the event's type: the node that took over in a failover, the reason why a deploy
+   * failed or a task was killed, or a message's text.
    */
   readonly then?: string;
 }
@@ -62,7 +63,10 @@ function intervalEvent(who: string, what: HistoryEvent["what"], { from, to }: Sp
 const nodeDownIntervals = (events: readonly NomadHistoryEvent[], now: number): Span[] =>
   intervalsBetweenEvents(events, /heartbeat missed/, /re-?registered/i, now);
 
-/** Returns the intervals from each event that matches `begins` to the next that matches `ends`, or to `now`. */
+/**
+ * Returns time intervals, each from an event that matches `begins` to the next event that matches `ends`. An interval
+ * that is still open ends at `now`.
+ */
 function intervalsBetweenEvents(
   events: readonly NomadHistoryEvent[],
   begins: RegExp,
@@ -91,8 +95,8 @@ function allocationRunIntervals({ tasks, status, changedAt }: PastAllocation, no
     if (startedAt === undefined) return [];
     const steps = events.filter(({ what }) => /^(Started|Terminated|Killed)$/.test(what));
     const spans: Span[] = [];
-    // If the task's first "Started" event is missing, begin at the task's start time: Nomad keeps only ten events per
-    // task.
+    // Nomad keeps only ten events per task, so the first "Started" event may be missing. In that case, begin the first
+    // running interval at the task's start time.
     let from: number | undefined = steps[0]?.what === "Started" ? undefined : startedAt;
     for (const { at, what } of steps) {
       if (what === "Started") from ??= at;

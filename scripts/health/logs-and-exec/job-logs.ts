@@ -18,7 +18,10 @@ interface JobLogSources<Node extends { readonly name: string }> {
   readonly status: string;
 }
 
-/** Approximate maximum length of a log line. Converts a line count to the byte count that Nomad's API takes. */
+/**
+ * Assumed size of a log line in bytes, on the high side. Used to convert a line count to the byte count that Nomad's
+ * log API takes.
+ */
 const BYTES_PER_LINE = 250;
 
 const NO_LOG =

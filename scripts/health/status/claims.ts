@@ -1,4 +1,7 @@
-/** Reads, evaluates and formats claims (Consul records of operator commands in progress) for `gvfx status`. */
+/**
+ * Reads, evaluates and formats the Consul locks (claims) that gvfx commands hold while they change the cluster, for
+ * `gvfx status`.
+ */
 import { openProcedureClaims } from "../../procedure/open-claims";
 import { formatClaim, type ProcedureClaimStatus } from "../../procedure/claims";
 import type { Connection, SuggestedCommandLines } from "../../systems/connection";
@@ -8,8 +11,8 @@ import type { StatusProblem, QueryResult } from "./report";
 export interface ObservedProcedureClaims {
   readonly claims: QueryResult<readonly ProcedureClaimStatus[]>;
   /**
-   * Why the cutover's event log (ledger) could not be read. That log is the only way to detect a running cutover that
-   * holds no lock (claim) in Consul.
+   * The error from reading the cutover's event log, if that failed. Without that log, an unfinished cutover that holds
+   * no Consul lock cannot be detected.
    */
   readonly ledgerError?: string;
 }

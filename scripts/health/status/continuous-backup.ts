@@ -21,7 +21,7 @@ interface BackupReports {
   readonly runs: BackupStatus;
   readonly stream: StreamStatus;
   /**
-   * When the gvfx-backup-stream job was first deployed. Set only if that is known and the job has no WAL stream yet.
+   * When the gvfx-backup-stream job was first deployed. Absent if unknown, or once the job has started streaming WAL.
    */
   readonly deployedAt?: Date;
 }
@@ -69,8 +69,8 @@ export function assessContinuousBackup(
   const from = parseTime(runs.recoverableFrom);
   const futureTime = [stream.until, stream.reportedAt].find((text) => isInFuture(parseTime(text), +now));
   const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
-  // If the WAL streaming job's status report is recent, measure the backup lag at the time of that report. Measuring it
-  // now would ignore the WAL that was streamed since.
+  // If the WAL streaming job reported recently, measure the backup lag as of that report. Using the current time would
+  // overstate the lag, because more WAL has been streamed since.
   const markAge = (isFresh ? reportedAt : +now) - until;
   const lags = [stream.base ? markAge : NaN, +now - stored].filter(Number.isFinite);
   const age = +now - (stream.stream ? streamStartTime(stream.stream) : (deployedAt?.getTime() ?? NaN));

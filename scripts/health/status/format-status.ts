@@ -139,7 +139,7 @@ export function formatFreshnessAndExpiry(
   return lines.length === 0 ? [] : ["", "Freshness and expiry", ...formatTable(lines)];
 }
 
-/** Returns the alarm line that heads the output when two workers run, or none does. */
+/** Returns the alarm line shown at the top of the status output if two trading workers are running, or none. */
 export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease">): string[] {
   const alarm = "value" in lease && formatLeaseAlarm(lease.value);
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
@@ -154,7 +154,10 @@ export function formatHealthVerdict(problems: readonly StatusProblem[]): string[
       ];
 }
 
-/** Formats the worker's owner, lease holder and phase as one line. */
+/**
+ * Formats one line about the trading worker: which deployment (legacy or Nomad) may run it, who holds its lease, and
+ * its phase.
+ */
 function workerLine(status: LeaseStatus): string {
   const { owner, holder, verdict, seen } = status;
   const { workers } = seen;

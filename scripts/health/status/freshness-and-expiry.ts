@@ -1,4 +1,4 @@
-/** Collects the age of backups and feeds, and the expiry dates of certificates. */
+/** Collects the age of the newest backup and of the market data feeds, and the expiry dates of certificates. */
 import { X509Certificate } from "node:crypto";
 import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
 import { ingestedPairs, mayBeEmpty } from "../../../contracts/markets";
@@ -47,8 +47,8 @@ export function findFutureTimestampProblems(ages: readonly DataFreshness[], now:
 }
 
 /**
- * Returns the age of each live feed's newest row, for the first trading pair that must have rows. One pair is enough,
- * because one worker ingests them all; `gvfx smoke` checks every pair.
+ * Returns the age of the newest row in each live market data feed. Checks only the first trading pair that is expected
+ * to have data, because one worker ingests all pairs; `gvfx smoke` checks every pair.
  */
 export async function measureFeedAges(
   env: Environment,

@@ -11,8 +11,8 @@ import { formatTruncatedList } from "../acceptance/result";
 import { type QueryResult, type StatusProblem } from "./report";
 
 /**
- * Time allowed for a new worker to first compare the stored market data with the exchange's: twice the duration of a
- * comparison that finds differences.
+ * Time allowed for a newly started worker to finish its first comparison of the stored market data with the exchange's.
+ * It is twice as long as a comparison takes when it finds differences.
  */
 const FIRST_COMPARISON_WITHIN = Duration.minutes(3);
 

@@ -1,6 +1,6 @@
 /**
- * Lists the unresolved alerts (open pages) of the guardian, the monitoring job, for `gvfx status`. Each is reported as
- * a problem, unless `gvfx status` found the same problem itself.
+ * Reports the unresolved alerts of the guardian (the monitoring job) as problems in `gvfx status`, except those that
+ * `gvfx status` has also found itself.
  */
 import { JOBS } from "../../../contracts/services";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
@@ -13,8 +13,8 @@ import { findExpiryProblems, findStalenessProblems, type QueryResult, type Statu
 import type { PlatformStatus } from "./platform-status";
 
 /**
- * Returns a problem for each open page (unresolved alert) whose condition `status` does not report yet.
- * @param status the platform's status, before the pages are added
+ * Returns a problem for each unresolved alert that `status` does not already report.
+ * @param status the platform's status, before the alerts are added
  */
 export function findOpenAlertProblems(
   pages: QueryResult<readonly OpenPage[]>,
@@ -23,7 +23,8 @@ export function findOpenAlertProblems(
 ): { problems: StatusProblem[]; unchecked: string[] } {
   if ("error" in pages) return { problems: [], unchecked: [`the open pages could not be read: ${pages.error}`] };
   const found = listFoundConditions(status);
-  // Also detect duplicates by message text, because most alerts use the same wording as `gvfx status`.
+  // Treat an alert as a duplicate if its id or its text matches a problem that `gvfx status` found. Most alerts use the
+  // same wording as those problems.
   const isFound = ({ id, summary }: OpenPage): boolean =>
     found.includes(id) || status.problems.some(({ what }) => summary.toLowerCase().includes(what.toLowerCase()));
   const problems = pages.value
@@ -62,7 +63,10 @@ export function formatOpenAlertsSection({ pages, silences = [], environment }: P
   return rows.length === 0 ? [] : ["", "Pages", ...formatTable(rows), ...(isAudible ? [advice] : [])];
 }
 
-/** Returns the ids of the alerts that would duplicate a differently worded problem in `status`. */
+/**
+ * Returns the ids of the alert conditions that `status` already reports in different words, so that those alerts are
+ * not listed twice.
+ */
 function listFoundConditions(status: PlatformStatus): string[] {
   const { nomad, consul, vault, lease, jobs, ages, ends, storage, continuousBackup, agent, at, problems } = status;
   const hasProblem = (start: string): boolean => problems.some(({ what }) => what.startsWith(start));

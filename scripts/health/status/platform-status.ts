@@ -24,8 +24,8 @@ export interface PlatformStatus extends ObservedPlatform {
   /** Whether the recovery kit (encrypted Terraform states and secrets) is up to date. If not, it is only a warning. */
   readonly kit: KitFreshnessStatus;
   /**
-   * The trading halt's state; absent if Consul records no halt. A halt that is fully in effect is not reported as a
-   * problem, because the operator ordered it.
+   * State of an operator's order to halt trading; absent if Consul records none. A halt that has fully taken effect is
+   * intended, so it is not reported as a problem.
    */
   readonly trading?: TradingHaltState;
   readonly agent?: TradingAgentStatus;

@@ -84,7 +84,8 @@ export function assessRelease(
 ): ReleaseStatus {
   const { pending, releases = [] } = history ?? {};
   const recorded = [...releases, ...(pending ? [pending] : [])];
-  // An unchanged image belongs to several releases, and the lookup takes the last match, so list the live release last.
+  // List the currently deployed release last. An image digest can appear in several releases, and the commit lookup
+  // below uses the last match.
   const current = [pending, history && findServingRelease(history)].flatMap((release) => release?.images ?? []);
   const candidates = [...releases.map(({ images }) => images), lock ?? UNPINNED_IMAGES, ...current];
   const running = new Map<string | null, Set<string>>();
@@ -109,7 +110,10 @@ export function assessRelease(
   };
 }
 
-/** Reports an unfinished app release as a problem if its command has exited, because nothing will roll it back. */
+/**
+ * Reports an unfinished app release as a problem if the gvfx command that was deploying it is not running, because
+ * nothing else will roll the release back.
+ */
 export function findReleaseProblems(
   release: ReleaseStatus | undefined,
   claims: ObservedProcedureClaims["claims"],

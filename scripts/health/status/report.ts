@@ -31,7 +31,7 @@ export interface ObservedPlatform {
   }>;
   readonly consul: QueryResult<{
     readonly leader: string;
-    /** Undefined if the token may not list Consul's servers. */
+    /** The Consul servers and their health; undefined if the ACL token may not list them. */
     readonly servers: readonly { readonly name: string; readonly healthy: boolean }[] | undefined;
     readonly failingAllocations: ReadonlySet<string>;
   }>;
@@ -161,13 +161,14 @@ function suggestJobFix(
   const takesWork = (name: string) =>
     "value" in nomad &&
     nomad.value.nodes.some((node) => node.name === name && node.status === "ready" && node.eligible && !node.draining);
-  // The backup stream job runs on only one node, so it counts as missing only if it has no allocation and every node is
-  // available.
+  // The WAL streaming job runs on only one node. Treat it as missing only if it has no allocation at all, although
+  // every node can accept one.
   const isMissingOn = (name: string): boolean =>
     id === JOBS.backupStream
       ? allocations.length === 0 && expected.nodes.every(takesWork)
       : !allocations.some(({ node }) => node === name);
-  // Also count a node without any allocation of a system job, because Nomad eventually garbage-collects a failed one.
+  // A node lacks the job if its allocation there has failed or, for a system job, if it has none: Nomad eventually
+  // garbage-collects failed allocations.
   const lacks = ({ name }: NomadNode): boolean => dead.includes(name) || (kind === "system" && isMissingOn(name));
   return "value" in nomad && nomad.value.nodes.some((node) => takesWork(node.name) && lacks(node))
     ? help.evaluation(id)
@@ -175,8 +176,9 @@ function suggestJobFix(
 }
 
 /**
- * Evaluates one job's health. A system job needs one allocation on each of `nodes` nodes. A periodic or batch job is
- * healthy if it is registered and not stopped.
+ * Evaluates one job's health. A system job needs one allocation per node. A periodic or batch job is healthy if it is
+ * registered and not stopped.
+ * @param nodes the number of nodes
  */
 export function evaluateJobHealth(
   { id, job, allocations }: ObservedJob,
@@ -365,8 +367,8 @@ export interface DataFreshness {
   /** Time of the newest item; undefined if there is none. */
   readonly since: Date | undefined;
   /**
-   * Deadline for the first feed row or backup, set if the job that produces it is new and has not failed. Missing data
-   * is not a problem before this time.
+   * Deadline for the first market data row or the first backup; until then, missing data is not a problem. Set only if
+   * the job that produces the data is new and has not failed.
    */
   readonly firstDue?: Date;
   readonly atMost: Duration;

@@ -69,7 +69,8 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readTradingAgentStatus(connection),
     readReleaseStatus(connection),
-    // The query for the age of the market data feeds is slowest, so start it once Consul shows a worker on Nomad.
+    // Start the slowest query, the age of the market data feeds, without waiting for the other queries. It is needed
+    // only if Consul shows that the worker runs on Nomad.
     tryQuery(async () => {
       const { owner, lease } = await sources.lease().readKeys();
       return owner?.value === "nomad" && lease.session ? readFeedAges(connection, help) : undefined;
@@ -118,8 +119,8 @@ async function readFeedAges(connection: Connection, help: SuggestedCommandLines)
 }
 
 /**
- * Verifies that Convex's admin key is readable. Nomad's read-only token cannot read secrets; with that token, the age
- * of the market data feeds is reported as unchecked instead of as a problem.
+ * Verifies that Convex's admin key, which is needed to query the market data feeds, is readable. If the Nomad token is
+ * read-only and so cannot read secrets, the feeds are reported as unchecked instead of as a problem.
  */
 async function requireAdminKey(connection: Connection): Promise<void> {
   connection.secrets("read Convex's admin key, which is needed to check the feeds' ages");
@@ -193,8 +194,8 @@ export function assembleStatus(
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
     ...(nomadAnswers && appImagesError ? [appImagesError] : []),
-    // Report an unreadable release history only if the command locks (claims) in the same Consul folder were readable.
-    // Otherwise the same outage or missing token would be reported twice.
+    // Report an error reading the release history only if the command locks, which are in the same Consul folder, could
+    // be read. Otherwise one Consul outage or missing token would be reported twice.
     ...("value" in claims && releaseHistoryError ? [releaseHistoryError] : []),
   ];
   const status: PlatformStatus = {

@@ -26,14 +26,14 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
         "kit-recipient",
         { index },
         `recipient ${index + 1} is not an age public key (age1…). SSH keys and plugins are not supported.\n` +
-          `Fix: age-keygen -y KEY_FILE prints it`,
+          `Fix: age-keygen -y KEY_FILE prints the public key`,
       );
     }
 }
 
 /**
- * Encrypts data with age, and returns the ciphertext with a key that decrypts it. When encrypting to public keys, the
- * returned key is an additional, temporary private key that exists only in memory.
+ * Encrypts data with age, and returns the ciphertext and a key that can decrypt it. When encrypting to public keys, it
+ * adds a temporary key pair as a recipient, and returns that pair's private key, which exists only in memory.
  */
 export async function encryptWithAge(
   plain: Uint8Array,

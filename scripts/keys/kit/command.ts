@@ -42,7 +42,10 @@ interface RestoreFlags extends OpenFlags {
 const PASSPHRASE_VARIABLE = "GVFX_KIT_PASSPHRASE";
 /** Minimum passphrase length, because a stolen kit can be brute-forced offline. */
 const MIN_PASSPHRASE_LENGTH = 12;
-/** Secrets that `data restore` and `data backups` also accept as environment variables of the same name. */
+/**
+ * Secrets that `gvfx data restore` and `gvfx data backups` can read from environment variables of the same name,
+ * instead of from the secret store.
+ */
 const DATA_RESTORE_SECRETS = [
   "BACKUP_KEY",
   "BACKUP_S3_KEY_ID",
@@ -70,7 +73,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     const passphrase = await promptForPassphrase("Passphrase of the new kit:");
     if (passphrase.trim().length < MIN_PASSPHRASE_LENGTH)
       throw new UserError(
-        `the passphrase is shorter than ${MIN_PASSPHRASE_LENGTH} characters, and protects every secret.\nFix: use six random words, or --recipient`,
+        `the passphrase is shorter than ${MIN_PASSPHRASE_LENGTH} characters, which is too weak to protect all of the platform's secrets.\nFix: use six random words, or --recipient`,
       );
     if (passphrase !== (await promptForPassphrase("Repeat it:")))
       throw new UserError("the passphrases differ, so no kit was written.\nFix: repeat the command");

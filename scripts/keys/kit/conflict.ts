@@ -6,7 +6,7 @@ export type KitConflictPolicy = "refuse" | "keep" | "overwrite";
 export function createKitConflictError(conflicts: readonly string[]): UserError {
   return new UserError(
     [
-      "nothing was restored, because these exist with different content, which may be newer than the kit:",
+      "nothing was restored, because the following already exist with different content, which may be newer than the recovery kit:",
       ...conflicts.map((conflict) => `  ${conflict}`),
       "Fix: add --keep-existing to restore only what is missing, or --overwrite to replace them and keep a copy",
     ].join("\n"),

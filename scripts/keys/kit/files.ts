@@ -33,7 +33,10 @@ export function isEmptyTerraformState(content: Buffer): boolean {
   return decoded(content).trim() === "" || parseTerraformState(content)?.resources.length === 0;
 }
 
-/** Returns the paths of the local Terraform states, foundation's first. Empty with HCP Terraform. */
+/**
+ * Returns the paths of the local Terraform state files, starting with the foundation stack's. Empty if the backend is
+ * HCP Terraform.
+ */
 export function listStateFiles({ backend }: Environment): string[] {
   return backend.kind === "local" ? STACK_IDS.map((stack) => toKitPath(join(backend.folder, `${stack}.tfstate`))) : [];
 }

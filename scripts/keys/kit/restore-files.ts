@@ -17,8 +17,8 @@ import {
 } from "./files";
 
 /**
- * Writes a kit's files to disk. The environment file may itself be in the kit, so it is loaded only when needed: to
- * authorize a path outside the working directory, and to find files that it no longer uses.
+ * Writes a recovery kit's files to disk. The environment file may be one of them, so it is loaded lazily: to check that
+ * a path outside the working directory is allowed, and to report restored files that are unused.
  * @returns one status line per file
  * @throws ProblemError if a file was not written, after writing all the others
  */
@@ -86,7 +86,8 @@ function describeUnusedFiles(kit: RecoveryKit, paths: readonly string[], environ
   try {
     env = environment();
   } catch {
-    // Skip this notice if the environment cannot be loaded, because restoring files does not require it.
+    // If the environment file cannot be loaded, report no unused files. The restore itself does not need the
+    // environment.
     return [];
   }
   if (env.name !== kit.environment) return [];
@@ -124,6 +125,6 @@ function requirePathInEnvironment(path: string, environment: () => Environment):
     "kit-path-outside",
     { path },
     `${path} was not written: it is outside this folder, and ${why}.\n` +
-      `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/guides/restore.md#the-recovery-kit)`,
+      `Fix: set GVFX_ENV and repeat the command, or extract the entry outside${path} from the archive (docs/guides/restore.md#the-recovery-kit)`,
   );
 }

@@ -44,8 +44,8 @@ export interface SecretRestoreResult {
 type FieldsByPath = Map<string, Record<string, string>>;
 
 /**
- * Maps a kit's secrets to their current paths in the secret store. An undeclared field, such as the previous backup
- * encryption keys, keeps its saved path if that path is still in use.
+ * Maps a recovery kit's secrets to the paths that the secret catalog currently assigns them. A field that is not in the
+ * catalog, such as the previous backup encryption keys, keeps its saved path if that path is still in use.
  */
 function locateSecrets(env: Environment, secrets: KitSecrets): { located: FieldsByPath; undeclared: string[] } {
   const catalog = secretsOf(env);

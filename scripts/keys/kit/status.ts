@@ -23,7 +23,10 @@ export interface KitFreshnessStatus {
   /** Freshness of the kit. "unknown" means that no change was found, but something could not be compared. */
   readonly state: "current" | "stale" | "missing" | "unknown";
   readonly createdAt?: string;
-  /** What has changed since the kit was created: file paths, "secrets" or "cutover ledger". */
+  /**
+   * The items that have changed since the recovery kit was created: file paths, "secrets", or "cutover ledger" (the
+   * cutover's event log).
+   */
   readonly changed: readonly string[];
   readonly unchecked?: string;
   /** One-line summary for the operator. */

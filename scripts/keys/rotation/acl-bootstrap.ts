@@ -11,7 +11,7 @@ import { NomadAclClient } from "../../systems/nomad/acl";
 
 /**
  * Creates the client that resets Nomad's ACL bootstrap.
- * @param deployer supplies Nomad's CA certificate from foundation's outputs
+ * @param deployer supplies Nomad's CA certificate from the foundation stack's outputs
  */
 export function createAclBootstrapClient(
   { env, machine, variables }: Connection,
@@ -31,8 +31,9 @@ export function createAclBootstrapClient(
     isManagementToken: async (token) => new NomadAclClient(await endpoint(token)).hasManagementToken(),
     async resetIndex() {
       const { status, text } = await new NomadAclClient(await endpoint("")).bootstrap();
-      // A 200 response means that the bootstrap request unintentionally created a management token. Do not print the
-      // body, which contains that token. The rotation's last step deletes it.
+      // This bootstrap request is expected to fail and reveal the reset index. A 200 response means that it created a
+      // management token instead, so do not print the body, which contains the token. The rotation's last step deletes
+      // that token.
       if (status === 200)
         throw new Error(
           "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +

@@ -42,7 +42,7 @@ interface RotationDependencies extends CommandIo {
   readonly management?: (connection: Connection, deployer: TerraformDeployOperations) => AclBootstrapClient;
   /** Updates the CA file with the deployed CA certificate. Returns whether the file changed. */
   readonly syncCaFile?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
-  /** Returns whether the CA file exists and differs from foundation's CA certificate. */
+  /** Returns whether the local CA file exists and differs from the CA certificate in the foundation stack's outputs. */
   readonly isCaFileStale?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
   /** Returns whether the trading worker on the legacy host holds the worker lease (a Consul lock). */
   readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
@@ -155,8 +155,8 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             (await stale(env, deployer))
           )
             throw new Error(
-              `${env.nomad.caFile} differs from foundation's CA, so nothing was written. ` +
-                `Once the next CA is in use, data-plane, app and cutover would no longer trust Nomad.\n` +
+              `${env.nomad.caFile} differs from the foundation stack's CA, so nothing was written. ` +
+                `Once the new CA is in use, the data-plane, app and cutover stacks would no longer trust Nomad.\n` +
                 `Fix: regenerate the file, and commit it with this step: npm run gvfx -- ca`,
             );
           const files = `${rotations.path}${keys.includes("authority") ? `, and ${env.nomad.caFile} where it is in use` : ""}`;

@@ -17,7 +17,8 @@ export function openKeyRotationStateFile({ nomad: { rotationFile: path } }: Envi
 }
 
 /**
- * Writes foundation's `nomad-ca` output to the CA file that the other stacks read. Returns whether the file changed.
+ * Writes the foundation stack's `nomad-ca` output to the CA file that the other stacks read. Returns whether the file
+ * changed.
  */
 export async function writeCaFile(
   { name, nomad: { caFile } }: Environment,

@@ -15,8 +15,8 @@ export interface AclBootstrapClient {
   /** Returns the ACL bootstrap reset index, which `nomad acl bootstrap` reports in its error. */
   resetIndex(): Promise<number>;
   /**
-   * Allows a new ACL bootstrap by writing the reset file, until `close` removes it.
-   * @param token a management token, used to move the leadership to a node that is accessible over SSH
+   * Writes Nomad's `acl-bootstrap-reset` file, which allows a new ACL bootstrap until `close` removes the file.
+   * @param token a management token, used to move Nomad's leadership to a node that is accessible over SSH
    */
   open(index: number, token: string): Promise<void>;
   close(): Promise<void>;
@@ -54,7 +54,8 @@ export async function planManagementTokenRotation({
   ];
 
   async function writeGeneration(): Promise<void> {
-    if (await wasInterrupted(deployer)) return say(`resuming with generation ${file.read().managementToken}`);
+    if (await wasInterrupted(deployer))
+      return say(`resuming the interrupted rotation with management token generation ${file.read().managementToken}`);
     await requireNoUndeployedChanges(deployer, "foundation");
     const rotation: Rotation = file.read();
     file.write({ ...rotation, managementToken: rotation.managementToken + 1 });
@@ -68,8 +69,8 @@ export async function planManagementTokenRotation({
     await bootstrapClient.close();
     await bootstrapClient.open(await bootstrapClient.resetIndex(), before);
     try {
-      // Apply only the bootstrap secret and the ACL bootstrap resource: while the new secret is unknown, a full plan
-      // would query Nomad without a token.
+      // Apply only the management token's secret and the ACL bootstrap resource. A full plan would query Nomad without
+      // a token, because the new secret's value is unknown until the apply.
       await deployer.apply("foundation", {
         targets: [...currentSecretAddresses(deployer), ...deployer.addresses("foundation", /\/acl\/bootstrap$/)],
       });

@@ -17,7 +17,11 @@ interface SharedKeyRotationOptions {
   readonly deployer: TerraformDeployOperations;
   readonly file: KeyRotationStateFile;
   readonly say: (line: string) => void;
-  /** Whether to record the next rotation step without deploying it, for use in a pull request. @default false */
+  /**
+   * Whether to only write the next step to the rotation file, without deploying it, so that the change can go through a
+   * pull request.
+   * @default false
+   */
   readonly writeOnly?: boolean;
   /** Called after each deploy, because the CA may have changed. @default no-op */
   readonly deployed?: () => Promise<void>;
@@ -60,8 +64,8 @@ export async function planSharedKeyRotation(
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
   /**
-   * Plans the next deploy. Keys may be at different steps, so the rotation file is reread after each deploy to see
-   * which need another.
+   * Returns the step for the rotation's next deploy. The CA and the gossip key may be at different stages, so the
+   * rotation file is reread after each deploy to find the keys that need another deploy.
    */
   function planDeploys(remaining: readonly SharedKey[]): ProcedureStepSequence {
     if (remaining.length === 0) return [{ title: "verify foundation", uninterruptible: true, run: verify }];

@@ -85,14 +85,14 @@ interface TokenRotationOptions {
    */
   readonly legacyHolds: () => Promise<boolean>;
   /**
-   * Receives the new Consul token for cutover operations. This command may have acquired its Consul lock (claim) with
-   * the old token, which is now revoked.
+   * Called with the new Consul token for cutover operations. The running command needs it if it took its Consul lock
+   * with the old token, which the rotation revokes.
    */
   readonly onOperatorToken: (token: string) => void;
 }
 
 /**
- * Returns the steps that replace the named holders' ACL tokens, with one deploy per stack.
+ * Returns the steps that replace the ACL tokens listed in `names`, with one deploy per stack.
  * @throws Error if a stack has undeployed changes
  */
 export async function planTokenRotation(
@@ -101,7 +101,7 @@ export async function planTokenRotation(
 ): Promise<ProcedureStepSequence> {
   if (names.includes("legacy-lease") && (await legacyHolds()))
     throw new Error(
-      "the legacy worker holds the lease with this token and would stop within the lease's TTL, so nothing was done. " +
+      "the legacy worker holds the worker lease with the legacy-lease token, and would stop within the lease's TTL, so nothing was done. " +
         "Hand the worker over to Nomad first (gvfx lease give nomad), or stop it while it is idle",
     );
   await deployer.synthesize();

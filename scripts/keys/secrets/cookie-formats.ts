@@ -24,7 +24,10 @@ export function listJsonCookies(json: unknown): unknown[] | undefined {
   return Array.isArray(list) ? list : undefined;
 }
 
-/** Firefox's Cookie Quick Manager writes the host as a URL, such as `https://.example.com/`. */
+/**
+ * Converts a cookie exported by Firefox's Cookie Quick Manager to Chrome's field names. That extension writes the host
+ * as a URL, such as `https://.example.com/`.
+ */
 function renameQuickManagerFields(entry: Readonly<Record<string, unknown>>): Record<string, unknown> {
   const host = entry["Host raw"];
   return {

@@ -29,7 +29,10 @@ interface PlaywrightCookie {
 const LOGIN_COOKIE = "sessionid";
 const HOST_NAME = /^\.?[\w-]+(\.[\w-]+)*$/;
 const TRADINGVIEW_DOMAIN = /(^|\.)tradingview\.com$/i;
-/** The latest cookie expiry that Playwright accepts (year 9999). Larger values are read as milliseconds. */
+/**
+ * The latest cookie expiry that Playwright accepts, in epoch seconds (year 9999). A larger value in a cookies file is
+ * assumed to be in milliseconds.
+ */
 const MAX_EXPIRY_SECONDS = 253_402_300_799;
 /** Chromium's size limit for a cookie's name and value combined. */
 const MAX_COOKIE_BYTES = 4096;
@@ -189,7 +192,8 @@ function convertCookie(fields: unknown): PlaywrightCookie | string {
     ...(time > 0 && { expires: time > MAX_EXPIRY_SECONDS ? Math.min(time / 1000, MAX_EXPIRY_SECONDS) : time }),
     ...((data.httpOnly || HTTP_PREFIX.test(name)) && { httpOnly: true }),
     ...(secure && { secure: true }),
-    // Omit SameSite=None unless the cookie is Secure, or Chromium drops it. Firefox exports unset SameSite as None.
+    // Omit SameSite=None from a cookie that is not Secure, because Chromium rejects that combination. Firefox exports
+    // an unset SameSite as None.
     ...(sameSite && (secure || sameSite !== "None") && { sameSite }),
     ...(secure &&
       /^https?:\/\/[\w.-]+$/.test(site) && {

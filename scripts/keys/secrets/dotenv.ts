@@ -76,7 +76,7 @@ export function requireSecretAbsentFromDotenv(
       : undefined;
   if (where === undefined) return;
   throw new Error(
-    `${field} is not in ${file}, but ${where}: if that is this secret, a new one would be generated, ` +
+    `${field} is not in ${file}, but ${where}: if that line is meant to set it, a new value would be generated instead, ` +
       `and callers with the old one would be refused; ` +
       `nothing was done.\nFix: write ${field}=VALUE there, or put # before the line if it is something else`,
   );

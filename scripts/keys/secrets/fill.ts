@@ -23,15 +23,15 @@ import { requireSecretDerivationRule, generateSecretValue } from "./values";
 export type MissingSecretSupplier = (secret: Secret, required: boolean) => Promise<string | undefined>;
 
 interface FillSecretsResult {
-  /** Fields that were written, in the order of the catalog. */
+  /** Names of the secrets that were written, in the order of the secret catalog. */
   readonly written: readonly string[];
   /** Secret paths that were created empty, because a Nomad job's template blocks until its path exists. */
   readonly emptyPaths: readonly string[];
 }
 
 /**
- * Fills in the missing secrets: requests each non-derived value, generates it if possible when none is supplied, and
- * writes each path once.
+ * Stores the missing secrets, with one write per path. Each value comes from `supply`, or else is generated if
+ * possible; derived secrets are computed.
  * @throws Error if the store refuses a write. Earlier writes remain, and repeating the command resumes
  */
 export async function fillMissingSecrets(
@@ -127,8 +127,9 @@ export async function putSecrets(
 const URL_PASSWORDS: readonly string[] = ["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD"];
 
 /**
- * Rejects a database password that contains a space. The job templates' `urlquery` encodes it as "+", which a URL's
- * password does not decode. Changing the templates would restart Convex.
+ * Rejects a database password that contains a space. The job templates put the password in a URL with `urlquery`, which
+ * encodes a space as "+", and URL parsers do not decode that in a password. The templates are left as they are, because
+ * changing them would restart Convex.
  */
 function refuseSpaceInUrl(env: Environment, { field, readers }: Secret, value: string): void {
   if (!URL_PASSWORDS.includes(field) || !value.includes(" ")) return;

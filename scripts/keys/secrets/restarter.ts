@@ -30,7 +30,7 @@ export function createJobRestarter(connection: Connection): JobRestarter {
 
   const passing = (service: string) =>
     consul.serviceInstances(service, `Consul's health of ${service}`, { passing: true });
-  // Triggers a job evaluation once Nomad has scheduled an allocation's stop. Without that evaluation, Nomad does not
+  // Waits until Nomad has marked an allocation to be stopped, then forces a job evaluation. Without one, Nomad does not
   // replace a system job's stopped allocation.
   const replaceStopped = async (job: string, allocation: string): Promise<void> => {
     await pollUntil(

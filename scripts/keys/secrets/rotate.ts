@@ -134,7 +134,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
   const runBackup = async (): Promise<void> => {
     backupPending = false;
     readers = readers.filter((job) => job !== JOBS.backup);
-    say(`${JOBS.backup}: running now to change the key of its repositories`);
+    say(`${JOBS.backup}: starting a run to change the key of the backup repositories`);
     await restarter.runNow(JOBS.backup);
   };
   const steps: ProcedureStepSequence = [
@@ -169,7 +169,7 @@ async function prepareValues(
   if (absent.length > 0)
     throw new Error(
       `${absent.map(({ field }) => field).join(", ")} ${absent.length === 1 ? "is" : "are"} not in ${secretStoreName(env)} yet, or not readable, ` +
-        `so there is nothing to rotate, and nothing was done: gvfx secrets check`,
+        `so there is nothing to rotate, and nothing was done. See which secrets are stored: gvfx secrets check`,
     );
   const following = secretsOf(env).filter(
     (other) =>
@@ -230,8 +230,8 @@ const listJobs = (replicas: readonly Replica[]): JobName[] =>
   RESTART_ORDER.filter((job) => replicas.some((replica) => replica.job === job));
 
 /**
- * Restarts jobs in rounds, one replica of each job per round. Until the last round, some servers therefore still have a
- * rotated secret's old value and some its new value, so that both old and restarted clients can authenticate.
+ * Restarts jobs in rounds, one replica of each job per round. Until the last round, a service has replicas with a
+ * rotated secret's old value and replicas with the new one, so clients with either value can authenticate.
  */
 class RollingRestart {
   private readonly replicas: Replica[] = [];
@@ -264,8 +264,8 @@ class RollingRestart {
   }
 
   /**
-   * Runs a restart procedure, and returns the restarted jobs.
-   * @param steps must include the steps from `plan`
+   * Runs the steps of a rolling restart, and returns the restarted jobs.
+   * @param steps must include the steps that the `plan` method returned
    */
   async run(steps: ProcedureStepSequence): Promise<readonly JobName[]> {
     const procedure: Procedure = {

@@ -53,7 +53,10 @@ function secretsRequiredByFeatures(env: Environment): ReadonlySet<string> {
  */
 export type SecretPathReadResult = StoredSecret | undefined | "unreadable";
 
-/** Whether jobs block on this secret's path. A soft-deleted Vault path blocks them even for an optional secret. */
+/**
+ * Returns whether the jobs that read this secret cannot start, because their templates wait for its missing path. A
+ * soft-deleted Vault path has that effect even for an optional secret.
+ */
 const blocksReaders = (secret: Secret, at: SecretPathReadResult): boolean =>
   secret.readers.length > 0 && (at === undefined ? !mayHaveNoPath(secret) : at !== "unreadable" && at.deleted === true);
 

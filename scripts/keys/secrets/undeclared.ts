@@ -29,7 +29,8 @@ export async function findUndeclaredSecrets(
   const catalog = secretsOf(env);
   const isDeclared = (path: string, field: string): boolean =>
     catalog.some((one) => one.path === path && one.field === (field === BACKUP_KEY_BEFORE ? "BACKUP_KEY" : field));
-  // In a Vault mount shared with other applications, list only the folder for `app.secrets`.
+  // If the Vault KV mount is shared with other applications, list only the folder of the `app.secrets` setting, so that
+  // their secrets are not reported.
   const { paths, unlisted } = await store.list(env.vault?.existingKvMount ? DECLARED_SECRETS_FOLDER : "");
   const fields = [...stored].flatMap(([path, at]) =>
     Object.keys(at === "unreadable" ? {} : (at?.fields ?? {}))

@@ -75,8 +75,8 @@ export class ActiveFaults {
     if (!parsed.success)
       throw new Error(
         `${this.file} cannot be read, so the faults in the lab are not known; ` +
-          `remove it, and see the machines with: npm run gvfx -- lab status. ` +
-          `A fresh start heals all: npm run gvfx -- lab down && npm run lab`,
+          `remove the file, and check the machines with: npm run gvfx -- lab status. ` +
+          `To clear all faults, recreate the lab: npm run gvfx -- lab down && npm run lab`,
       );
     return parsed.data.broken;
   }

@@ -95,7 +95,8 @@ export function registerBreakCommand(
             if (broken.length > 0) write("recorded; undo with: npm run gvfx -- lab heal");
             return EXIT_CODE.ok;
           }
-          if (action === "restart") throw new Error("a restart leaves nothing to heal.\nFix: remove --for");
+          if (action === "restart")
+            throw new Error("a restart is not a lasting fault, so it takes no duration.\nFix: remove --for");
           const until = new Date(Date.now() + time.milliseconds);
           const broken = await faults.break(action, names, { delay, until }, write);
           write(`heals in ${time}, or on Ctrl-C`);

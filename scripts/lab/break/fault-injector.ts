@@ -74,8 +74,8 @@ interface FaultInjectionOptions {
 }
 
 /**
- * Default packet delay of the `slow` fault. It is a pessimistic value: in production, only traffic that Tailscale
- * relays through another continent is slower.
+ * Default packet delay of the `slow` fault. It is deliberately high: production latency exceeds it only if Tailscale
+ * relays the traffic through another continent.
  */
 export const DEFAULT_PACKET_DELAY = Duration.ms(200);
 
@@ -210,7 +210,7 @@ export class FaultInjector {
     if (action !== "partition")
       throw new Error(
         `${NOMAD_SERVERS_TARGET} can only be partitioned (from each other, so there is no quorum): ` +
-          `the servers share their machines with clients and tasks. Machines: ${action} ${this.serverNames().join(" ")}`,
+          `the servers share their machines with clients and tasks. To target those machines instead: ${action} ${this.serverNames().join(" ")}`,
       );
     const servers = filterNomadServers(this.props.machines);
     return servers.map((machine) =>
@@ -362,9 +362,9 @@ export class FaultInjector {
         `${job} is a job, and a job cannot be ` +
           `${
             {
-              stop: "stopped here: Nomad would start it again at once, which is what kill shows",
-              partition: "partitioned by itself: cut off the machine it runs on",
-              slow: "slowed by itself: slow the machine it runs on",
+              stop: "stopped as a fault: Nomad would restart it at once, so use kill instead",
+              partition: "partitioned separately: partition the machine that it runs on",
+              slow: "slowed separately: slow the machine that it runs on",
             }[action]
           }` +
           `. Jobs can be killed, paused or restarted`,
@@ -425,8 +425,8 @@ export class FaultInjector {
   }
 
   /**
-   * Returns whether a recorded fault is still in effect, because an operator may have undone it manually. Always false
-   * for network faults, so that they are injected again: a container restart clears them unnoticed.
+   * Returns whether a recorded fault is still in effect; an operator may have undone it manually. Always returns false
+   * for a network fault, so that it is injected again, because a container restart silently clears it.
    */
   private async isFaultActive({ fault, container, within }: FaultRecord): Promise<boolean> {
     const [state] = await (within ? this.props.engine.inside(within) : this.props.engine).inspect([container]);

@@ -44,12 +44,12 @@ export class NetworkNamespaceRunner {
           "failed",
           "the Docker host's kernel cannot delay packets (it has no sch_netem), and nothing was changed. " +
             "On Linux: sudo modprobe sch_netem, where the distribution has it. " +
-            "Otherwise rehearse with pause or partition",
+            "Otherwise use the pause or partition fault instead",
         );
       if (/No such image|Unable to find image|image not known/i.test(error.message))
         throw new DockerError(
           "failed",
-          `the image ${toolImage}, whose iptables and tc are used, is not in the Docker daemon; build it with: node scripts/lab/images.mjs node`,
+          `the image ${toolImage}, which provides iptables and tc for network faults, is not in the Docker daemon; build it with: node scripts/lab/images.mjs node`,
         );
       throw new DockerError(error.reason, `${container}: ${error.message.replace(/^docker run.*? failed: /s, "")}`);
     }

@@ -26,7 +26,7 @@ interface LoadTestOptions {
   readonly token?: string;
   /** Timeout of each request. @default 10 s */
   readonly timeout?: Duration;
-  /** Stops sending. Requests in flight are still awaited. */
+  /** Aborting this signal stops the load test from sending requests. Requests in flight are still awaited. */
   readonly signal?: AbortSignal;
 }
 

@@ -21,8 +21,8 @@ const READ_PATHS = ["/health", "/ops/ingestion/runs?page_size=1"];
 /** Number of systemd journal lines to search: twenty minutes' worth if the Nomad agent logs errors continuously. */
 const JOURNAL_LINES = 20_000;
 /**
- * Number of template retry messages to parse from the Nomad agent's log: more than all templates on a node can log
- * during the longest backoff.
+ * Number of recent template retry messages to parse from the Nomad agent's log. It exceeds the number that a node's
+ * templates can log within the longest retry backoff, so no pending retry is missed.
  */
 const RETRY_LINES = 500;
 

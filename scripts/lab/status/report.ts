@@ -50,7 +50,8 @@ function machineProblems({ machines, broken }: LabObservation): StatusProblem[] 
   const unexplained = machines.filter(({ name }) => !broken.some((entry) => entry.name === name));
   const stopped = unexplained.filter(({ state }) => state === "stopped").map(({ name }) => name);
   return [
-    // Several stopped machines suggest a Docker daemon restart, which does not bring every container back.
+    // Suggest `gvfx lab up` if several machines are stopped. The likely cause is a restart of the Docker daemon, after
+    // which not every container starts again.
     ...(stopped.length > 1
       ? [{ what: `${stopped.join(", ")} are not running`, help: LAB_UP_COMMAND }]
       : stopped.map((name) => ({ what: `${name} is not running`, help: `docker start gvfx-lab-${name}` }))),

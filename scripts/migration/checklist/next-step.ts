@@ -32,8 +32,8 @@ export interface ChecklistCommandResult {
 }
 
 /**
- * Returns the migration's progress with the command marked as passed, if it succeeded. Unmarks the commands of steps
- * whose prerequisite (`requires`) is no longer met, as after a rollback.
+ * Returns the migration's progress after a checklist command has run, recording the command as passed if it succeeded.
+ * Removes the passed commands of any step whose prerequisite (`requires`) is not met, as after a rollback.
  */
 export function recordChecklistCommandResult(
   progress: MigrationProgress,

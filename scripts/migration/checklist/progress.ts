@@ -67,14 +67,15 @@ export async function readMigrationProgress(connection: Connection): Promise<Mig
   const entries = await consul
     .readAll(keys.workerOwner, keys.traffic, keys.dataMove, `${keys.evidence}/watch`)
     .catch((error: unknown) => {
-      // Until the first deploy has written the CA file, Consul need not be reachable yet.
+      // Ignore an unreachable Consul before the first deploy, which is recognized by the absence of Nomad's CA file.
       if (existsSync(env.nomad.caFile)) throw error;
       return [];
     });
   const [owner, traffic, move, watch] = entries.map(({ Value }) => Value);
   const { milestones, passed } = readLocalProgress(env);
   const reached = selectReached({
-    // The worker-owner key is created by the cutover stack, which is deployed last.
+    // Consul's worker-owner key shows that all stacks are deployed, because the last one, the cutover stack, creates
+    // it.
     deployed: Boolean(owner) && !existsSync(firstDeployMarkerPath(env)),
     moved: move === "pass",
     "cut-over": traffic === "nomad" && watch === "pass",

@@ -64,7 +64,8 @@ export interface WorkerLease {
     signal: AbortSignal,
   ): Promise<HandoverResult>;
   /**
-   * Sets the worker's owner without waiting for the lease, for a side whose worker does not use it.
+   * Assigns the worker to legacy or Nomad in Consul, without waiting for it to acquire the lease. Used for a worker
+   * that runs without the lease.
    * @throws Error if another client sets the owner concurrently
    */
   assign(to: CutoverSide): Promise<void>;
@@ -99,16 +100,19 @@ export interface TrafficCheckResult {
 }
 
 export interface GuardianStatus {
-  /** The guardian's current verdict across all rollback triggers, or undefined if it has written no entry. */
+  /**
+   * The combined verdict of all rollback triggers, as last logged by the guardian (the monitoring job). Undefined if it
+   * has logged nothing.
+   */
   readonly verdict: string | undefined;
   /**
-   * ISO 8601 time since which no rollback trigger has failed and the guardian has written entries regularly. Undefined
-   * while a trigger fails or the guardian is silent.
+   * ISO 8601 time since which no rollback trigger has failed, and the event log of the guardian (the monitoring job)
+   * has had no gap. Undefined while a trigger fails or the guardian is not logging.
    */
   readonly healthySince: string | undefined;
   /**
-   * Seconds since the guardian's newest entry, or Infinity if there is none. While the guardian is silent, the platform
-   * is unmonitored.
+   * Seconds since the guardian (the monitoring job) last wrote to its event log, or Infinity if it never has. The
+   * platform is unmonitored while the guardian writes nothing.
    */
   readonly silentFor: number;
   /** The rollback triggers whose latest verdict is "fail", each as "<trigger>: <reason>". */
@@ -153,9 +157,12 @@ export interface CutoverClients {
   traffic(requests: number, signal: AbortSignal): Promise<TrafficCheckResult>;
   /** Checks in the platform's database that every live feed has recent rows, and that new rows arrive. */
   freshData(signal: AbortSignal): Promise<CheckOutcome>;
-  /** Returns the guardian's entries from `since` onwards, and the last entry before that time. */
+  /**
+   * Returns the event log entries of the guardian (the monitoring job) from `since` onwards, and the last entry before
+   * that time.
+   */
   guardianEntries(since: Date): Promise<readonly GuardianEntry[]>;
-  /** Evaluates the rollback triggers from the guardian's latest entries. */
+  /** Evaluates the rollback triggers from the latest event log entries of the guardian (the monitoring job). */
   triggers(): Promise<CheckOutcome>;
   /** Undoes the data move, as `gvfx data move undo` does, so that legacy uses its own Convex again. */
   undoDataMove(signal: AbortSignal, claim?: PlannedDowntimeAnnouncer): Promise<StepOutcome>;

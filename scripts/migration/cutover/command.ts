@@ -40,7 +40,10 @@ interface CutoverDependencies extends CommandIo {
   readonly open?: (connection: Connection, access: CutoverClientsOptions) => CutoverSession;
 }
 
-/** The ledger, settings and clients that a cutover subcommand uses. No request is sent until a method is called. */
+/**
+ * The event log (ledger), settings and clients that a cutover subcommand uses. No request is sent until a method is
+ * called.
+ */
 interface CutoverSession {
   readonly ledger: CutoverLedger;
   readonly settings: CutoverSettings;
@@ -331,7 +334,7 @@ function parseAcceptOption(text: string, before: ReadonlyMap<string, string>): R
   const [, step, reason] = /^([a-z-]+)=(.*\S.*)$/s.exec(text) ?? [];
   if (step === undefined)
     throw new InvalidArgumentError(
-      'expected a step and a reason for the ledger, for example smoke="the RL service has no model yet"',
+      'expected a step and the reason to record for accepting it, for example smoke="the RL service has no model yet"',
     );
   return new Map([...before, [step, reason.trim()]]);
 }

@@ -158,8 +158,8 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     lease: {
       ...lease,
       async give(to, ...rest) {
-        // Refuse if the app already runs in Nomad jobs that the platform does not manage. The preflight checks this
-        // too, but a resumed run may skip the preflight.
+        // Refuse to hand the worker to Nomad if the app already runs there in jobs that the platform does not manage.
+        // The preflight checks this too, but a resumed cutover may skip the preflight.
         if (to === "nomad") await requireNoForeignApp();
         return lease.give(to, ...rest);
       },
@@ -266,8 +266,8 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
 }
 
 /**
- * Lists the machines that can run a worker: the app nodes and the legacy host. A legacy host that is itself an app node
- * is not listed twice, except in a lab, where it shares that node's address but not its processes.
+ * Lists the machines that can run a worker: the app nodes and the legacy host. If the legacy host is one of the app
+ * nodes, it is listed once. In a lab it is always listed separately, because there it has its own process list.
  */
 function workerMachines({ env, machine }: Connection): SshTarget[] {
   const nodes = env.nodes.map(({ name }) => machine(name));

@@ -1,9 +1,10 @@
-/** An entry that the guardian writes to the cutover's ledger. */
+/** The format of the event log (ledger) entries that the guardian, the monitoring job, writes and the cutover reads. */
 import { z } from "zod";
 
 /**
- * Schema of the entries that runtime/guardian/ledger.ts writes. A periodic summary entry also has one "<verdict>:
- * <reason>" field for each rollback trigger that the running guardian supports.
+ * Schema of the event log entries that the guardian (the monitoring job) writes in runtime/guardian/ledger.ts. A
+ * periodic summary entry also has one "<verdict>: <reason>" field for each rollback trigger that the deployed guardian
+ * supports.
  */
 export const guardianEntrySchema = z.looseObject({
   kind: z.string(),

@@ -1,16 +1,22 @@
-/** Derives the guardian's status from its ledger entries, for the cutover's gates. Performs no I/O. */
+/**
+ * Derives the status of the guardian (the monitoring job) from its event log, for the cutover's gates. Performs no I/O.
+ */
 import { failedOutcome, inconclusiveOutcome, type CheckOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
 import type { GuardianStatus } from "./clients";
 import { type GuardianEntry, guardianEntrySchema } from "./guardian-entry";
 
-/** Parses the items of a Nomad variable. Returns undefined if they are not a guardian entry. */
+/**
+ * Parses the items of a Nomad variable as an event log entry of the guardian (the monitoring job). Returns undefined if
+ * they are not one.
+ */
 export function parseGuardianEntry(items: unknown): GuardianEntry | undefined {
   return guardianEntrySchema.safeParse(items).data;
 }
 
 /**
- * Replays the guardian's entries to compute its current verdict, and since when it has reported no failure.
+ * Replays the event log of the guardian (the monitoring job) to compute its current verdict, and since when it has
+ * reported no failure.
  * @param entries in any order
  * @param silentAfter a longer gap between entries counts as unmonitored time
  */
@@ -74,8 +80,9 @@ function combineVerdicts(verdicts: readonly string[]): string {
 }
 
 /**
- * Converts the guardian's status to a gate outcome, in which "fail" means that a rollback is due. A rollback trigger
- * without enough data for a verdict blocks no step, because there is little to measure until traffic reaches Nomad.
+ * Converts the status of the guardian (the monitoring job) to a gate outcome, where "fail" means that the cutover
+ * should be rolled back. An inconclusive rollback trigger does not block the cutover, because there is little data to
+ * measure until traffic reaches Nomad.
  */
 export function judgeRollbackTriggers(
   { failing, verdict, silentFor }: GuardianStatus,
@@ -86,8 +93,8 @@ export function judgeRollbackTriggers(
   if (silentFor > silentAfter.seconds)
     return inconclusiveOutcome(
       Number.isFinite(silentFor)
-        ? `the guardian wrote nothing for ${Math.round(silentFor)} s`
-        : "the guardian has written no entry",
+        ? `the guardian has not recorded its status for ${Math.round(silentFor)} s`
+        : "the guardian has not recorded any status",
       "check the job gvfx-guardian",
     );
   return verdict === "pass"

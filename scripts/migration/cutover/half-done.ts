@@ -1,4 +1,6 @@
-/** Determines from the ledger whether a cutover has left the system partly on legacy and partly on Nomad. */
+/**
+ * Determines from the cutover's event log (ledger) whether it has left the system partly on legacy and partly on Nomad.
+ */
 import type { Claim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
 import { openCutoverLedger } from "./connect";
@@ -39,8 +41,8 @@ export function isCutoverHalfDone(
 }
 
 /**
- * Returns the claim (a lock in Consul) that a half-done cutover would hold, derived from its ledger. Earlier releases
- * recorded a cutover only in the ledger, and took no claim.
+ * Detects a half-done cutover from its event log (ledger), and returns the Consul lock record (claim) that it should
+ * hold. Needed for cutovers started by older gvfx versions, which took no such lock.
  */
 export async function inferCutoverClaimFromLedger(
   connection: Connection,

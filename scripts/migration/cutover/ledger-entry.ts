@@ -1,6 +1,6 @@
 /**
- * The format of the cutover ledger's entries. Each entry contains the hash of the previous one, so a plan can identify
- * the ledger state that it is based on, and manual edits are detected.
+ * The format of the entries in the cutover's event log (ledger). Each entry contains the hash of the previous one, so a
+ * plan can identify the log state that it is based on, and manual edits are detected.
  */
 import { createHash } from "node:crypto";
 import { z } from "zod";
@@ -49,7 +49,7 @@ const entryBodySchema = z.discriminatedUnion("kind", [
     mend: z.string().optional(),
     facts: factsSchema,
   }),
-  /** A rollback trigger detected a problem, so `step` was not started. */
+  /** Entry recorded when a rollback trigger detected a problem, so the cutover did not start `step`. */
   z.strictObject({ kind: z.literal("triggered"), step: z.string(), detail: z.string() }),
   /** An operator overrode the step's inconclusive verdict with `--accept`. */
   z.strictObject({ kind: z.literal("accepted"), step: z.string(), reason: z.string() }),
@@ -115,7 +115,7 @@ export function parseAndVerifyLedgerEntries(texts: readonly string[]): LedgerEnt
         { entry: number, follows: entry.parent === before },
         `entry ${number} of the cutover's ledger ${wrong}: entries were removed or edited, ` +
           `so the cutover's progress is unknown. Nothing was changed. Fix: check the worker and the traffic (gvfx lease status), ` +
-          `and restore the variables from a Nomad snapshot`,
+          `and restore the ledger's Nomad variables from a Nomad snapshot`,
       );
     entries.push(entry);
   }

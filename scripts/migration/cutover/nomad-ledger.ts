@@ -88,7 +88,8 @@ export class NomadVariableLedger implements CutoverLedger {
         { cause: error },
       );
     }
-    // If the response to an earlier attempt was lost, the existing variable already holds this run's entry.
+    // If the Nomad variable already exists with this exact entry, treat the write as successful: an earlier attempt
+    // stored it, but its response was lost.
     if (created || (await variables.read(path)).entry === text) return entry;
     throw new LedgerConflictError(entry.number);
   }

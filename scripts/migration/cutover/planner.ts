@@ -31,8 +31,8 @@ export interface PlanInputs {
   /** Whether a rollback also undoes the data move. */
   readonly data?: boolean;
   /**
-   * Whether the worker or the traffic has been switched back without a ledger entry. If so, a finished cutover or
-   * rollback may be planned again.
+   * Whether the worker or the traffic has been switched back outside `gvfx cutover`, so that its event log does not
+   * show it. If so, a finished cutover or rollback may be planned again.
    */
   readonly reverted?: boolean;
   /** The current time, as an ISO 8601 timestamp. */
@@ -55,8 +55,8 @@ export type PlanResult =
   | {
       readonly problems: readonly string[];
       /**
-       * Whether the only problem is that the procedure has already finished, as when a run was killed after its last
-       * step.
+       * Whether no plan can be made solely because the cutover or rollback has already finished, as when a run was
+       * killed after its last step.
        */
       readonly atItsEnd: boolean;
     };
@@ -134,10 +134,10 @@ function findPlanProblems(inputs: PlanInputs, state: LedgerState): string[] {
 }
 
 /**
- * Returns the steps that a resumed run must execute: the first step (a cutover's preflight), and all steps after the
- * last completed change step. Read-only checks among them are repeated, because their results may be hours old. A run
- * that was killed during a change step resumes at that step: the checks before it expect new rows from the legacy
- * worker, which may already be stopped.
+ * Returns the steps that a resumed cutover or rollback must run: its first step (for a cutover, the preflight), and
+ * every step after the last completed step that changes the system. Read-only checks are repeated, because their
+ * results may be hours old. If a changing step was interrupted, the checks before it are skipped, because they expect
+ * new rows from the legacy worker, which may already be stopped.
  */
 function remainingSteps(
   all: readonly PlannedStep[],

@@ -122,7 +122,10 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
     endState: async () => ({ state: isCutoverHalfDone(await ledger.entries(), steps) ? "half-done" : "done" }),
   };
 
-  /** Records the plan in the ledger, unless this run resumes it, and returns its steps. */
+  /**
+   * Records the cutover plan in the event log (ledger), unless it is already the current plan there, and returns its
+   * steps.
+   */
   async function openPlan(): Promise<ProcedureStepSequence<StepOutcome>> {
     const planned = plan.steps.map((id) => findStep(steps, id));
     entries.push(...(await ledger.entries()));

@@ -9,8 +9,8 @@ import { leaseCommandHints } from "../../worker/lease-access";
 import { WORKER_DOWNTIME_BUDGET } from "./watch-progress";
 
 /**
- * Number of the guardian's summary intervals that may pass without a ledger entry before it counts as down. A restart
- * of the guardian can skip one summary.
+ * Number of consecutive periodic summaries that the guardian (the monitoring job) may fail to log before it counts as
+ * down. A restart of the guardian can skip one.
  */
 const MAX_MISSED_SUMMARIES = 3;
 /**
@@ -24,17 +24,20 @@ export interface CutoverSettings {
   readonly environment: string;
   /** How long the platform must stay healthy after the traffic switch before legacy may be retired. */
   readonly watch: Duration;
-  /** How often the guardian's ledger entries are polled during the monitoring period after the traffic switch. */
+  /**
+   * How often the event log of the guardian (the monitoring job) is polled during the monitoring period after the
+   * traffic switch.
+   */
   readonly watchPollInterval: Duration;
-  /** The guardian counts as down once it has written no entry for this long. */
+  /** How long the guardian (the monitoring job) may write nothing to its event log before it counts as down. */
   readonly guardianSilentAfter: Duration;
   /** Names of the rollback triggers. */
   readonly triggers: readonly string[];
   /** Measurement window of each rollback trigger, by name. A trigger evaluates only the samples within it. */
   readonly triggerWindows: Readonly<Record<string, Duration>>;
   /**
-   * How long a rollback trigger may stay inconclusive before it is considered to have no data. By then, its measurement
-   * window would have filled, even after a worker failover.
+   * How long a rollback trigger may stay inconclusive before it is considered to receive no data. Long enough to
+   * collect a full measurement window of samples, even after a worker failover.
    */
   readonly triggerVerdictTimeout: Duration;
   /** Longest planned downtime of one step that stops or starts a worker. */

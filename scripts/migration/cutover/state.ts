@@ -15,8 +15,8 @@ export interface LedgerState {
   /** Whether the latest plan ran to completion. */
   readonly finished: boolean;
   /**
-   * Steps that passed or were overridden with `--accept` since the current cutover or rollback began, across all of its
-   * plans. A resumed run skips the change steps in this set.
+   * Ids of the steps that passed, or were overridden with `--accept`, in any run of the current cutover or rollback. A
+   * resumed run skips those of them that change the system.
    */
   readonly passed: ReadonlySet<string>;
   /** Steps that passed or were overridden with `--accept`, under the latest plan only. */
@@ -33,8 +33,8 @@ export interface LedgerState {
   /** Forward steps started since the last finished rollback. A rollback may have to revert their changes. */
   readonly startedForwardSteps: ReadonlySet<string>;
   /**
-   * The values that each step last recorded since the forward cutover began. A rollback can still read those of the
-   * forward steps.
+   * The values that each step last recorded, by step id. They are kept until a new forward cutover begins, so a
+   * rollback can read the values of the cutover that it reverts.
    */
   readonly facts: ReadonlyMap<string, CutoverStepLedgerData>;
 }

@@ -34,8 +34,8 @@ export interface CutoverStepDefinition<Clients, Id extends string = string> exte
    */
   readonly acceptable?: boolean;
   /**
-   * Maximum time for which the step may deliberately keep the worker stopped.
-   * @default none: the guardian pages if the worker is down
+   * Maximum time for which the step may deliberately keep the trading worker stopped.
+   * @default none: any worker downtime alerts the operator
    */
   readonly downtime?: Duration;
   /**
@@ -48,7 +48,10 @@ export interface CutoverStepDefinition<Clients, Id extends string = string> exte
 
 export interface CutoverStepContext<Clients> {
   readonly clients: Clients;
-  /** The cutover's claim (its lock in Consul), on which a step can announce planned worker downtime to the guardian. */
+  /**
+   * The cutover's lock in Consul. A step records planned worker downtime on it, so that the guardian (the monitoring
+   * job) raises no alert.
+   */
   readonly claim?: PlannedDowntimeAnnouncer;
   /** Returns the values that a step last recorded in the ledger, or undefined if it has no result yet. */
   fact(step: string): CutoverStepLedgerData | undefined;

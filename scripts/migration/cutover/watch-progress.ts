@@ -1,4 +1,7 @@
-/** Computes from the guardian's entries how long the platform has been healthy since the cutover. Performs no I/O. */
+/**
+ * Computes how long the platform has been healthy since the cutover, from the event log of the guardian (the monitoring
+ * job). Performs no I/O.
+ */
 import { Duration } from "../../../contracts/units";
 import { extractTriggerVerdicts } from "./guardian";
 import type { GuardianEntry } from "./guardian-entry";
@@ -21,8 +24,8 @@ const MISSING_VERDICT = { verdict: "inconclusive", reason: "the guardian has rec
 /** Progress of the monitoring period after the cutover. Timestamps are milliseconds since the epoch. */
 export interface PostCutoverHealthProgress {
   /**
-   * Time during which ingestion and every rollback trigger passed, since worker downtime last exceeded
-   * `WORKER_DOWNTIME_BUDGET`.
+   * Total time in which the ingestion check and every rollback trigger passed. It restarts from zero whenever worker
+   * downtime exceeds `WORKER_DOWNTIME_BUDGET`.
    */
   readonly healthyMs: number;
   /** When and why worker downtime last exceeded `WORKER_DOWNTIME_BUDGET`, and whether trading has recovered since. */
@@ -30,7 +33,10 @@ export interface PostCutoverHealthProgress {
     { readonly at: number; readonly recovered: boolean; readonly verdict: string; readonly reason: string } | undefined;
   /** The checks that currently do not pass, each as "<name>: <reason>". */
   readonly pending: readonly string[];
-  /** Whether the running guardian is too old to report on the worker's health (its "trading" verdict). */
+  /**
+   * Whether the deployed guardian (the monitoring job) is an old version that does not report on the worker's health
+   * (its "trading" verdict).
+   */
   readonly outdatedGuardian: boolean;
 }
 
@@ -96,8 +102,9 @@ export function computePostCutoverHealthProgress(
 }
 
 /**
- * Returns how many milliseconds of a time span the guardian was monitoring: all of it if the guardian wrote its next
- * entry without restarting, otherwise at most `WORKER_DOWNTIME_BUDGET` after `entry`.
+ * Returns how many milliseconds of a time span after the log entry `entry` count as monitored. If the guardian (the
+ * monitoring job) wrote its next entry without restarting, the whole span counts. Otherwise only the part within
+ * `WORKER_DOWNTIME_BUDGET` of `entry` does.
  */
 function monitoredMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: TimeSpan): number {
   if (next && next.kind !== "start") return to - from;

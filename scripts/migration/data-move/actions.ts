@@ -153,8 +153,8 @@ async function runAndReport(
 ): Promise<number> {
   const printStatus = (error?: unknown): void => {
     const status = moveStatus(runOptions.journal.entries(), runOptions.settings, now());
-    // Report trading as halted if the undo recorded a halt. A later `gvfx data move status` cannot know whether that
-    // halt is still active, but this run does.
+    // If the undo has just halted trading, report trading as currently halted. The journal alone cannot show that,
+    // because it does not record when such a halt ends.
     const current = { ...status.now, halted: status.now.halted || status.halt !== undefined };
     if (json)
       write(formatJson({ ...status, now: current, error: error === undefined ? null : explainConvexError(error) }));
@@ -167,8 +167,8 @@ async function runAndReport(
     if (!json) logError(`Stopped: ${runOptions.signal.aborted ? "interrupted" : explainConvexError(error)}`);
     printStatus(error);
     if (runOptions.signal.aborted) return EXIT_CODE.interrupted;
-    // If another procedure's lock in Consul blocks the move, exit with code 2 (error), as earlier releases did,
-    // because no check has failed.
+    // Exit with the "failed" code only if a check found problems. Anything else, including another command's lock in
+    // Consul blocking the move, exits with code 2 (error), for compatibility with older gvfx versions.
     return error instanceof UserError && error.options.problems ? EXIT_CODE.failed : EXIT_CODE.error;
   }
   printStatus();
@@ -176,7 +176,7 @@ async function runAndReport(
 }
 
 /**
- * Refuses options that the move was not started with: on a resume, they would be ignored or apply only to the
+ * Rejects command-line options that are added when a data move is resumed. They would be ignored, or apply only to the
  * remaining steps.
  */
 function requireSameOptions(

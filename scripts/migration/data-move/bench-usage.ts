@@ -1,4 +1,4 @@
-/** Measures what a data move costs the lab's data node: Postgres's disk space and WAL, and Convex's memory. */
+/** Measures a data move's resource usage on the lab's data node: Postgres's disk space and WAL, and Convex's memory. */
 import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";

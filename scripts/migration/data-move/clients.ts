@@ -98,8 +98,9 @@ export interface MoveConsulKeys {
   /** Returns the operator's trading halt, if one is active. */
   halt(): Promise<TradingHalt | undefined>;
   /**
-   * Stores a trading halt. An active halt keeps its time and reason.
-   * @returns the active halt, or undefined if the cluster is of an earlier release, which denies access to the key
+   * Stores a trading halt in Consul. If one is already active, its time and reason are kept.
+   * @returns the active halt, or undefined if the cluster was deployed by an older gvfx version, which denies access to
+   * the key
    */
   setHalt(wanted: TradingHalt): Promise<TradingHalt | undefined>;
   /** Returns the verdict and JSON report that the last data move stored in Consul. */
@@ -195,7 +196,7 @@ export interface DataMoveClients {
   readonly storage: PlatformStorage;
   readonly keys: MoveConsulKeys;
   readonly app: ConvexFunctionsSourceCode;
-  /** Undefined unless the environment sets `dataMove.timescale`. */
+  /** Copies the app's Postgres (Timescale) database. Undefined unless the environment sets `dataMove.timescale`. */
   readonly timescale: TimescaleMover | undefined;
   /**
    * Returns the completed import ids of the Convex at `url`, queried from the legacy host so that its name resolution

@@ -147,7 +147,7 @@ export async function createDataMoveClients(
           const url = await findStoredSecret(connection, TIMESCALE_URL_VARIABLE);
           if (!url)
             throw new Error(
-              `${TIMESCALE_URL_VARIABLE}, which the legacy processes would get, is not in ${secretStoreName(env)}; write it, or use a token that may read it`,
+              `${TIMESCALE_URL_VARIABLE}, which the legacy processes need after the move, is not in ${secretStoreName(env)}; write it, or use a token that may read it`,
             );
           return url;
         }),
@@ -176,7 +176,10 @@ const SYSTEM_CLOCK: Clock = {
   },
 };
 
-/** Caches the first successful result of `load`, so that callers see the value from before the move changed it. */
+/**
+ * Caches the first successful result of `load`. Later calls return that original value even if the data move has
+ * changed its source.
+ */
 function memoizeSuccess<T>(load: () => Promise<T>): () => Promise<T> {
   let cached: Promise<T> | undefined;
   return () => {

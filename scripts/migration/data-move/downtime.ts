@@ -1,4 +1,4 @@
-/** Computes how long each step of a data move may keep the worker stopped before the guardian pages. */
+/** Computes how long each step of a data move may keep the trading worker stopped before the operator is alerted. */
 import { Duration } from "../../../contracts/units";
 import type { PlannedDowntime } from "../../procedure/step";
 import { selectLatestTradingHaltEstimate } from "./measurements";

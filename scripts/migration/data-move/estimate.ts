@@ -25,7 +25,10 @@ export interface DataSize extends ConvexDataSize {
   readonly postgresBytes: number;
   /** Whether verification can export both Convex instances concurrently. Requires legacy Convex's change log. */
   readonly concurrentExports: boolean;
-  /** Number of rows that each export of legacy's Convex loads more than once. Set only if that Convex uses SQLite. */
+  /**
+   * Number of redundant row reads in one export of legacy's Convex. Set only if that Convex uses SQLite, where every
+   * page of results rereads the rest of its table.
+   */
   readonly reloadedRows?: number;
   /**
    * Size of the data that is imported. Set only with `dataMove.archiveMarketData`, which omits the market data rows.
@@ -76,8 +79,8 @@ export interface TradingHaltEstimate {
 const MAX_EXTRAPOLATION_FACTOR = 10;
 
 /**
- * Corrects an estimated data size with a snapshot's exact figures.
- * @param estimated the estimate from the journal; earlier releases recorded only the byte count, or nothing
+ * Refines an estimated data size with the exact figures from a snapshot.
+ * @param estimated the estimate from the move's journal; older gvfx versions recorded only the byte count, or nothing
  */
 export function refineDataSize(
   estimated: Partial<DataSize> = {},
@@ -158,7 +161,8 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
       if (size.imported) return seconds("export") + seconds("diffSnapshots");
       // Both Convex instances export in parallel, but the two snapshot comparisons run one after the other.
       if (size.concurrentExports) return exportSeconds + 2 * diff;
-      // Assume that the platform's export takes as long as legacy's, unless SQLite slows legacy's by reloading rows.
+      // Assume that exporting the platform's Convex takes as long as exporting legacy's. If legacy's is slowed by
+      // SQLite's redundant row reads, use the benchmark rate instead.
       return (size.reloadedRows ? seconds("export") : exportSeconds) + diff;
     case "timescale":
       return POSTGRES_SECONDS_PER_BYTE.copy * size.postgresBytes;

@@ -56,7 +56,10 @@ export interface DataMoveStepResults {
   readonly erase: { readonly erased: boolean };
   readonly functions: { readonly app: string };
   readonly variables: { readonly set: readonly string[] };
-  /** Result of the disk space check. `stream` identifies the Postgres backup's WAL stream before the import. */
+  /**
+   * Result of the disk space check. `stream` is the id of the continuous backup's WAL stream at the time of that check,
+   * before the import.
+   */
   readonly capacity: { readonly stream?: string };
   readonly announce: { readonly told: boolean };
   readonly "note-trading": {

@@ -40,7 +40,10 @@ export type JournalEntry = { readonly at: string } & (
       readonly event: "undo-done";
       readonly step: string;
       /** Set if the platform's Convex was unreachable, so the undo leaves its data in place. */ readonly left?: true;
-      /** A kill switch that an operator enabled as an emergency stop. The undo keeps it enabled. */
+      /**
+       * The state of the app's kill switch, if an operator had enabled it as an emergency stop. The undo leaves it
+       * enabled.
+       */
       readonly killSwitch?: KillSwitchSetting;
       /**
        * The trading halt that stays active after the undo, if legacy had already restarted on the platform's Convex.

@@ -26,7 +26,8 @@ function extractMeasurement(move: string, entries: readonly JournalEntry[]): Mov
   const estimated = selectLatestTradingHaltEstimate(facts)?.size;
   if (!estimated && !facts.export) return undefined;
   const seconds = SIZE_DEPENDENT_STEPS.flatMap((step) => {
-    // Ignore a retried step: its duration includes waiting for the operator, or omits work done by the first attempt.
+    // Do not measure a step that was retried: its recorded duration either includes waiting for the operator, or omits
+    // the first attempt's work.
     if (entries.filter((entry) => entry.event === "begin" && entry.step === step).length !== 1) return [];
     const time = times.find((it) => it.step === step);
     return [[step, secondsBetween(time?.began, time?.done)] as const];

@@ -42,7 +42,7 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   copyConvexEnvVariablesStep,
   checkNodeDiskSpaceStep,
   announceTradingHaltStep,
-  // These steps halt trading.
+  // The following steps halt trading.
   recordKillSwitchStep,
   haltTradingStep,
   settleOrdersStep,

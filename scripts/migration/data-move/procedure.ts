@@ -85,8 +85,8 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
     journal: {
       isDone(step) {
         const journalState = replayJournal(journal.entries());
-        // Repeat the preflight if only read-only steps have run: such a move has released its lock in Consul, so other
-        // commands may have changed what the preflight checked.
+        // On a resume, repeat the preflight if only read-only steps have run so far. Such a move released its Consul
+        // lock when it stopped, so other commands may have invalidated the preflight's results.
         return journalState.done.has(step) && !(step === "preflight" && hasOnlyRunReadOnlySteps(journalState));
       },
       recordStart: (step) => journal.append({ event: "begin", step }),
@@ -109,13 +109,13 @@ interface UndoResult {
 }
 
 /**
- * Undoes every started step in reverse order. Slow steps that legacy does not depend on are undone last.
- * @param giveUpNewWrites allows an undo after legacy has restarted on the platform's Convex; its writes since then are
- * kept only in a file, and trading stays halted
- * @param haltedByHand for an undo after that restart, the operator's confirmation that trading is halted and no order
- * is open, for when the API cannot ensure it. Defaults to false
- * @throws UserError after that restart without `giveUpNewWrites`, while orders are open, or while Nomad's worker or API
- * uses the data that would be replaced
+ * Undoes every started step of a data move in reverse order. Slow steps that legacy does not depend on are undone last.
+ * @param giveUpNewWrites allows the undo even though the legacy app has already restarted on the platform's Convex; its
+ * writes since then are kept only in a file, and trading stays halted
+ * @param haltedByHand the operator confirms that trading is halted and no order is open. Needed if the app has
+ * restarted and its API cannot halt trading. Defaults to false
+ * @throws UserError if the app has restarted and `giveUpNewWrites` is false, if orders are open, or if Nomad's worker
+ * or API uses the data that would be replaced
  */
 export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {
   const { journal, plan = MOVE_STEPS, settings, clients } = options;
@@ -153,7 +153,8 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function planUndo(): Promise<ProcedureStepSequence<UndoResult>> {
     const halts = hasLegacyRestartBegun(journalState) && !journalState.undone.has(UNDO_TRADING_HALT_STEP);
-    // Nothing has written to legacy's own Convex since the move exported it, so verify it before stopping any process.
+    // Before stopping any process, verify that legacy's own Convex, which the undo switches back to, is unchanged since
+    // the move exported it.
     if (halts) await requireLegacyConvexUnchanged(context);
     if (journalState.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
@@ -178,7 +179,8 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function recordHalt(): Promise<UndoResult> {
     const halt = await recordPostUndoTradingHalt(context);
-    // Enable the kill switch again: an earlier release may have turned it off when it undid the "halt-trading" step.
+    // If the "halt-trading" step has already been undone, enable the kill switch again: older gvfx versions turned it
+    // off when undoing that step.
     if (journalState.undone.has("halt-trading")) await enablePostUndoKillSwitch(context, halt);
     return { halt };
   }
@@ -189,8 +191,8 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
       title: `undo: ${step.title}`,
       downtime: step.undoAfterRestart ? undefined : computeStepDowntimeAllowance(step, context, `undo ${step.id}`),
       async run() {
-        // Check again that legacy owns the worker: its processes have restarted since the first check, and the worker
-        // may have been handed over to Nomad.
+        // Before a slow undo step, check again that the worker and the traffic are assigned to legacy. The legacy
+        // processes are running again by then, so the worker may have been handed over to Nomad.
         if (step.undoAfterRestart) await requireLegacyOwnsWorkerAndTraffic(clients, settings);
         return (await step.undo?.(context)) === "left" ? { left: true } : {};
       },
@@ -213,7 +215,8 @@ async function runUnderClaim<Result>(
       claim: () => clients.keys.hold(move),
       onSuccess: requireClaim,
       endState: (failed) => ({ state: failed && isMoveHalfDone(journal.entries()) ? "half-done" : "done" }),
-      // Match Node's AbortError, so that `--json` reports the same error for an interrupt between steps as inside one.
+      // Use the message of Node's AbortError, so that `--json` reports the same error whether the interrupt arrives
+      // between steps or during one.
       interruptMessage: "This operation was aborted",
     },
     { signal, reporter: createStepTitleReporter(say) },

@@ -5,11 +5,13 @@ import { MOVE_STEPS } from "./plan";
 import type { StepTimestamps } from "./step";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 
-/** Journal id of the step that halts trading again when a move is undone after the legacy processes have restarted. */
+/**
+ * Journal id of the undo step that halts trading. It runs only if the move had already restarted the legacy processes.
+ */
 export const UNDO_TRADING_HALT_STEP = "halt-again";
 /**
- * Journal id of the undo step that records a trading halt that outlasts the undo, if the legacy processes had already
- * restarted on the platform's Convex.
+ * Journal id of the undo step that stores a trading halt in Consul, so that trading stays halted after the undo. It
+ * runs only if the legacy processes had already restarted on the platform's Convex.
  */
 export const RECORD_POST_UNDO_HALT_STEP = "record-halt";
 
@@ -68,7 +70,8 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
         failure = undefined;
         break;
       case "undone":
-        // Do not clear the last failure: it explains why a move was refused before it changed anything.
+        // Keep the last failure when a move is marked as undone. A move that fails its preflight is marked as undone at
+        // once, and the failure tells the operator why.
         state = "undone";
         break;
       case "finished":

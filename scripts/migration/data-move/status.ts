@@ -58,7 +58,8 @@ export function moveStatus(
   const journalState = replayJournal(entries);
   const { state, done, begun, undone, times, failure, rewindHalt } = journalState;
   const freeze = tradingHaltTimestamps(times);
-  // If the move is undone, the trading halt and the process stop each end when the corresponding undo step completes.
+  // Returns when a step was undone. In an undone move, these times mark the end of the trading halt and of the legacy
+  // processes' downtime.
   const undoneAt = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-done" && entry.step === step)?.at;
   const undoBegan = (step: string): string | undefined =>

@@ -14,7 +14,7 @@ export type GatewayTradingState = z.output<typeof stateSchema>;
 
 /**
  * Returns whether a gateway has halted trading, and its number of requests in flight.
- * @throws Unreachable, or Error if the gateway predates trading halts
+ * @throws Unreachable, or Error if the gateway's version is too old to support halting trading
  */
 export async function readGatewayTradingState(address: string): Promise<GatewayTradingState> {
   const { text } = await request(`${address}${TRADING_STATE_PATH}`, {
@@ -38,9 +38,9 @@ const METRICS_PATH = MEASURED.find(({ name }) => name === "gateway")!.path;
 const COUNTER_PATTERN = /^haproxy_backend_http_responses_total\{(.*)\} (\S+)$/gm;
 
 /**
- * Returns the requests that a gateway has sent to Nomad's allocations since it started. The refusals of a trading
- * halt are not counted.
- * @param address the gateway's listener for the RL service, which serves its metrics
+ * Returns counts of the requests that a gateway has sent to Nomad's allocations since it started. Requests that it
+ * rejected because trading was halted are not counted.
+ * @param address the gateway's listener for the RL service; the gateway serves its own metrics there
  * @throws Unreachable, or Error if the response has no counters
  */
 export async function readGatewayRequestCounts(address: string): Promise<RequestCountsByService> {

@@ -22,9 +22,9 @@ import { tradingAgentConfigSchema } from "./trading";
 
 interface KillSwitchWithPendingOrders extends KillSwitch {
   /**
-   * Age in seconds of each live order that the exchange has not answered yet. No order that is being sent can be
-   * missed, because the app stores a trade as "placed" before its last check of the kill switch, and updates that
-   * status only after the exchange responds.
+   * Age in seconds of each live order that the exchange has not answered yet. This includes every order that is being
+   * sent, because the app stores a trade as "placed" before its last check of the kill switch, and updates that status
+   * only after the exchange responds.
    */
   readonly pendingAges: readonly number[];
 }
@@ -110,8 +110,8 @@ export function createApiKillSwitchClient(
 }
 
 /**
- * Creates a kill switch client that uses the app's database. It never inserts a configuration, because the data move
- * requires the platform's database to be empty.
+ * Creates a kill switch client that uses the app's database. It never inserts a trading agent configuration row,
+ * because the data migration requires the platform's database to be empty.
  */
 export function createSqlKillSwitchClient(open: (signal: AbortSignal) => SqlDatabase): KillSwitchClient {
   return async (action, signal) => {

@@ -25,7 +25,7 @@ const releaseSchema = z.object({
   images: z.object({ backend: imageSchema, frontend: imageSchema, rlService: imageSchema }),
   /** The commit whose Convex functions run with the images. */
   functions: z.union([commitSchema, z.literal(CONVEX_FUNCTIONS_FROM_DATA_MOVE)]),
-  /** The release to which `release roll-back` returns from this one. */
+  /** ID of the release that `release roll-back` restores while this one is deployed. */
   previous: z.number().int().nullable(),
   /** For a rollback, the release that it restores. */
   restores: z.number().int().optional(),
@@ -99,7 +99,7 @@ export function createReleaseHistoryStore(kv: Pick<ConsulCluster, "read" | "writ
       throw new ProblemError(
         "release-history-changed",
         { key },
-        "another process has changed the release history\nTwo releases at once would undo each other.\nFix: wait for the other one",
+        "another process has changed the release history\nTwo releases at once would undo each other.\nFix: wait for the other release to finish",
       );
     },
   };
@@ -116,7 +116,10 @@ export function hasSameImages(a: AppDigests, b: AppDigests): boolean {
   return APP_IMAGE_ROLES.every((role) => a[role].digest === b[role].digest);
 }
 
-/** Formats an image's `source` in the lock file: its tag and the release's commit, which may postdate the image. */
+/**
+ * Formats an image's `source` field in the image lock file: the image's tag, and the release's commit. If the image was
+ * reused, that commit is newer than the one it was built from.
+ */
 export function formatImageSource(tag: string | undefined, commit: string): string {
   return tag === undefined || tag === commit ? commit : `${tag} ${commit}`;
 }

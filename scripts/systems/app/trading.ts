@@ -132,7 +132,8 @@ export function createLegacyApiClient(
             const size = position_size ?? quantity ?? 0;
             if (!closed_at && size > 0) positions.push({ id, instrument, side, size });
           }
-          // After a full page, always fetch the next: with Postgres, the app's `total` is only the page's length.
+          // Always fetch another page of trades after a full one: when the app uses Postgres, its `total` counts only
+          // the current page.
           announced = total;
           if ((read += data.length) >= total && data.length < PAGE_SIZE) break;
         }

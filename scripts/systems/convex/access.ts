@@ -141,6 +141,9 @@ async function runLegacyKeyCommand({ env, variables, machine }: Connection): Pro
   return key;
 }
 
-/** Returns a script that runs a command in the checkout as the login user, with the PATH of that user's login shell. */
+/**
+ * Returns a script that runs a command in the app's checkout on the legacy host, as the SSH login user and with the
+ * PATH of that user's login shell.
+ */
 export const buildRunAsLoginUserScript = (checkout: string, command: string): string =>
   wrapToRunInCheckout(checkout, `${LOGIN_ENVIRONMENT_SCRIPT}\n${wrapInLoginEnvironment(command)}`);

@@ -38,7 +38,7 @@ export function openAdminKeyStore(connection: Connection): AdminKeyStore {
         readField(secrets, KEY_PATH, KEY_FIELD),
       ]);
       if (secretText === DENIED || secretText === undefined) {
-        // Without access to the instance secret, use the stored key unverified.
+        // If the instance secret cannot be read, return the stored admin key without verifying it against that secret.
         if (typeof storedKey === "string") return { key: storedKey, stored: true, issued: undefined };
         throw new ProblemError(
           secretText === DENIED ? "secret-denied" : "no-secret",

@@ -17,7 +17,10 @@ import { isPrivateUrl } from "../proxy";
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 const CLI_VERSION = "1.48.0";
 const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
-/** File that marks a node_modules folder as saved for a release, with only its Convex functions' dependencies. */
+/**
+ * Marker file in a node_modules folder that was saved for a release. Such a folder contains only the dependencies of
+ * that release's Convex functions.
+ */
 export const RELEASE_PACKAGES_MARKER_FILE = ".gvfx-kept";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes

@@ -84,8 +84,8 @@ export function connectToLab(
     },
     consul() {
       const { consul } = readLabEndpointsAndCredentials(env);
-      // Use Consul's management token if CONSUL_HTTP_TOKEN holds it, as in production. The default, the operator token
-      // in the cutover stack's state, becomes invalid when Consul is rebuilt.
+      // As in production, use Consul's management token if CONSUL_HTTP_TOKEN is set to it. That is needed after Consul
+      // is rebuilt, which invalidates the default: the operator token in the cutover stack's state.
       const own =
         variables.CONSUL_HTTP_TOKEN === consul.token
           ? consul.token

@@ -1,4 +1,4 @@
-/** Reads the lab's addresses from the environment, and its credentials from the Terraform states. */
+/** Reads the lab's addresses from the environment's configuration, and its credentials from the Terraform states. */
 import { execFileSync } from "node:child_process";
 import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";
@@ -38,7 +38,7 @@ function requireStringOutput(outputs: TerraformStateOutputs, name: string): stri
  */
 export function readLabEndpointsAndCredentials(env: Environment): LabEndpointsAndCredentials {
   const lab = readStackOutputs(env, "lab");
-  if (!lab) throw new Error("the lab is not up, so there is nothing to reach; start it with: npm run lab");
+  if (!lab) throw new Error("the lab is not running; start it with: npm run lab");
   const caPem = requireStringOutput(lab, "ca");
   const foundation = readStackOutputs(env, "foundation");
   return {

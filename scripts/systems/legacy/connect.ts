@@ -37,7 +37,7 @@ export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal
 export const connectToLegacyCheckout = (connection: Connection, signal?: AbortSignal): ScriptRunner =>
   createCheckoutScriptRunner(createScriptRunner(connection, signal), connection.env.legacy.checkout);
 
-/** Returns a client for the Postgres database in the legacy processes' TIMESCALE_URL. */
+/** Returns a client for the Postgres database that the legacy app's TIMESCALE_URL variable points to. */
 export function connectToLegacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove } = connection.env;
   const run = connectToLegacyCheckout(connection, signal);

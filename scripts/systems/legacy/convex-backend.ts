@@ -17,7 +17,10 @@ export interface SqliteConvexBackend {
   readonly heldBytes?: number;
   /** Set if Convex runs with a single glibc malloc arena, which lets its threads reuse each other's freed memory. */
   readonly singleArena?: true;
-  /** How Convex runs, if the host is a Mac. A container there has only the memory of Docker's virtual machine. */
+  /**
+   * Whether Convex runs as a native process or in a container; set only if the host is a Mac, where a container is
+   * limited to the memory of Docker's virtual machine.
+   */
   readonly mac?: "process" | "container";
 }
 

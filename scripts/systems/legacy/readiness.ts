@@ -5,9 +5,9 @@ import { LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";
 import { DATABASE_WRITER_PROCESSES, type HostStatus } from "./types";
 
 interface HostRequirements {
-  /** Values of `legacy.commands` that will be run. */
+  /** Shell commands from `legacy.commands` in the environment file that the migration will run on the legacy host. */
   readonly commands: readonly string[];
-  /** Files in the checkout that will be replaced if they exist. */
+  /** Files in the app's checkout on the legacy host that the migration will replace if they exist. */
   readonly files: readonly string[];
 }
 

@@ -16,9 +16,9 @@ const LOGIN_TIMEOUT_SECONDS = 20;
 export type ScriptRunner = (script: string) => Promise<readonly string[]>;
 
 /**
- * Returns a runner that executes scripts in the checkout as the login user. SSH scripts otherwise run as root where
- * sudo allows, which would leave root-owned processes and files. Scripts are passed on standard input, since every user
- * can see arguments.
+ * Returns a runner that executes scripts in the app's checkout as the SSH login user. Scripts otherwise run as root
+ * where sudo allows, which would leave root-owned processes and files. Scripts are passed on standard input, because
+ * command-line arguments are visible to every user.
  */
 export const createCheckoutScriptRunner =
   (run: ScriptRunner, checkout: string): ScriptRunner =>

@@ -39,7 +39,11 @@ export interface NomadRequest {
   readonly body?: unknown;
   /** Whether to try the next server without waiting for a timeout. Only for small GET requests. @default false */
   readonly hedged?: boolean;
-  /** Streams the body of a 200 response. A failover would repeat it, so use one address. @default it is buffered */
+  /**
+   * Receives the body of a 200 response in chunks. Use it with a single server address, because a failover would resend
+   * the body from the start.
+   * @default the body is buffered
+   */
   readonly onData?: (chunk: Buffer) => void;
 }
 

@@ -4,7 +4,10 @@ import type { AppImageRole } from "../../../contracts/images";
 import { listJobRecords } from "../../../contracts/services";
 import type { NomadApi } from "./api";
 
-/** The image of each long-running app job. Periodic jobs are omitted: they pick up a new image at their next run. */
+/**
+ * Maps each long-running app job to the image it uses. Periodic jobs are omitted: they pick up a new image at their
+ * next run.
+ */
 const ROLE_BY_JOB: Readonly<Record<string, AppImageRole>> = Object.fromEntries(
   listJobRecords({}).flatMap(({ job, appImage, runs }) => (appImage && runs !== "periodic" ? [[job, appImage]] : [])),
 );

@@ -22,7 +22,10 @@ interface Failure extends FailingTask {
 
 /** Maximum time between two crashes of a crash loop. It exceeds the longest restart delay, five minutes. */
 const LOOP_WINDOW = Duration.minutes(15);
-/** Bounds on the uptime after which a crashed task counts as recovered: twice its uptime before the last crash. */
+/**
+ * A crashed task counts as recovered once it has run twice as long as it did before its last crash. These are the lower
+ * and upper limits on that time.
+ */
 const RECOVERY = { shortest: Duration.seconds(10), longest: Duration.minutes(2) };
 const START_FAILURES = ["Driver Failure", "Setup Failure", "Task hook failed", "Failed Validation"];
 /** Events that mean Nomad stopped the task itself, so that the following exit is not a crash. */
@@ -75,7 +78,8 @@ function listFailures(
     if (event.Type !== "Terminated") return [];
     const start = events.slice(0, index).findLastIndex(({ Type }) => Type === "Started");
     if (events.slice(start + 1, index).some(({ Type }) => STOP_EVENTS.includes(Type))) return [];
-    // Exit code 0 is a crash only for a task that must keep running.
+    // Exit code 0 counts as a crash only if Nomad's restart policy applies afterwards, which shows that the task was
+    // meant to keep running.
     if (event.Details?.exit_code === "0" && !events[index + 1]?.Type.endsWith("Restarting")) return [];
 
     const lifetime = start < 0 ? 0 : timeOf(event) - timeOf(events[start]);

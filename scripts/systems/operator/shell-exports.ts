@@ -24,7 +24,10 @@ export function formatOperatorShellExports(env: Environment, variables: ProcessE
   return [...exports, ...formatReaderTokenExports(env, variables)].join("\n");
 }
 
-/** Returns commands that export Nomad's read-only token. None with HCP Terraform, whose workspaces have a token. */
+/**
+ * Returns shell commands that export Nomad's read-only token. Returns none with HCP Terraform, whose workspaces have
+ * their own Nomad token.
+ */
 function formatReaderTokenExports({ backend }: Environment, variables: ProcessEnvVariables): string[] {
   if (variables.NOMAD_TOKEN || backend.kind !== "local") return [];
   const state = resolve(backend.folder, "foundation.tfstate");

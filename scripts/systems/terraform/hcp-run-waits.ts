@@ -1,8 +1,9 @@
 /** Reports why an HCP Terraform run is waiting. It may wait forever, and Terraform's output is hidden during a plan. */
 
 /**
- * Patterns of Terraform's waiting messages, each with its cause and fix. "Waiting for … to start" matches only with an
- * elapsed time, because even a run that starts at once prints it without one.
+ * Patterns of the messages that Terraform prints while an HCP Terraform run waits, each with its cause and fix.
+ * "Waiting for … to start" counts only if it includes an elapsed time, because every run first prints that message
+ * without one.
  */
 const WAIT_REASONS: readonly (readonly [pattern: RegExp, reason: string])[] = [
   [/^Waiting for the manually locked workspace/, "the workspace is locked; unlock it there, when nothing needs it"],

@@ -9,7 +9,10 @@ export interface TerraformSummaryCallbacks {
   readonly notify?: (line: string) => void;
 }
 
-/** Interval between the lines that show that Terraform is still running. Ten minutes of them fit on one screen. */
+/**
+ * Interval between the progress lines that show that Terraform is still running. At this rate, ten minutes of output
+ * fit on one screen.
+ */
 export const PROGRESS_INTERVAL_MS = 15_000;
 const NAMED_RESOURCES = 3;
 const LAST_PROVISIONER_LINES = 10;
@@ -30,8 +33,8 @@ const MILESTONE = /^(?:(?:Apply|Destroy) complete!|Acquiring state lock|https:\/
 const SECTION_START =
   /^(?:Error: |Outputs:$|─|Saved the plan|Releasing state lock|\w+ has been successfully initialized|\S+: (?:Still |Reading\.|Read complete|Refreshing |Provisioning ))/;
 /**
- * A warning to suppress. `terraform init` always prints it behind a provider mirror, but the dependency lock file is
- * generated and used only on this machine.
+ * A warning that `terraform init` always prints when it uses a provider mirror. Suppressed as harmless, because the
+ * dependency lock file is generated and used only on this machine.
  */
 const IRRELEVANT_WARNING = "Warning: Incomplete lock file information";
 
@@ -45,8 +48,9 @@ export class TerraformOutputSummarizer {
   private readonly timer = setInterval(() => this.reportProgress(), PROGRESS_INTERVAL_MS);
 
   /**
-   * @param title names the run, such as "app apply"
-   * @param shownWarnings warnings that are not repeated; an apply prints those of its plan again
+   * @param title names the Terraform run, such as "app apply"
+   * @param shownWarnings warnings that were already shown and are skipped, because an apply repeats the warnings of its
+   * plan
    */
   constructor(
     private readonly title: string,

@@ -7,7 +7,10 @@ import { parseJson } from "../../command/json";
 
 export type TerraformStateOutputs = Readonly<Record<string, { readonly value: unknown } | undefined>>;
 
-/** The last content of each state file. One command reads its tokens dozens of times, and a state is large. */
+/**
+ * Cache of each state file's content and parsed outputs. One command reads tokens from a state dozens of times, and a
+ * state is slow to parse.
+ */
 const parsedStates = new Map<
   string,
   { readonly content: Buffer; readonly outputs: TerraformStateOutputs | undefined }

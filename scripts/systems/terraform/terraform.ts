@@ -100,7 +100,8 @@ export class Terraform {
     { say = showNotice, notify }: TerraformSummaryCallbacks,
   ): Promise<void> {
     requireExistingState(this.env, stack);
-    // Synthesis blocks `terraform plan` if the stack's state is missing. Lift that block: the state may be back by now.
+    // If the stack's state was missing during synthesis, the synthesized stack makes `terraform plan` fail. Remove that
+    // safeguard, because the state may have been restored since.
     setPlanRefusal(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
     // Always report progress: any command may be the first to need the providers, whose download can take minutes.
@@ -199,7 +200,8 @@ export class Terraform {
 
   /**
    * Runs an apply or a destroy. SIGHUP, a second SIGINT or a closed pipe would end Terraform before it writes its state
-   * and releases its lock. So it runs outside the terminal's process group, gets one SIGINT, and is waited for.
+   * and releases its lock. So Terraform runs in its own process group; on an interrupt, this method sends it one SIGINT
+   * and waits for it to exit.
    * @param options.signal interrupts Terraform, in place of this process's own interrupt signals
    * @param options.finish let Terraform run to its end after an interrupt.
    * @default false

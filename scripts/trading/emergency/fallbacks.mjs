@@ -1,7 +1,8 @@
 // @ts-check
 /**
- * Runs a trading command from the first source that works: the checkout, the copy that a deploy saved, or the last
- * commit. Imports only Node's own modules, because any other file may be broken (docs/decisions/0030-halt-fallbacks.md).
+ * Runs `gvfx trading` from the first version that works: the working tree, the standalone copy that a deploy saved, or
+ * the last Git commit. Imports only Node's own modules, because any other file may be broken
+ * (docs/decisions/0030-halt-fallbacks.md).
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
@@ -37,7 +38,8 @@ export function runWithFallbacks({ args, refusal }, variables) {
     return EXIT_REFUSED;
   }
   const selector = resolveSelector(variables);
-  // Unset npm_lifecycle_script: the flags that `npm run` consumed have already been restored to the arguments.
+  // Unset npm_lifecycle_script, so that the child process does not recover the flags that `npm run` consumed a second
+  // time. They are already in the arguments.
   const env = { ...variables, GVFX_ENV: selector, npm_lifecycle_script: undefined };
   /** @type {Attempt} */
   const attempt = (program, cwd) => {
@@ -83,7 +85,8 @@ function runSavedCopy(selector, attempt) {
   const copies = names.flatMap((name) => {
     const file = join(folder, name, "trading.cjs");
     if (!read(file).startsWith(`// ${JSON.stringify(selector)} `)) return [];
-    // If GVFX_ENV is a file path, use the saved command only if that file still has the same environment name.
+    // If GVFX_ENV is the path of an environment file, use the saved copy of `gvfx trading` only if that file still
+    // declares the environment name under which the copy was saved.
     if (!selector.includes("/") || new RegExp(`\\bname["']?: *["']${name}["']`).test(read(selector))) return [file];
     console.error(
       `${selector} no longer names "${name}". To act on that environment, run the command with: node ${file}`,

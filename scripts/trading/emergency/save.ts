@@ -1,4 +1,7 @@
-/** Saves `gvfx trading` with its environment as one file, which runs without the checkout's sources and packages. */
+/**
+ * Bundles `gvfx trading` and the environment's configuration into one file, which runs without the checkout's sources
+ * and packages.
+ */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";

@@ -28,7 +28,7 @@ async function scene(title: string, name: string): Promise<void> {
   expectTranscript(`drill ${name}`, [], said, [WITHOUT_CONSUL], title);
 }
 
-describe("failover", () => {
+describe("the failover drill", () => {
   test("drains the node without the worker, then the worker's node, and passes when replicas move and no request fails", async () => {
     const outcome = await runFailoverDrill(cluster, silent, never);
     expect(wrong(outcome)).toEqual({});
@@ -86,7 +86,7 @@ describe("failover", () => {
   });
 });
 
-describe("data-plane", () => {
+describe("the data-plane restart drill", () => {
   test("each job restarts once, reads and writes continue, no acknowledged write is lost, and the drill's files are removed", async () => {
     const outcome = await runDataPlaneDrill(cluster, "artefact", silent, never);
     expect(wrong(outcome)).toEqual({});
@@ -106,15 +106,15 @@ describe("data-plane", () => {
     );
   });
 
-  test("an acknowledged write that is lost is found and named", async () => {
+  test("fails and names the write if an acknowledged write is lost", async () => {
     cluster.planted.loses = true;
     expect(wrong(await runDataPlaneDrill(cluster, "artefact", silent, never))).toEqual({
-      acknowledged: expect.stringMatching(/^3 of \d+: file-\d+/),
+      acknowledged: expect.stringMatching(/^3 of \d+ .*: file-\d+/),
     });
   });
 });
 
-describe("inference", () => {
+describe("the inference drill, which kills a node during model training", () => {
   test("passes when the killed node's training returns an error, the other training finishes, inference continues and the replica returns", async () => {
     const outcome = await runInferenceDrill(cluster, silent, never);
     expect(wrong(outcome)).toEqual({});

@@ -18,7 +18,7 @@ const notPassed = ({ checks }: DrillOutcome) =>
   );
 const restarts = () => cluster.said.filter((line) => line.startsWith("restarted")).length;
 
-describe("data-plane", () => {
+describe("the data-plane restart drill", () => {
   const run = async () => notPassed(await runDataPlaneDrill(cluster, "artefact", silent, never));
   const loadThatFails = (when: () => boolean) => async () => [
     { label: "API load", send: () => (when() ? Promise.reject(new Error("answered 500")) : Promise.resolve()) },
@@ -29,7 +29,7 @@ describe("data-plane", () => {
     expect(await run()).toEqual({ [JOBS.convex]: "fail", api: "fail" });
   });
 
-  test("an API that answers only now and then has not recovered", async () => {
+  test("the drill fails if the API responds only intermittently after the restarts", async () => {
     cluster.apiLoad = loadThatFails(() => restarts() === 3 && cluster.time % 3_000 < 1_000);
     expect(await run()).toEqual({ [JOBS.convex]: "fail", api: "fail" });
   });
@@ -94,7 +94,7 @@ describe("data-plane", () => {
   });
 });
 
-describe("failover", () => {
+describe("the failover drill", () => {
   const run = async () => notPassed(await runFailoverDrill(cluster, silent, never));
 
   test("the drill is inconclusive if no request was sent", async () => {
@@ -112,7 +112,7 @@ describe("failover", () => {
     expect([notPassed(outcome), outcome.lanes[0].stretches.length]).toEqual([{ "worker-node": "fail" }, 1]);
   });
 
-  test("if no market data row was written during a short drill, the ingestion gap cannot be measured and the drill fails", async () => {
+  test("the drill releases its cluster lock before it waits for recovery, since the lock keeps the guardian from rebalancing", async () => {
     // The operator's clock is ahead of the store's, so the drill seems to have begun two seconds ago.
     const gap = await longestIngestionGap({ now: async () => 12_000, times: async () => [] }, ["BTC-USDT"], 10_000);
     expect(gap).toBeUndefined();

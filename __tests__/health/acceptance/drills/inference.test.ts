@@ -65,7 +65,7 @@ test("the drill fails if inference requests go unanswered for too long, or if al
 
 test.each([
   [23_000, {}],
-  [40_000, { inference: expect.stringMatching(/^fail: a request failed only after 40 s/) }],
+  [40_000, { inference: expect.stringMatching(/^fail: a request hung for 40 s/) }],
 ])(
   "one inference request that hangs %d ms on the dead node fails the drill only if it exceeds the time limit",
   async (ms, problems) => {

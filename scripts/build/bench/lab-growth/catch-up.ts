@@ -1,4 +1,4 @@
-/** Waits for the end of the backfill with which the app's worker starts. */
+/** Waits for the app's worker to finish its initial backfill of candles. */
 import { z } from "zod";
 import { Duration } from "../../../../contracts/units";
 import type { Environment } from "../../../../environments/schema";

@@ -27,7 +27,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   const env = loadEnvironment(process.env.GVFX_ENV ?? "lab");
   requireLab(env);
   const convex = new ConvexInstance(createConvexAccess(connect(env, {}), "nomad"));
-  // A trial sample, so that a lab that cannot be measured fails before the wait.
+  // Take one sample now, so that a lab that cannot be measured fails before the long wait for the backfill.
   const { tasks } = await takeGrowthSample(env, convex);
   if (wait && Object.entries(tasks).some(([task, { isDouble }]) => task.startsWith("worker") && isDouble))
     throw new Error(

@@ -26,7 +26,8 @@ const engineOf = ({ node }: RunningTask): DockerClient => engine.inside(containe
 /** Returns anonymous plus shared memory in bytes, from the text of a cgroup's memory.stat. */
 export function parseMemoryStat(text: string): number {
   const [anonymous, shared] = [/^(?:anon|rss) (\d+)$/m, /^shmem (\d+)$/m].map((field) => Number(field.exec(text)?.[1]));
-  if (Number.isNaN(anonymous + shared)) throw new Error(`unexpected memory.stat: ${text.slice(0, 100)}`);
+  if (Number.isNaN(anonymous + shared))
+    throw new Error(`unexpected contents of the cgroup file memory.stat: ${text.slice(0, 100)}`);
   return anonymous + shared;
 }
 

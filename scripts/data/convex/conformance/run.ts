@@ -1,4 +1,7 @@
-/** Checks that Convex has every behaviour that the platform and its test double rely on. Needs a new instance. */
+/**
+ * Checks that Convex has every behaviour that the platform and its test double rely on. Requires an empty Convex
+ * instance.
+ */
 import { join } from "node:path";
 import { ProblemError } from "../../../../contracts/problem";
 import { errorMessage } from "../../../command/format";

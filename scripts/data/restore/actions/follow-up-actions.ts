@@ -215,7 +215,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
     throw new Error(
       `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
         `To revert to the previous data: ${gvfx} data restore --undo --confirm ${env.name}; ` +
-        `to resume it, repeat its command: --in-place with that --snapshot and --time`,
+        `to resume the restore, repeat its --in-place command with the same --snapshot and --time`,
     );
   const jobs = access.jobs();
   const facts = await jobs.facts();
@@ -228,8 +228,8 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   const appJobs = stopped.filter((id) => !DATA_PLANE_JOBS.includes(id));
   const ids = [...DATA_PLANE_JOBS, ...appJobs];
-  // Halt trading unless the API is running and no job is stopped. That includes an unregistered API job, as after the
-  // loss of the whole cluster, because the next deploy would start it.
+  // Halt trading unless the API is running and no job is stopped. Trading is therefore also halted if the API job is
+  // not registered, as after the loss of the whole cluster, because the next deploy would start the API.
   const halts = stopped.length > 0 || !facts.some(({ id, state }) => id === JOBS.api && state === "running");
   let halted = false;
   const halt: RunnableProcedureStep = {

@@ -126,7 +126,8 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
             `${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows reference an object`,
         ]
       : []),
-    // List every Convex table: operators compare these hashes, and a limit would show only Convex's system tables.
+    // Do not truncate the list of Convex tables: operators compare these hashes, and a truncated list would show only
+    // Convex's system tables.
     ...convex.map(({ name, rows, hash }) => `    ${name.padEnd(28)} ${String(rows).padStart(9)}  ${hash}`),
     ...objects.map(
       ({ bucket, objects: count, bytes: size, digest }) =>

@@ -25,8 +25,8 @@ export async function printBackupList(
   const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
   const ranges = recoverableRanges(backups);
   const newest = findNewestRestorePoint(backups);
-  // If there is no WAL stream to replay, report the base backup's start as the recovery point. The time of its restic
-  // snapshot is later than the data.
+  // If there is no WAL stream to replay, report the base backup's start time as the recovery point. The restic
+  // snapshot's time would overstate it, because the snapshot is stored after the data was copied.
   const dumpedAt = newest && !newest.replay ? manifests.get(newest.id)?.postgres.startedAt : undefined;
   const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTargetTime(newest) : null;
   const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;

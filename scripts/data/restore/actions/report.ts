@@ -32,8 +32,8 @@ export interface RestoreReport {
     /** Id of the restic snapshot that held the stream, or "live" if it was read from the node that receives it. */
     readonly source: string;
     /**
-     * The last replayed commit. Absent if nothing was committed since the base backup began, or an earlier run verified
-     * the data.
+     * The last commit replayed from the WAL. Absent if nothing was committed since the base backup began, or if this
+     * restore reused data that an earlier one had verified.
      */
     readonly lastCommit?: WalCommit;
   };

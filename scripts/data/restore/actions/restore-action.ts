@@ -79,7 +79,8 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
     return 1;
   }
   const jobs: DataJobControl | undefined = plan.request.mode === "in-place" ? access.jobs() : undefined;
-  // An already verified restore needs neither the backup key nor the repository, which may be lost.
+  // If an earlier run already fetched and verified the data, do not open the backup repository: it or its key may be
+  // lost.
   const sources = plan.steps.some(({ kind }) => kind === "fetch")
     ? { repository: await access.repository(plan.request.from), objectstore: await access.objectstore() }
     : undefined;
@@ -124,7 +125,10 @@ type PreparedRestore =
   | (PostgresImageMatch & {
       readonly plan: RestorePlan;
       readonly bytes: number;
-      /** The data defects that `--accept-damage` allowed in an earlier restore, if this plan reuses its folder. */
+      /**
+       * The data defects that `--accept-damage` allowed in an earlier restore, if this restore reuses that restore's
+       * files.
+       */
       readonly damage?: readonly RestoredDataDefect[];
     })
   | { readonly problems: readonly { readonly what: string; readonly fix: string }[] };
@@ -152,7 +156,7 @@ async function inspectAndPlan(
         if (signal.aborted || proven.length === 0 || isUnrecoverableTimeError(error)) throw error;
         throw new Error(
           `${error instanceof Error ? error.message : String(error)}; ` +
-            `the verified restore on ${destination} needs no repository: ` +
+            `to use the data that is already restored and verified on ${destination}, which needs no backup repository, run: ` +
             `${proven.map((record) => inPlaceRestoreCommandLine(gvfx, env.name, { ...record, target: destination })).join(", or ")}`,
           { cause: error },
         );

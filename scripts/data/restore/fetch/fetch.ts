@@ -15,8 +15,8 @@ export function extractedStreamFolder(folder: string): string {
 }
 
 /**
- * Returns the folder into which a restore fetches the backup stream (WAL and object versions), whether from a restic
- * snapshot or from the node that is still receiving it.
+ * Returns the folder into which a restore fetches the backup stream (WAL and object versions). The source is either a
+ * restic snapshot or the node that is still receiving the stream.
  */
 export function fetchedStreamFolder(folder: string): string {
   return `${extractedStreamFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;

@@ -29,7 +29,7 @@ export function createRestoreRunWithNodeLock(
 ): { readonly run: RestoreRun; readonly mutex: () => Promise<HeldMutex> } {
   if (takeOver !== undefined && !RUN_ID_PATTERN.test(takeOver))
     throw new Error(
-      `--take-over ${takeOver} is not a run id, so nothing was changed. Fix: give the twelve hex digits shown in the refusal`,
+      `--take-over ${takeOver} is not a run id, so nothing was changed. Fix: give the twelve hex digits from the error that reported the restore lock`,
     );
   const on = async (name: string, text: string): Promise<string[]> =>
     runScript(access.machine(name), text, { variables: access.sshVariables });

@@ -69,12 +69,11 @@ export const FAIL_WITH_RESTIC_ERROR_SHELL =
   esac`;
 
 /**
- * Returns shell code that checks access to the repository and defines read_repository(), which runs a read-only restic
- * command and fails the script if restic fails.
- *
- * A backup may take the lock at any time, so each command waits for it. If no lock can be taken (a read-only disk, a
- * killed prune), it reads without one; restic detects data that is pruned meanwhile. Without --quiet, restic reports a
- * held lock on standard output, which may carry an archive. The lab's restic has no --retry-lock.
+ * Returns shell code that checks access to the restic repository and defines read_repository(), which runs a read-only
+ * restic command and fails the script if restic fails. A backup may lock the repository at any time, so each command
+ * waits for the lock. If no lock can be taken (a read-only disk, a killed prune), the command reads without one; restic
+ * detects data that is pruned meanwhile. --quiet keeps restic's lock messages off standard output, where they would
+ * corrupt a streamed archive. --retry-lock is not relied on, because the lab's restic lacks it.
  * @param mount additional arguments for docker run
  */
 export function buildOpenRepositoryCommands(repository: ResticRepository, mount = ""): string {

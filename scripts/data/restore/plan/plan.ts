@@ -70,7 +70,10 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Resto
   };
 }
 
-/** Returns the state that verification gives this restore's folder. A folder already in that state is reused. */
+/**
+ * Returns the state recorded in the restore's folder after verification: "damaged" with `--accept-damage`, otherwise
+ * "proven". A folder that already has this state is reused.
+ */
 const finishedState = ({ point }: RestoreRequest): "proven" | "damaged" => (point.accept ? "damaged" : "proven");
 
 function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts): RestoreStep[] {

@@ -33,7 +33,8 @@ export async function matchPostgresImage(
 ): Promise<PostgresImageMatch | { readonly problems: readonly RestoreProblem[] }> {
   const { env, access } = context;
   const pinned = imageReference(env.images.postgres, access.images.postgres);
-  // Skip the image check when resuming a restore that began replacing the volumes: it passed then, and must finish.
+  // Skip the image check when resuming a restore that has begun to replace the volumes: the first run passed the check,
+  // and the replacement must be completed.
   if (begun) return { image: pinned, warnings: [] };
   const major = Number.parseInt(backup.version);
   const needed = `Postgres ${major}${backup.collation ? ` with ${backup.collation}` : ""}`;

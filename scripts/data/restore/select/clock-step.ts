@@ -4,24 +4,24 @@ import { streamMarkSchema } from "../../../../contracts/backup-stream";
 /** A time later than any commit's, even if the data node's clock was wrong. */
 export const END_OF_TIME = new Date("9999-01-01T00:00:00Z");
 
-/**
- * WAL position and time of the backup stream's first recovery point (mark) after the data node's clock was set back.
- */
+/** WAL position and time of the backup stream's first recovery point after the data node's clock was set back. */
 export interface BackwardClockStep {
   readonly lsn: string;
   readonly time: Date;
 }
 
 /**
- * Parses the `step` value (`LSN@time`) of a stream's mark or a restic tag. Returns undefined if it is absent or
- * invalid.
+ * Parses a `step` value (`LSN@time`), which records where the data node's clock was set back. It comes from a backup
+ * stream's position file or a restic tag. Returns undefined if it is absent or invalid.
  */
 export function parseClockStep(text: string | undefined): BackwardClockStep | undefined {
   const [lsn, time] = streamMarkSchema.shape.step.safeParse(text).data?.split("@") ?? [];
   return lsn ? { lsn, time: new Date(time) } : undefined;
 }
 
-/** Compares two clock steps by WAL position. Positive if `a` is later; undefined sorts first. */
+/**
+ * Orders two backward jumps of the data node's clock by WAL position. Positive if `a` is later; undefined sorts first.
+ */
 export function compareClockSteps(a: BackwardClockStep | undefined, b: BackwardClockStep | undefined): number {
   return Number(parseLsn(a?.lsn ?? "0/0") - parseLsn(b?.lsn ?? "0/0"));
 }

@@ -44,7 +44,7 @@ volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
 
 /**
  * Shell code that prints the latest position of each backup stream that the node is receiving. It runs before `restic
- * snapshots`, so that restic's output includes each stream's base backup.
+ * snapshots`, so that the snapshot list is sure to include the base backup of every printed stream.
  */
 const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*; do
   base=$(cat "$folder/${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder/${STREAM_FILES.mark}") || continue
@@ -101,8 +101,8 @@ done <"$secrets/manifests"`,
 
 export interface BackupListing extends BackupCatalog {
   /**
-   * The node's time when it read the backup streams' latest positions. The operator's clock is not used, because its
-   * skew may exceed the backup lag.
+   * The node's time when it read the backup streams' latest positions, from which the backup lag is computed. The
+   * operator's clock is not used, because its skew may exceed that lag.
    */
   readonly at: Date;
   /** Manifests that the node has cached, by snapshot id. */
@@ -181,8 +181,8 @@ function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSc
 }
 
 /**
- * Parses the output line that describes a live backup stream. A stream whose position (mark) is unreadable is skipped;
- * its snapshots remain restorable.
+ * Parses the output line that describes a backup stream that the node is still receiving. Skips a stream whose latest
+ * WAL position is unreadable; its restic snapshots remain restorable.
  */
 function parseLiveStream(line: string, node: string): BackupStreamSource[] {
   const [stream, base, kibibytes, mark] = line.split(" ");

@@ -34,10 +34,10 @@ const replayPoint = ({ base, state }: WalReplaySpan, to: Date): RestorePoint => 
 });
 
 /**
- * Chooses the base backup and the source of WAL for recovering to `time`. Prefers, in order: the newest WAL stream,
- * backups made after the clock was set back, the least WAL to replay, a restic snapshot over the node's receiving
- * folder (which a backup run may trim), and the least data to fetch. That folder is not ranked lower if it ends exactly
- * at `time`, because it may hold the most WAL beyond that time.
+ * Chooses the base backup and the source of WAL for recovering to `time`. Prefers, in order: the newest WAL stream;
+ * backups made after the data node's clock was set back; the least WAL to replay; a restic snapshot over the live
+ * folder in which a node receives WAL, which a backup run may trim; and the least data to fetch. A live folder that
+ * ends exactly at `time` ranks like a snapshot, because it may hold the most WAL beyond that time.
  */
 function findSpan(spans: readonly WalReplaySpan[], time: Date): WalReplaySpan | undefined {
   const isLive = ({ state, until }: WalReplaySpan): number => Number(state.source.kind === "live" && until > time);
@@ -73,8 +73,8 @@ export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): Resto
   const spans = receiving ? current : all.filter(({ state }) => !isSuperseded(state));
   const limit = at?.getTime() ?? Infinity;
   const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
-  // Compare a base backup by its earliest recoverable time (`link.from`), if known. Its snapshot's time is when it was
-  // stored, which is later than its data.
+  // Rank a base backup by its earliest recoverable time (`link.from`), if known. The time of its restic snapshot is
+  // when it was stored, so it overstates how recent the data is.
   const single = catalog.bases.find(
     ({ time, link }) => +time <= limit && +(link?.from ?? time) > reach && !isSuperseded(link),
   );
@@ -139,8 +139,9 @@ export function chooseRestorePoint(
 }
 
 /**
- * Checks that a restore point is its stream's last recovery point (mark), as `--accept-damage unmarked-wal` requires.
- * @throws ProblemError otherwise, because the replay would pass the time that the operator chose
+ * Checks that a restore targets the last recorded recovery point of its WAL stream, as `--accept-damage unmarked-wal`
+ * requires.
+ * @throws ProblemError otherwise, because the replay would continue beyond the time that the operator chose
  */
 export function requireLatestPointInWalStream(
   catalog: BackupCatalog,
@@ -155,7 +156,7 @@ export function requireLatestPointInWalStream(
     "not-last-mark",
     {},
     `--accept-damage unmarked-wal replays the WAL past a backup stream's last recovery point, but the chosen restore point ${replay ? "is earlier" : "has no WAL stream"}. Nothing was changed.\n` +
-      "Fix: leave out unmarked-wal, or the options that choose a point; for an earlier stream, give --at a time just after its range",
+      "Fix: remove either unmarked-wal or the options that select a restore point; to replay an earlier WAL stream, set --at to a time just after its recoverable range",
   );
 }
 
@@ -187,7 +188,11 @@ function requireReplayPoint(
     [
       `${time} ${why}. Nothing was changed.`,
       ...ranges.map((range) => `  recoverable: ${formatRange(range)}`),
-      ...(ranges.length === 0 ? ["  There is no range here: each backup restores one moment only."] : []),
+      ...(ranges.length === 0
+        ? [
+            "  This repository has no point-in-time recovery range: each backup restores only the time at which it was taken.",
+          ]
+        : []),
       `Fix: ${fix}`,
     ].join("\n"),
   );

@@ -60,8 +60,8 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
     return ofStream.flatMap((link) => {
       if (!own || (compareClockSteps(link.step, own.step) || +link.from - +own.from) < 0) return [];
       const order = compareClockSteps(link.step, step);
-      // If the clock was set back after this base backup, the span starts at the time it was set back to, when that is
-      // earlier than the backup's own time.
+      // If the data node's clock was set back after this base backup, to a time before the backup, the recoverable span
+      // starts at that earlier time.
       const from = step && order < 0 && step.time < link.from ? step.time : link.from;
       if (order > 0 || from > until) return [];
       return [{ stream, from, until, base: link.base, state: { ...state, ...(cluster && { cluster }) } }];
@@ -71,7 +71,7 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
 
 /**
  * Returns the id of a backup stream's newest restic snapshot, from which a restore takes the saved state of Nomad,
- * Consul and Vault. The stream's folder on the node lacks that state, and the base backup's may be a day old.
+ * Consul and Vault. The stream's folder on the node lacks that state, and the copy in the base backup may be a day old.
  */
 function newestSnapshot(streams: readonly BackupStreamSource[], of: string): string | undefined {
   return streams

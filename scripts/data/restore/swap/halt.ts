@@ -21,8 +21,9 @@ export const formatTradingHaltedNotice = (gvfx: string): string[] => [
 ];
 
 /**
- * Stores the halt in Consul. The gateways then refuse orders, and the guardian sets the kill switch through any API
- * that uses the restored data before `--start`, such as legacy's. A restore must also work while Consul is down.
+ * Stores a trading halt in Consul. The gateways then refuse orders. If an API, such as the legacy host's, uses the
+ * restored data before `gvfx data restore --start`, the guardian turns on its kill switch. A failure is not thrown,
+ * because a restore must also work while Consul is down.
  * @returns a warning if the halt could not be stored
  */
 export function storeTradingHaltInConsul(

@@ -27,7 +27,7 @@ export function parseDamageKinds(values: readonly string[]): DamageKind[] {
   return DAMAGE_KINDS.filter((kind) => names.includes(kind));
 }
 
-/** Formats an `--accept-damage` option that lists the kinds in both `kinds` and `before`. */
+/** Formats an `--accept-damage` option that lists the damage `kinds` plus those already accepted (`before`). */
 export function formatAcceptDamageOption(kinds: readonly DamageKind[], before: readonly DamageKind[] = []): string {
   return `--accept-damage ${parseDamageKinds([...before, ...kinds]).join(",")}`;
 }

@@ -64,9 +64,9 @@ const psqlCommand = (sql: string, database: string, container: string, onError =
 ${sql}GVFX_END_OF_SQL`;
 
 /**
- * Returns shell code that prints the row count and hash of each table in every database of a running server.
+ * Returns shell code that prints the row count and hash of each table in every database of a running Postgres server.
  * @param container the container's name, or a shell variable that holds it
- * @param onError shell function that receives the message of a failed query of the tables
+ * @param onError shell function to call with the error message if a table query fails
  */
 function fingerprintCommands(container: string, convexDatabase: string, onError?: string): string {
   return (

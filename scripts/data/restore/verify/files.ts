@@ -93,7 +93,7 @@ export function parseManifestHashAlgorithm(text: string): HashAlgorithm {
   if (!found)
     throw new Error(
       `the Postgres backup has an unsupported checksum algorithm (${named.join(", ") || "none"}), so it cannot be verified; ` +
-        `backups are made with --manifest-checksums=SHA256: choose a restore point of the platform's own job`,
+        `backups are made with --manifest-checksums=SHA256: choose a restore point that the platform's backup job created`,
     );
   return found;
 }
@@ -117,8 +117,8 @@ function parsePostgresManifest(text: string): z.infer<typeof postgresManifestSch
 const NOT_IN_MANIFEST = [/^backup_manifest$/, /^pg_wal\//, /^postgresql\.auto\.conf$/, /^(recovery|standby)\.signal$/];
 
 /**
- * Lists the differences between the restored Postgres files and backup_manifest, and between backup_manifest and the
- * platform's manifest.
+ * Lists the differences between the restored Postgres files and Postgres's backup_manifest, and between that file and
+ * the manifest that the platform's backup job wrote.
  * @param text exact content of backup_manifest
  */
 export function findPostgresFileProblems(

@@ -18,7 +18,10 @@ export interface DatabaseFingerprint {
   readonly systemIdentifier: string;
   readonly databases: readonly string[];
   readonly tables: readonly TableFingerprint[];
-  /** Convex's storage layout, or undefined if Convex's database does not exist. */
+  /**
+   * How Convex stores its documents in Postgres: as the real "backend" or as the lab's test "double" does. Undefined if
+   * Convex's database does not exist.
+   */
   readonly layout: "double" | "backend" | "unknown" | undefined;
   readonly convex: readonly TableFingerprint[];
   readonly references: readonly ObjectStoreReference[];

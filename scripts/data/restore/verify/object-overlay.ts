@@ -1,4 +1,4 @@
-/** Applies the object versions in a backup stream on top of the base backup's objects. */
+/** Applies the object versions that the continuous backup recorded on top of the base backup's objects. */
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { BackupManifest, InventoryLine } from "../../../../contracts/backup";
@@ -20,9 +20,9 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
 }
 
 /**
- * Selects the newest version of each object at or before `to`, or of any time without `to`.
+ * Selects the newest version of each object at or before the time `to`, or the newest overall if `to` is omitted.
  * @param lines output of buildListObjectVersionsScript
- * @param found the hashed files in the same folder
+ * @param found sizes and hashes of the files in the folder that the script listed
  * @returns the versions found on disk, with their actual size and hash, and a problem for each missing or corrupt one
  */
 export function selectObjectVersions(
@@ -59,7 +59,7 @@ export function selectObjectVersions(
   return { versions, problems };
 }
 
-/** Returns a script that moves each object version from the stream's folder to its bucket and key. */
+/** Returns a script that moves each object version from the continuous backup's folder to its bucket and key. */
 export function buildApplyObjectVersionsScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
   const folders = new Set(versions.map((version) => posix.dirname(`${into}/${objectPath(version)}`)));
   return wrapRemoteShellScript(

@@ -73,10 +73,11 @@ export const PRINT_RESTORE_RECORD_SHELL =
   `<"$folder/${RESTORE_RECORD_FOLDER}/manifest.json")"; fi`;
 
 /**
- * Parses a record that PRINT_RESTORE_RECORD_SHELL printed.
- * @param name the restoreFolderSuffix part of the folder's name
- * @param printed the text after the folder on the "record" line
- * @returns undefined if the record is unreadable or does not match the name. The caller then reads the repository
+ * Parses a restore's saved metadata, as printed by PRINT_RESTORE_RECORD_SHELL.
+ * @param name the suffix of the restore folder's name, as built by `restoreFolderSuffix`
+ * @param printed the POINT and MANIFEST fields of the printed line
+ * @returns undefined if the metadata is unreadable or does not match the name. The caller then reads the backup
+ * repository
  */
 export function parseRestoreRecord(name: string, printed: string | undefined): RestorePointWithSource | undefined {
   const [point, manifest] = (printed ?? "").split(" ").map((part) => Buffer.from(part, "base64").toString("utf8"));
@@ -90,7 +91,7 @@ export function parseRestoreRecord(name: string, printed: string | undefined): R
   }
 }
 
-/** Returns the records of the verified restores on a node. */
+/** Returns the saved metadata (restore point and backup manifest) of each verified restore on a node. */
 export function listVerifiedRestoreRecords(
   nodes: readonly (NodeFacts | UnreachableNode)[],
   name: string,

@@ -95,7 +95,8 @@ export function createVerifyOperations(
       const scanned = await runOnTarget(buildScanWalScript(postgresImage, { stream, pgdata }, postgres, mark, to));
       const end = parseReplayEnd(scanned, postgres, mark, to);
       const replayAll = accept?.includes("unmarked-wal");
-      // If the clock was set back, ignore the target time: restored rows may reference objects that are dated after it.
+      // If the data node's clock was set back, apply the newest object versions regardless of the restore's target
+      // time: restored rows may reference objects that are dated after it.
       const { versions, problems } = selectObjectVersions(
         descriptions,
         files,

@@ -36,7 +36,10 @@ export interface WalReplayEnd {
   readonly clockStepped?: boolean;
 }
 
-/** The commits after a stream's last recovery point (mark). The backup may lack the objects that they reference. */
+/**
+ * Commits in the backed-up WAL after the continuous backup's last recorded recovery point. The backup may lack the
+ * stored objects that they reference.
+ */
 export interface CommitsAfterLastRecoveryPoint {
   readonly commits: number;
   readonly lastCommit: WalCommit;
@@ -46,7 +49,7 @@ export interface CommitsAfterLastRecoveryPoint {
 
 /**
  * Parses the latest time and LSN of the fetched WAL stream, and checks that the stream continues the base backup.
- * @throws VerificationFailed if it is not the chosen stream, or ends before the target
+ * @throws VerificationFailed if it is not the stream selected for this restore, or ends before the target time
  */
 export function parseBackupStreamPosition(
   texts: { identity: string; mark: string },
@@ -82,7 +85,10 @@ function buildFindCommitsCommand(image: string, range: string, to: Date, stepLsn
   );
 }
 
-/** Returns the WAL position at which the clock stepped back, if it did between the base backup and the target. */
+/**
+ * Returns the LSN at which the data node's clock was set back, if that happened between the base backup and the target
+ * time.
+ */
 function findStepLsn(base: PostgresBackupInfo, mark: StreamMark, to: Date): string | undefined {
   const step = parseClockStep(mark.step);
   return step && step.time <= to && parseLsn(step.lsn) > parseLsn(base.checkpointLsn) ? step.lsn : undefined;

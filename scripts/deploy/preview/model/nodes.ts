@@ -1,4 +1,4 @@
-/** The preview's model of the app nodes and the witness. */
+/** The preview's model of the app nodes and the witness (the quorum-only server). */
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 
 export interface NodeModel {

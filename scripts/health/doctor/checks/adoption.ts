@@ -19,7 +19,7 @@ async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext):
   const targets = new Map(listNodesToProbe(env).map((node) => [node.name, sshTarget(node)]));
   if (!targets.has(env.witness.name))
     return failedOutcome(
-      "the witness is one of the servers to adopt, and has no SSH settings",
+      "the witness (the quorum-only server) is one of the existing Nomad servers to adopt, but has no SSH settings",
       "Set witness.tailnetAddress and witness.ssh.hostKey in the environment file",
     );
   try {
@@ -35,7 +35,10 @@ export function checkNomadAdoptionPlan(plan: AdoptionPlan | undefined): CheckOut
   const { problems } = plan;
   if (problems.length === 0) return passedOutcome(formatAdoptionPlan(plan).join("\n"));
   return failedOutcome(
-    ["foundation would refuse:", ...problems.map(({ node, detail }) => `${node}: ${detail}`)].join("\n"),
+    [
+      "the foundation stack would refuse to adopt the existing Nomad agents:",
+      ...problems.map(({ node, detail }) => `${node}: ${detail}`),
+    ].join("\n"),
     [...new Set(problems.map(({ fix }) => fix))].join("; "),
   );
 }

@@ -1,4 +1,4 @@
-/** Sends S3 requests from the backup node, as presigned URLs so that it never receives the secret key. */
+/** Sends S3 requests from the backup node. They use presigned URLs, so that the node never receives the secret key. */
 import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { loadShellScript } from "../../../../constructs/shell-script";

@@ -97,7 +97,7 @@ export async function checkOffSiteBackupBucket(
   if (status === 404 || code === "InvalidBucketName")
     return failedOutcome(
       `${endpoint} has no bucket ${bucket}`,
-      "Create it, or correct dataPlane.backup.s3.repository: the bucket follows the host",
+      "Create it, or correct dataPlane.backup.s3.repository: the bucket name comes after the host name",
     );
   const detail = `the stored key cannot ${failed} ${bucket}: ${`${status} ${code}`.trim()}`;
   if (status >= 500)
@@ -133,8 +133,8 @@ async function checkHistory(
     // MinIO allows overwriting a version and force-deleting an object even without permission to delete versions.
     probe.sign("overwrite", "PUT", versionUrl(version)),
     probe.sign("purge", "DELETE", object, { "x-minio-force-delete": "true" }),
-    // Delete the test object again, in case one of the requests above restored it. If this succeeds, those requests
-    // were not refused merely because their presigned URLs had expired.
+    // Delete the test object again, in case one of the requests above restored it. Success also shows that the
+    // presigned URLs had not expired, so expiry cannot explain a refusal of those requests.
     probe.sign("again", "DELETE", object),
   ]);
   const responseTo = await probe.run(

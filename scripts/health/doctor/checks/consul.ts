@@ -35,8 +35,8 @@ export function consulChecks(env: Environment): DoctorCheck[] {
         return inconclusiveOutcome(`not checked: ${TOKEN_VARIABLE} is not set`, SET_TOKEN_FIX);
       if (id !== "answers") return checkService(describeConsulService(context), () => run(context), "consul.answers");
       const outcome = await checkService(describeConsulService(context), () => run(context));
-      // If Consul is unreachable, suggest first reconfiguring the nodes' Consul agents, which by default listen only on
-      // loopback.
+      // If Consul is unreachable, suggest reconfiguring the nodes' Consul agents as the first fix, because by default
+      // they listen only on loopback.
       return outcome.verdict === "fail" && onNodes
         ? { ...outcome, fix: `Apply the settings of the nodes' Consul agents first. Otherwise: ${outcome.fix}` }
         : outcome;
@@ -87,7 +87,7 @@ async function checkAuthMethod({ consul, env }: DoctorContext): Promise<CheckOut
   return methods.get(name) === AUTH_METHOD_DESCRIPTION
     ? passedOutcome(name)
     : failedOutcome(
-        `${name} exists, and foundation did not create it`,
+        `the auth method ${name} exists, but the foundation stack did not create it`,
         `If no job logs in with it: consul acl auth-method delete -name ${name}`,
       );
 }
@@ -105,7 +105,7 @@ async function checkAutopilot({ consul, env }: DoctorContext): Promise<CheckOutc
   const command = `consul operator autopilot set-config -min-quorum=${length}`;
   return allNodes(env).some(({ tailnetAddress }) => env.consul.servers.some((server) => server === tailnetAddress))
     ? failedOutcome(
-        "removes a stopped server within seconds, so restarting one node after another can cost Consul its quorum",
+        "autopilot removes a stopped server within seconds, so restarting one node after another can cost Consul its quorum",
         `On one server, with a management token in CONSUL_HTTP_TOKEN:\n${command}`,
       )
     : passedOutcome(`removes a stopped server; recommended: ${command}`);
@@ -147,7 +147,7 @@ async function checkDatacenter({ consul, env }: DoctorContext): Promise<CheckOut
   return known.includes(wanted)
     ? passedOutcome(wanted)
     : failedOutcome(
-        `there is ${known.join(", ") || "none"}, not ${wanted}`,
+        `Consul's datacenters (${known.join(", ") || "none"}) do not include ${wanted}`,
         "Correct consul.datacenter in the environment file: agents of another datacenter cannot join",
       );
 }
@@ -156,7 +156,7 @@ async function checkAclsEnabled({ consul, env }: DoctorContext): Promise<CheckOu
   return (await consul.aclsEnabled())
     ? passedOutcome("on")
     : failedOutcome(
-        "off: anybody on the tailnet could start a second worker or end a trading halt",
+        "ACLs are off: anybody on the tailnet could start a second worker or end a trading halt",
         `${
           hasExistingConsulOnAnyNode(env)
             ? "Apply the settings above to each node, and the acl block to any other Consul server"
@@ -243,7 +243,7 @@ export function checkConsulVersionSkew(agents: string, servers: readonly ConsulS
   );
   if (older.length > 0)
     return failedOutcome(
-      `servers ${seen} are older than the nodes' agents will be (${agents}): servers are upgraded first`,
+      `servers ${seen} are older than the agents to be installed on the nodes (${agents}), but Consul requires upgrading servers first`,
       `Upgrade ${older.map((s) => s.name).join(", ")}, or lower versions.consul in the environment file`,
     );
   const ahead = servers.filter(

@@ -77,7 +77,7 @@ export function checkDeviceAddresses(expected: ExpectedDevice, devices: readonly
   const [{ device }] = found;
   if (expected.name !== undefined && device?.name !== expected.name)
     return failedOutcome(
-      `${expected.addresses[0]} is ${device?.name}, not ${expected.name}`,
+      `${expected.addresses[0]} belongs to the device ${device?.name}, not ${expected.name}`,
       `Correct nodes[].tailnetName or nodes[].tailnetAddress of ${expected.title} in the environment file`,
     );
   const waiting = found.filter(({ device }) => device?.authorized === false).map(({ device }) => device?.name);
@@ -105,7 +105,7 @@ export function checkTailnetDeviceKeyExpiry(expected: ExpectedDevice, devices: r
   }
   if (ending.length > 0)
     return failedOutcome(
-      `expires: ${ending.join(", ")}; the machine would then leave the tailnet`,
+      `the Tailscale key expires for ${ending.join(", ")}; the machine would then leave the tailnet`,
       "In the admin console (Machines), for each: … > Disable key expiry",
     );
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
@@ -135,7 +135,7 @@ export function checkRequiredDeviceTags(
     return tags.length === 0
       ? passedOutcome("none: it keeps its user's identity")
       : failedOutcome(
-          `has ${tags.join(", ")}, and so no user identity, but tailnet.legacyIdentity is "user"`,
+          `the device is tagged ${tags.join(", ")}, so it has no user identity, but tailnet.legacyIdentity is "user"`,
           'On the legacy host: tailscale up --advertise-tags= --force-reauth; or set tailnet.legacyIdentity to "tag"',
         );
   }

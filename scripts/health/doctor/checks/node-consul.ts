@@ -30,7 +30,7 @@ export function checkConsulAgentSettings(
   const { Version, ServerMode } = agent.config;
   if (missing.length === 0) return passedOutcome(`Consul ${Version}, ${ServerMode ? "server" : "client"}`);
   return failedOutcome(
-    `needs ${missing.join(", ")}`,
+    `the Consul agent lacks these settings: ${missing.join(", ")}`,
     [`On ${node.name}, and on one node at a time:`, ...buildSettingsFixCommands(agent, settings)].join("\n"),
   );
 }
@@ -71,7 +71,8 @@ function checkUnfixableProblems(
 export function checkConsulAgentTokens(node: Node, agent: ConsulAgentInspectionResult): CheckOutcome {
   if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const enforced = isAclDefaultDeny(agent.config);
-  // Trust the agent's tokens only if Consul's ACLs deny by default. Otherwise any token passes a permission test.
+  // Count the Consul agent's stored tokens as valid only if the ACL default policy is deny. Otherwise any token passes
+  // a permission test.
   const stored = enforced ? agent.storedTokens : [];
   const missing = (["agent", "dns"] satisfies ConsulAgentTokenRole[]).filter((role) => !stored.includes(role));
   if (missing.length === 0) return passedOutcome("agent and DNS tokens are stored");

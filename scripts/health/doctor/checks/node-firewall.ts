@@ -39,7 +39,7 @@ export function checkFirewallAllowsPlatformPorts(env: Environment, node: ProbedN
 
 interface BlockedTraffic {
   readonly chain: BaseChain;
-  /** The interface on which the connections arrive; undefined for replies. */
+  /** Network interface on which the blocked connections arrive; undefined if the blocked packets are replies. */
   readonly from: string | undefined;
   readonly packets: readonly SimulatedPacket[];
 }

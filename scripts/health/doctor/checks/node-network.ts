@@ -12,14 +12,14 @@ export function checkNodeTailnetAddress(node: ProbedNode, { addresses, tailscale
           `On ${node.name}: apt-get install -y iproute2`,
         )
       : failedOutcome(
-          `has ${addresses.filter((a) => !a.startsWith("127.")).join(", ")}, not ${node.address}`,
+          `the node's addresses are ${addresses.filter((a) => !a.startsWith("127.")).join(", ")}, not ${node.address}`,
           `On ${node.name}: tailscale up; tailscale ip -4. If it has another address, correct the environment file`,
         );
   }
   const name = tailscale?.self?.name;
   if (node.tailnetName !== undefined && name !== undefined && name !== node.tailnetName)
     return failedOutcome(
-      `is ${name} in the tailnet, not ${node.tailnetName}`,
+      `the node's tailnet name is ${name}, not ${node.tailnetName}`,
       `Correct nodes[].tailnetName of ${node.name} in the environment file`,
     );
   return passedOutcome(name === undefined ? node.address : `${name} ${node.address}`);
@@ -39,7 +39,8 @@ export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }:
     );
   const { keyExpiry, online } = tailscale.self;
   if (!online) return failedOutcome("is not online in the tailnet", `On ${node.name}: tailscale status; tailscale up`);
-  // An expiring Tailscale key passes before the first deploy, which disables key expiry if `tailnetName` is set.
+  // Accept an expiring Tailscale key before the first deploy if the node's `tailnetName` is set, because that deploy
+  // then disables key expiry.
   if (keyExpiry && !marked && node.tailnetName !== undefined)
     return passedOutcome(`expires at ${keyExpiry.toISOString()}; foundation disables that`);
   if (keyExpiry)
@@ -82,11 +83,11 @@ export function checkNodeReachesEndpoints(env: Environment, node: ProbedNode, { 
   if (byPolicy)
     return inconclusiveOutcome(
       `${detail}: the tailnet's policy may block it until foundation has been deployed`,
-      `If it has been: on ${node.name}, tailscale ping ${closed[0].at.split(":")[0]}; and check that the service listens on its tailnet address`,
+      `If foundation has been deployed: on ${node.name}, tailscale ping ${closed[0].at.split(":")[0]}; and check that the service listens on its tailnet address`,
     );
   return failedOutcome(
     detail,
-    "Check that each listens on its tailnet address, that no firewall blocks it, and that the environment file has the right addresses",
+    "Check that each service listens on its tailnet address, that no firewall blocks it, and that the environment file has the right addresses",
   );
 }
 
@@ -106,7 +107,7 @@ export function checkPublicAddressAllowlisted(
   return addresses.includes(publicAddress)
     ? passedOutcome(publicAddress)
     : failedOutcome(
-        `is ${publicAddress}, but the exchange's API key allows only ${addresses.join(" and ")}: no worker would start here`,
+        `the node's public IP address is ${publicAddress}, but the exchange's API key allows only ${addresses.join(" and ")}: no worker would start here`,
         "Add it to the key's addresses at the exchange, then to egress.addresses of the environment file",
       );
 }

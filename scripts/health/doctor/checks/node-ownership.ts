@@ -22,7 +22,7 @@ export function checkNoUnmanagedNomadOrConsul(
     );
   if (foreign.length > 0)
     return failedOutcome(
-      `not installed by the platform, so foundation refuses this node: ${foreign.join(", ")}`,
+      `the foundation stack refuses this node, because the platform did not install these: ${foreign.join(", ")}`,
       FOREIGN_AGENT_FIX,
     );
   if (marked) return passedOutcome("deployed by the platform");

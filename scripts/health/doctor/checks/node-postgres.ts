@@ -1,4 +1,7 @@
-/** Checks that the data node's Postgres has data checksums, and runs with its data's collation version. */
+/**
+ * Checks that Postgres on the data node has data checksums enabled, and that its collation version matches the one that
+ * the data was created with.
+ */
 import { REINDEX_GUIDE, STALE_COLLATIONS_QUERY } from "../../../../contracts/postgres";
 import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";

@@ -37,7 +37,7 @@ export function checkPinnedSshHostKey(
   if (first === undefined || first.includes(`_${pinned}_`))
     return passedOutcome(`${pinned}${there.length > 1 ? ", before the others" : ""}`);
   return failedOutcome(
-    `${pinned} is pinned, but the node would present ${first} to Terraform, so a deploy would fail`,
+    `the ${pinned} host key is pinned, but the node would present ${first} to Terraform, so a deploy would fail`,
     `Pin that key in the environment file (ssh.hostKey of ${name}): ssh ${host} cat ${first}`,
   );
 }
@@ -65,14 +65,17 @@ export function checkNodePlatformAndTools(
 ): CheckOutcome {
   const platform = `${system.toLowerCase()}_${ARCHITECTURES[architecture] ?? architecture}`;
   if (system !== "Linux")
-    return failedOutcome(`is ${system || "unknown"}; nodes run Linux with systemd`, "Use a Linux machine");
+    return failedOutcome(
+      `the operating system is ${system || "unknown"}, but nodes need Linux with systemd`,
+      "Use a Linux machine",
+    );
   const foreign = (["nomad", "consul"] as const).filter(
     (name) =>
       /_(linux|darwin|freebsd|windows)_\w+\.zip$/.test(versions[name].url) && !versions[name].url.includes(platform),
   );
   if (foreign.length > 0)
     return failedOutcome(
-      `is ${platform}, and ${foreign.map((name) => `versions.${name}.url`).join(" and ")} is for another platform`,
+      `the node is ${platform}, but ${foreign.map((name) => `versions.${name}.url`).join(" and ")} is for another platform`,
       `Set it, and its sha256, to the archive for ${platform}`,
     );
   if (missingTools.length > 0)

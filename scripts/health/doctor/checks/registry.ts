@@ -46,7 +46,7 @@ export function registryChecks(env: Environment): DoctorCheck[] {
   ];
 }
 
-/** Returns the app's repositories on the environment's registry, without the host prefix. */
+/** Returns the names of the app's image repositories in the environment's registry, without the host prefix. */
 export function appRepositories({ images }: Pick<Environment, "images">): string[] {
   const prefix = `${images.registry.host}/`;
   return [images.backend, images.frontend, images.rlService]

@@ -53,7 +53,7 @@ export async function checkOAuthClientCanTag(
   return unowned.length === 0
     ? passedOutcome(tag)
     : failedOutcome(
-        `${tag} does not own ${unowned.join(", ")}, which the nodes already have and keep`,
+        `${tag} does not own ${unowned.join(", ")}, so the OAuth client cannot keep these existing tags on the nodes`,
         `In the tailnet's policy, add "${tag}" to the tagOwners of ${unowned.join(", ")}`,
       );
 }

@@ -114,8 +114,8 @@ async function checkDeviceTags(
 ): Promise<CheckOutcome> {
   const devices = await context.devices(tailscale);
   const outcome = checkRequiredDeviceTags(expected, devices, () => true);
-  // Tolerate a missing tag on the legacy host while the tailnet policy does not define that tag. The foundation stack
-  // defines it, and only the later data migration needs it.
+  // Tolerate a missing Tailscale tag on the legacy host until the foundation stack has defined that tag in the tailnet
+  // policy. Only the data migration, which comes later, needs the tag.
   if (outcome.verdict === "pass" || expected.id !== "legacy") return outcome;
   const live = JSON.stringify(await tailscale.policy());
   return checkRequiredDeviceTags(expected, devices, (tag) => live.includes(`"${tag}":`));
@@ -147,7 +147,7 @@ function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]):
   const ending = found.find((device) => !device.keyExpiryDisabled);
   if (ending)
     return failedOutcome(
-      `${ending.name} exists, and its key expires at ${ending.expires ?? "an unknown time"}: foundation creates the witness without key expiry`,
+      `${ending.name} exists, and its key expires at ${ending.expires ?? "an unknown time"}, but the witness (the quorum-only server) needs a key that does not expire`,
       "In the admin console (Machines) disable its key expiry, or remove it if it is not the witness",
     );
   return passedOutcome(
@@ -164,7 +164,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
     );
   if (hasAllowAllRule(live))
     return failedOutcome(
-      "has a rule that lets every device reach every other, and so the platform's databases; foundation refuses that",
+      "the policy has an allow-all rule, which lets every device reach the platform's databases; the foundation stack refuses such a policy",
       'Replace the rule from "*" to "*" with what your devices need, such as {"src": ["autogroup:member"], "dst": ["autogroup:member"], "ip": ["*"]} (docs/guides/network.md#the-tailnet)',
     );
   if (env.tailnet.controlServer)
@@ -174,7 +174,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
     ? passedOutcome("Tailscale accepts it, and all its tests pass")
     : failedOutcome(
         `Tailscale rejects the policy with the platform's rules added: ${faults.join("; ")}`,
-        "In the admin console (Access controls) narrow rules that open the platform's tags, " +
+        "In the admin console (Access controls) restrict the rules that grant access to the platform's tags, " +
           "and define the tags and groups that the environment names (tailnet.consulTag, vaultTag, exitNodeTag, userGroup)",
       );
 }
@@ -189,7 +189,7 @@ function splitDnsOutcome(
   const ours = nodes.map((node): string => node.tailnetAddress);
   if (now.every((resolver) => ours.includes(resolver))) return passedOutcome(now.join(", "));
   return failedOutcome(
-    `is resolved by ${now.join(", ")} now, and the deploy would change it to ${ours.join(", ")}`,
+    `the Consul domain's split DNS resolvers are ${now.join(", ")}, and the deploy would change them to ${ours.join(", ")}`,
     `In the admin console (DNS) remove the resolvers of ${consul.domain} if nobody needs them, or give this environment a Consul domain of its own (consul.domain)`,
   );
 }

@@ -125,7 +125,7 @@ function describeVaultService(vault: Vault, { credentials }: DoctorContext, serv
   };
 }
 
-/** Returns one server's URL, with the scheme and port of Vault's address. */
+/** Returns the URL of one Vault server: its host name, with the scheme and port of `vault.address`. */
 function vaultServerUrl(vault: Vault, server?: string): string {
   const address = new URL(vault.address);
   if (server !== undefined) address.hostname = server;
@@ -149,14 +149,14 @@ export function checkVaultUnsealed(
   if (apart !== undefined)
     return failedOutcome(
       `is unsealed, and ${apart}: this server responds only to health requests`,
-      `VAULT_ADDR=${address} vault status; then its log, and port 8201 between Vault's servers`,
+      `VAULT_ADDR=${address} vault status; then check the server's log, and port 8201 between Vault's servers`,
     );
   return passedOutcome(standby ? "unsealed, standby" : "unsealed, active");
 }
 
 /**
- * Checks the minimum Vault version. OpenBao always passes: its versions start at 2, and support everything in Vault
- * 1.14.
+ * Checks that Vault is at least `MIN_VAULT_VERSION`. OpenBao always passes: its version numbers start at 2, and it has
+ * all features of Vault 1.14.
  */
 export function checkVaultVersion(server: string, { version }: VaultHealth): CheckOutcome {
   return compareVersions(version, MIN_VAULT_VERSION) < 0

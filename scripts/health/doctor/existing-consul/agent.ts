@@ -1,4 +1,7 @@
-/** Reads the settings of the operator's Consul agent on its node, where its API may still listen on loopback only. */
+/**
+ * Reads the settings of the operator's existing Consul agent. Runs on the agent's node, because the agent's API may
+ * listen only on loopback.
+ */
 import { z } from "zod";
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { CLUSTER_PORTS as P, PLATFORM_SERVICES } from "../../../../contracts/services";

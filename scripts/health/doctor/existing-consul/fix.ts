@@ -43,8 +43,8 @@ export function buildSettingsFixCommands(
   );
   const notes = [
     "node_name" in settings && `To keep the name ${config.NodeName}, rename the node in the environment file instead.`,
-    // After a Consul server is renamed, restart the other servers. When the old name expires, they forget its IP
-    // address, although the renamed server still uses that address.
+    // Advise restarting the other Consul servers after one is renamed. When the old name expires from the member list,
+    // they forget its IP address, which the renamed server still uses.
     "node_name" in settings &&
       config.ServerMode &&
       "After renaming a server, wait until consul members no longer lists the old name, then restart the others in turn.",

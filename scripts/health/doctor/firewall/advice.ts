@@ -6,10 +6,10 @@ const NFTABLES_FILE = "/etc/nftables.conf";
 const IPTABLES_FILE = "/etc/iptables/rules.v4";
 
 /**
- * Returns the commands that make a firewall chain accept an interface's traffic. They open the whole tailnet interface,
- * because the tailnet's policy already filters by port.
+ * Returns the commands that make a firewall chain accept traffic from a network interface. On the tailnet interface
+ * they open all ports, because the tailnet policy already filters by port.
  * @param from the inbound interface, or undefined to allow replies to forwarded connections
- * @param address the node's tailnet address, the only address of the node that containers are allowed to reach
+ * @param address the node's tailnet address; containers may reach the node only at this address
  */
 export function buildFirewallAllowCommands(
   { manager, hook, name, chains }: BaseChain,
@@ -37,7 +37,8 @@ export function buildFirewallAllowCommands(
     case "nftables": {
       const match = from ? `iifname ${from}${only("ip daddr")}` : "ct state established,related";
       const rule = `insert rule ${name} ${match} accept`;
-      // Declare the table and chain before the rule, so that nftables.conf loads even if it does not define them.
+      // In the line saved to nftables.conf, declare the table and chain before the rule, because that file may not
+      // define them.
       const saved = `add table ${name.replace(/ \S+$/, "")}; add chain ${name}; ${rule}`;
       return [
         `# If your rules are not loaded from ${NFTABLES_FILE} at boot, append to their file instead.`,

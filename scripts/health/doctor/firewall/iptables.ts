@@ -48,8 +48,8 @@ function parseRule(words: readonly string[]): NetfilterRule {
 }
 
 /**
- * Converts an iptables target to an action. A target that is not a chain, such as LOG or MARK, acts like an empty
- * chain.
+ * Converts an iptables target to an action. A non-terminating target, such as LOG or MARK, is treated as a jump to an
+ * empty chain, so it has no effect.
  */
 function parseTarget(target: string): FirewallAction {
   if (target === "ACCEPT") return "accept";

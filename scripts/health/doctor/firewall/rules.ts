@@ -125,6 +125,7 @@ export const hasTailscaleForwardMark: PacketMatcher = ({ inInterface, outInterfa
 export function ruleForDockerChain(chain: string): NetfilterRule | undefined {
   if (chain === "DOCKER" || chain === "DOCKER-FORWARD")
     return { matches: [({ container }) => container !== undefined], action: "accept" };
-  // Skip Docker's bridge isolation chain: Docker versions that have it relay traffic between bridges via docker-proxy.
+  // Ignore the DOCKER-ISOLATION-STAGE-1 chain, which blocks forwarding between bridges. Docker versions that have this
+  // chain relay such traffic through docker-proxy instead.
   return chain === "DOCKER-ISOLATION-STAGE-1" ? { matches: [], action: "continue" } : undefined;
 }

@@ -85,7 +85,7 @@ export interface NodeFacts {
   readonly synchronized: boolean | undefined;
   readonly missingTools: readonly string[];
   readonly addresses: readonly string[];
-  /** Interface names by address. */
+  /** Network interface names by IP address. */
   readonly interfaces: ReadonlyMap<string, string>;
   /** The interface of the default route; undefined if there is none. */
   readonly uplink?: string;
@@ -121,8 +121,8 @@ export interface NodeFacts {
   readonly publicAddress: string | undefined;
   readonly disks: readonly DiskFacts[];
   /**
-   * Measured duration of each synchronous test write in seconds, by path; empty if writing was denied. If several paths
-   * share a disk, only the first is listed.
+   * Durations in seconds of the synchronous test writes, by path. A list is empty if writing was denied. If several
+   * paths share a disk, only the first is listed.
    */
   readonly syncs: ReadonlyMap<string, { readonly folder: string; readonly seconds: readonly number[] }>;
 }

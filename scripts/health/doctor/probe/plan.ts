@@ -104,7 +104,10 @@ export function volumesRoot(env: Environment, node: ProbedNode): string | undefi
   return node.role === "app" ? env.nodes.find(({ name }) => name === node.name)?.volumesRoot : undefined;
 }
 
-/** Returns the file on the data node that exists once Postgres has a database. */
+/**
+ * Returns the path of Postgres's PG_VERSION file on the data node. The file exists once the data directory is
+ * initialized.
+ */
 export function postgresVersionFile(env: Environment): string {
   return `${postgresVolumeFolder(env)}/pgdata/PG_VERSION`;
 }
@@ -115,8 +118,8 @@ export function consulUsesTls(env: Environment): boolean {
 }
 
 /**
- * Returns whether the node needs Consul's gossip key and CA files: either for a Consul agent that the platform installs
- * there, or to be copied from there to a newly created witness server.
+ * Returns whether a node must have Consul's gossip key and CA files. It must if the platform installs a Consul agent on
+ * it, or if the files are copied from it to the new VM of the witness (the third Nomad server).
  */
 export function needsConsulGossipKeyAndCa(env: Environment, node: ProbedNode): boolean {
   const onlySource = env.vultr.enabled && env.nodes.every(({ name }) => hasExistingConsul(env, name));
@@ -155,7 +158,10 @@ export function requiredEndpoints(
 /** A nonexistent host name for testing that a DNS resolver responds, used if the environment has no host names. */
 export const NONEXISTENT_DNS_NAME = "gvfx.invalid";
 
-/** Returns a host name to test the recursors with: one that nodes must resolve anyway, for downloads or image pulls. */
+/**
+ * Returns a host name for testing the upstream DNS servers: one that nodes must resolve anyway, for downloads or image
+ * pulls.
+ */
 function resolvedName({ versions, images }: Environment): string {
   const hosts = [
     parseEndpoint(versions.nomad.url).host,

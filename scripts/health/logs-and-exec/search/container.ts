@@ -24,7 +24,8 @@ export async function readContainerLog(
   let stamp: string | undefined;
   let dockerError = "";
   await run(node, ["docker", "logs", ...flags, containerName(name, allocation)], (line) => {
-    // A line that was split at a carriage return has a timestamp only on its first part, so reuse the last one.
+    // If a log line has no Docker timestamp, reuse the previous one. This happens when a line was split at a carriage
+    // return.
     const [, own = stamp, text = line] = STAMPED_LINE.exec(line) ?? [];
     stamp = own;
     if (stamp === undefined) dockerError = line;

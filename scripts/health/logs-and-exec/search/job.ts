@@ -39,7 +39,7 @@ const CONTAINER_REMOVED = /No such container|marked for removal/;
 const UNKNOWN_TIME = "(time unknown)".padEnd(new Date(0).toISOString().length);
 
 export class JobLogSearch {
-  /** Whether every log that still exists could be read. */
+  /** False if an error prevented reading any of the job's existing logs. */
   complete = true;
   /** Docker timestamp of the last log line read, per task. */
   private readonly cursors = new Map<string, string>();
@@ -122,8 +122,8 @@ export class JobLogSearch {
    */
   private async searchTask(task: TaskWithLogs): Promise<TaskLog[]> {
     const { nomad } = this.context;
-    // Get the sizes of Nomad's log files before reading Docker's log, so that a line written in between cannot make
-    // Docker's log seem truncated.
+    // Docker's log counts as truncated if it is smaller than Nomad's log files. Read those files' sizes first, so that
+    // a line written between the two reads cannot cause a false result.
     const listing = nomad.files(task);
     const files = await listing.catch(() => undefined);
     const recent = task.running ? await this.searchContainer(task) : undefined;

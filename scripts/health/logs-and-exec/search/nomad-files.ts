@@ -24,7 +24,8 @@ export async function searchLogFiles(
   const add = (line: Buffer): void => {
     const text = line.toString("utf8").replace(/\r$/, "");
     const time = parseLineTime(text);
-    // Ignore a timestamp outside the task's lifetime: it is logged data, such as a price's time, not the line's time.
+    // Ignore a parsed timestamp outside the task's lifetime. It is part of the logged data, such as the time of a price
+    // quote, and not the time at which the line was written.
     const latest = (task.finishedAt ?? Date.now()) + CLOCK_TOLERANCE_MS;
     const plausible = time !== undefined && time >= task.createdAt - CLOCK_TOLERANCE_MS && time <= latest;
     selection.add(text, plausible ? time : undefined);

@@ -13,8 +13,8 @@ interface SelectedLine {
   /** When the line was written, if that is known. */
   readonly time?: number;
   /**
-   * The earliest time at which the line can have been written. It never decreases within a log, so merging logs by this
-   * key keeps each log's order.
+   * Sort key for merging logs: the earliest time at which this line could have been written. It never decreases within
+   * a log, so each log's order is kept.
    */
   readonly notBefore: number;
 }
@@ -68,7 +68,7 @@ export class MatchingLogLineBuffer {
     return Math.max(0, this.matches - this.query.tail);
   }
 
-  /** Records that all further lines were written at or after `time`. */
+  /** Records that all log lines added from here on were written at or after `time`. */
   advanceTo(time: number): void {
     this.notBefore = Math.max(this.notBefore, time);
   }

@@ -17,8 +17,8 @@ export const FRESH_DATA_CHECK_IDS = ["fresh", "alive"];
 const POLL_INTERVAL_MS = 5_000;
 
 /**
- * Repeats the smoke checks while only the data freshness check fails. A worker that the data move or a rollback has
- * just started writes trades and open interest only in its first poll.
+ * Repeats the smoke checks as long as the data freshness check is the only one that fails. A worker that has just been
+ * started, by the data move or a rollback, has no recent trades or open interest until its first poll of the exchange.
  */
 export async function retrySmokeChecksWhileFeedsStale(
   runOnce: () => Promise<CheckResult[]>,

@@ -78,11 +78,11 @@ function judgeCells(
   const detail = formatTruncatedList(bad.map(({ pair, feed, reasons }) => `${pair} ${feed}: ${reasons.join(", ")}`));
   return verdict === "fail"
     ? failedOutcome(
-        `${bad.length} of ${cells.length} pairs and feeds lack data: ${detail}`,
-        `if the history starts late: ${backfill}; full report and advice: ${again}`,
+        `${bad.length} of ${cells.length} pair and feed combinations lack data: ${detail}`,
+        `if older data is missing: ${backfill}; full report and advice: ${again}`,
       )
     : inconclusiveOutcome(
-        `${bad.length} of ${cells.length} pairs and feeds are inconclusive: ${detail}`,
+        `${bad.length} of ${cells.length} pair and feed combinations are inconclusive: ${detail}`,
         `full report: ${again}`,
       );
 }

@@ -24,7 +24,8 @@ interface DataMoveStatus {
 }
 
 /**
- * Returns the data move's verdict and snapshot path, given the verdict and record that the move stored in Consul.
+ * Converts the verdict and JSON report that a data move stored in Consul to its status: the verdict and the local path
+ * of its snapshot.
  * @param folder the local folder that stores data moves
  */
 export function toDataMoveStatus({ verdict, record }: DataMoveVerdictAndReport, folder: string): DataMoveStatus {
@@ -48,9 +49,9 @@ interface UndoDataMoveOptions {
 }
 
 /**
- * Undoes the data move that switched legacy to the platform's Convex, like `gvfx data move undo --give-up-new-writes`.
- * Legacy returns to its own data, and writes since the move are saved to a file. The outcome's `facts.halted` is set if
- * the undo has left trading halted.
+ * Undoes the data move, like `gvfx data move undo --give-up-new-writes`: the legacy app switches from the platform's
+ * Convex back to its own, and writes since the move are saved to a file. The outcome's `facts.halted` is set if trading
+ * is still halted afterwards.
  */
 export async function undoDataMove({
   folder,

@@ -1,4 +1,4 @@
-/** Reads the guardian's ledger entries from Nomad variables. */
+/** Reads the event log (ledger) of the guardian, the monitoring job, from Nomad variables. */
 import { GUARDIAN_LEDGER } from "../../../../contracts/variables";
 import type { NomadVariablesClient } from "../../../systems/nomad/variables";
 import { parseGuardianEntry } from "../guardian";
@@ -8,7 +8,8 @@ import type { GuardianEntry } from "../guardian-entry";
 const entryNamePrefix = (time: Date): string => time.toISOString().replace(/[-:.]/g, "");
 
 /**
- * Reads the guardian's entries from `since` onwards, and the last earlier entry, which gives the state at that time.
+ * Reads the event log of the guardian (the monitoring job) from `since` onwards. Includes the last earlier entry, which
+ * gives the state at `since`.
  */
 export async function readGuardianLedgerEntries(
   variables: NomadVariablesClient,

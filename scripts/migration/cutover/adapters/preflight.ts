@@ -31,8 +31,8 @@ export interface PreflightOptions {
    */
   readonly requireNoForeignApp?: () => Promise<void>;
   /**
-   * The exchange API key's address allowlist, and a lookup of legacy's current public address. Omitted if the key has
-   * no allowlist.
+   * The IP allowlist of the exchange API key, and a function that looks up the legacy host's public IP address. Omitted
+   * if the key has no allowlist.
    */
   readonly egress?: { readonly addresses: readonly string[]; readonly legacy: () => Promise<string | undefined> };
   /** The command that shows which worker runs on the legacy host. */
@@ -111,7 +111,10 @@ export async function runPreflightChecks({
         const keys = await unwritableKeys();
         return keys.length === 0
           ? passedOutcome("worker owner, traffic, sections and evidence")
-          : failedOutcome(`the token may not write ${keys.join(", ")}`, "set CONSUL_HTTP_TOKEN to a token that may");
+          : failedOutcome(
+              `the token may not write ${keys.join(", ")}`,
+              "set CONSUL_HTTP_TOKEN to a token with write access",
+            );
       }, "check CONSUL_HTTP_TOKEN, and that Consul has a leader"),
     },
     ...(readApp
@@ -154,7 +157,7 @@ function judgeSettings(differences: readonly SettingDifference[]): CheckOutcome 
   if (differences.length === 0) return passedOutcome("every setting is equal, or its difference is accepted");
   const keys = new Set(differences.map(({ key }) => key));
   return failedOutcome(
-    `differences in ${[...keys].join(", ")}`,
+    `app settings differ between legacy and Nomad: ${[...keys].join(", ")}`,
     ["remove or accept each difference.", ...formatDifferences(differences)].join("\n"),
   );
 }
@@ -181,22 +184,25 @@ function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): CheckOutcome 
 }
 
 /**
- * Checks that `egress.addresses` includes legacy's public address. The exchange accepts legacy's requests, so that
- * address is on the API key's allowlist, and a list without it must be wrong.
+ * Checks that `egress.addresses`, the configured copy of the exchange API key's IP allowlist, includes the legacy
+ * host's public address. The exchange accepts that host's requests, so a copy without its address must be wrong.
  */
 function judgeLegacyAddress(addresses: readonly string[], legacy: string | undefined): CheckOutcome {
   if (!legacy)
-    return inconclusiveOutcome("legacy's public address is not known", "compare egress.addresses with the exchange");
+    return inconclusiveOutcome(
+      "legacy's public address is not known",
+      "compare egress.addresses with the API key's allowlist at the exchange",
+    );
   return addresses.includes(legacy)
     ? passedOutcome(`${legacy} is one of ${addresses.length}`)
     : failedOutcome(
         `legacy trades from ${legacy}, which is not in egress.addresses: the exchange may refuse the first order`,
-        "at the exchange, add egress.addresses and legacy's address to the API key's allowlist; then add legacy's to the environment file",
+        "at the exchange, add egress.addresses and legacy's address to the API key's allowlist; then add legacy's address to egress.addresses in the environment file",
       );
 }
 
 function judgeQuorum(leader: string, peers: readonly string[], servers: number): CheckOutcome {
-  if (leader === "") return failedOutcome("there is no leader", "see docs/runbooks/quorum-loss.md");
+  if (leader === "") return failedOutcome("the cluster has no leader", "see docs/runbooks/quorum-loss.md");
   return peers.length >= servers
     ? passedOutcome(`${peers.length} servers, leader ${leader}`)
     : failedOutcome(

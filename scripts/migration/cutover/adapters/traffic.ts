@@ -6,8 +6,8 @@ import type { Connection } from "../../../systems/connection";
 import type { TrafficCheckResult } from "../clients";
 
 /**
- * Timeout per test request, no longer than the gateway's own timeout for ordinary calls. A page or a read normally
- * responds within a second.
+ * Timeout per test request, no longer than the gateway's own timeout for ordinary calls. A web page or an API read
+ * normally responds within a second.
  */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** Maximum number of concurrent test requests. */

@@ -23,7 +23,7 @@ export function createWorkerLease(sources: LeaseStateApi, commands: LeaseCommand
       const found = (await sources.readKeys()).owner?.value;
       if (found !== to)
         throw new Error(
-          `another client gave the worker to ${found ?? "nobody"} at the same moment; check: ${commands.status}`,
+          `another client set the worker owner to ${found ?? "nobody"} at the same moment; check: ${commands.status}`,
         );
     },
     async giveToNobody(signal) {
@@ -37,13 +37,13 @@ export function createWorkerLease(sources: LeaseStateApi, commands: LeaseCommand
           );
         case "still-held":
           throw new Error(
-            `the owner is nobody, and the lease is still held after ${Math.round(result.waitedMs / 1_000)} s: ` +
-              `the worker that holds it stops before the lease expires; check: ` +
+            `the worker owner is set to nobody, but the lease is still held after ${Math.round(result.waitedMs / 1_000)} s: ` +
+              `the worker that holds it will stop before the lease expires; check: ` +
               `${commands.status}${result.lastError ? ` (${result.lastError.message})` : ""}`,
           );
         case "set-again":
           throw new Error(
-            `during the wait for the lease, another client gave the worker to ${result.found ?? "nobody"}; check: ${commands.status}`,
+            `during the wait for the lease, another client set the worker owner to ${result.found ?? "nobody"}; check: ${commands.status}`,
           );
         case "interrupted":
           throw new CommandInterrupted("interrupted during the wait for the lease");

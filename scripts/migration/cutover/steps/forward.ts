@@ -201,8 +201,8 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       checkCommands: [commands.status, commands.seeLegacyWorker],
       otherwise: [commands.run, orRollBack],
       async perform(context) {
-        // Recheck the traffic, the worker and its data before retiring legacy, because a run that was killed in this
-        // step resumes without repeating the watch step.
+        // Recheck the traffic, the worker and its data before retiring legacy. If this step is resumed after an
+        // interruption, the preceding monitoring step ("watch") is not repeated, and its result may be stale.
         await context.clients.recordWatch("none");
         const serving = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         const running = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
@@ -229,7 +229,7 @@ async function checkDataMoved({ clients }: Context, { commands }: CutoverSetting
   const { verdict, snapshot } = await clients.dataMove();
   if (verdict !== "pass")
     return failedOutcome(
-      `the gate data-move has ${verdict === undefined ? "no verdict" : `the verdict ${verdict}`}`,
+      `the data move has not passed: its check (data-move) has ${verdict === undefined ? "no verdict" : `the verdict ${verdict}`}`,
       commands.move,
     );
   const urls = await clients.legacy.convexUrls();

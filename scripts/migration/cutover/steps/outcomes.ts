@@ -23,20 +23,20 @@ export function judgeWorkerHandover(result: HandoverResult, { commands }: Cutove
       return failedOutcome(
         result.why === "legacy-unproven"
           ? `could not verify that the legacy worker is stopped (owner: ${result.found})`
-          : `another client gave the worker to ${result.found ?? "nobody"} at the same moment`,
+          : `another client set the worker owner to ${result.found ?? "nobody"} at the same moment`,
         `check the owner: ${commands.lease}`,
       );
     case "not-taken":
       return failedOutcome(
         (
-          `the owner is set, but no worker acquired the lease within ${(result.waitedMs / 1_000).toFixed(0)} s: no worker runs. ` +
+          `the worker owner is set, but no worker acquired the lease within ${(result.waitedMs / 1_000).toFixed(0)} s: no worker runs. ` +
           `${result.status?.runs ?? ""}${result.lastError ? ` (${result.lastError.message})` : ""}`
         ).trim(),
         `find the cause: ${commands.why}; or roll back: ${commands.rollBack}`,
       );
     case "taken-back":
       return failedOutcome(
-        `during the wait, another client gave the worker to ${result.found ?? "nobody"}`,
+        `during the wait for the lease, another client set the worker owner to ${result.found ?? "nobody"}`,
         `check the owner: ${commands.lease}`,
       );
     case "interrupted":

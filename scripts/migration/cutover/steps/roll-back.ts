@@ -23,7 +23,8 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       checkCommands: [commands.lease],
       otherwise: [commands.why, commands.rollBack],
       async perform({ clients, signal, claim }) {
-        // If legacy already owns the worker, keep that owner: clearing it would stop the only worker.
+        // If Consul already assigns the worker to legacy, leave that assignment: clearing it would stop the only
+        // running worker.
         if ((await clients.switches()).owner === "legacy") {
           const stopped = await checkNomadStopped(clients, settings);
           return markStepAsHavingChangedNothing(
@@ -124,7 +125,8 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
         const landed = await checkTrafficSwitchTookEffect(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;
         const { clients } = context;
-        // A legacy worker may run without the Consul lease, so the check fails only if someone else holds the lease.
+        // The legacy worker may run without the Consul lease, so accept a free lease here. Only a holder other than
+        // legacy fails the check.
         const holder = await clients.lease.holder();
         const writer = judgeSingleWorker(
           await clients.workers(),

@@ -1,7 +1,7 @@
 /**
- * Monitors the platform after the traffic switch (the "watch" step): waits until the guardian's entries show enough
- * healthy time, then checks the worker and its data directly. Throughout, it also checks the worker's report on whether
- * its market data matches the exchange's.
+ * The cutover's "watch" step, which monitors the platform after the traffic switch. It waits until the guardian (the
+ * monitoring job) has logged enough healthy time, then checks the worker and its data directly. Throughout, it also
+ * checks the worker's report on whether its market data matches the exchange's.
  */
 import { Duration } from "../../../../contracts/units";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
@@ -24,8 +24,8 @@ import { judgeSingleWorker } from "./outcomes";
 type Context = CutoverStepContext<CutoverClients>;
 
 /**
- * Shortest pause between polls of the guardian's entries. It equals the guardian's longest check interval, so polling
- * more often would find no new entries.
+ * Shortest pause between reads of the event log of the guardian (the monitoring job). It equals the guardian's longest
+ * check interval, so reading more often would find no new entries.
  */
 const RECHECK_INTERVAL_MS = 10_000;
 
@@ -64,7 +64,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
   const since = fact("switch-traffic")?.switchedAt;
   if (typeof since !== "string")
     return inconclusiveOutcome(
-      "the ledger does not record when traffic was switched, so the monitoring period has no start time",
+      "the cutover's ledger does not record when traffic was switched, so the monitoring period has no start time",
       commands.status,
     );
   await clients.recordWatch("none");
@@ -74,14 +74,15 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
   let uncomparedSince: number | undefined;
   let lastPrinted: string | undefined;
   for (;;) {
-    // Read far enough back to include a summary entry, which lists every trigger's verdict.
+    // Start reading the guardian's event log early enough to include one of its periodic summaries, which list the
+    // verdict of every rollback trigger.
     const entries = await clients.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
     const now = clients.clock.now().getTime();
     const guardian = computeGuardianStatus(entries, { now: new Date(now), silentAfter, triggers });
     const { healthySince } = guardian;
     if (healthySince === undefined) return unhealthyGuardianOutcome(guardian, settings);
-    // Count healthy time only since a rollback trigger last detected a problem, or since the last gap in the guardian's
-    // entries.
+    // Count healthy time from the latest of the traffic switch, the last failure of a rollback trigger, and the last
+    // gap in monitoring.
     const from = Math.max(Date.parse(since), Date.parse(healthySince));
     const progress = computePostCutoverHealthProgress(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
@@ -105,8 +106,8 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
           ),
           facts: { since, wellSince: healthySince },
         };
-      // A worker failover may have begun since the guardian's last check, so retry until the tolerated downtime
-      // (`WORKER_DOWNTIME_BUDGET`) has elapsed.
+      // Retry the failed check of the worker for up to `WORKER_DOWNTIME_BUDGET`, because a worker failover may have
+      // begun that monitoring has not reported yet.
       unconfirmedSince ??= now;
       if (now - unconfirmedSince > WORKER_DOWNTIME_BUDGET.milliseconds) return trading;
       waitingFor = "the direct check of the worker and its data";
@@ -129,11 +130,11 @@ function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { comm
   if (failing.length > 0)
     return failedOutcome(
       `the guardian reports a failing rollback trigger: ${failing.join("; ")}`,
-      `roll back: ${commands.rollBack}; or, once the cause is found and resolved, restart the watch: ${commands.run}`,
+      `roll back: ${commands.rollBack}; or, once the cause is found and resolved, restart the monitoring period: ${commands.run}`,
     );
   return inconclusiveOutcome(
-    `the guardian wrote nothing${Number.isFinite(silentFor) ? ` for ${Math.round(silentFor)} s` : ""}, so that time is unmonitored`,
-    `check the job gvfx-guardian, and restart the watch: ${commands.run}`,
+    `the guardian recorded no status${Number.isFinite(silentFor) ? ` for ${Math.round(silentFor)} s` : ""}, so that time is unmonitored`,
+    `check the job gvfx-guardian, and restart the monitoring period: ${commands.run}`,
   );
 }
 
@@ -145,27 +146,27 @@ function findStopOutcome(
 ): CheckOutcome | undefined {
   if (outdatedGuardian)
     return inconclusiveOutcome(
-      "the guardian is from an older release and does not record whether the worker runs, so the time watched so far does not count",
-      `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
+      "the guardian is from an older release and does not record whether the worker runs, so the time monitored so far does not count",
+      `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the monitoring period restarts from that deploy`,
     );
-  // Stop monitoring if worker downtime exceeded `WORKER_DOWNTIME_BUDGET` during this run. If it did so before this run,
-  // give the worker that long again to recover.
+  // Stop monitoring if worker downtime has exceeded `WORKER_DOWNTIME_BUDGET` since this command started. If the budget
+  // was exceeded earlier, stop only if the worker has not recovered within one more budget period.
   if (breach && (breach.at >= began || (!breach.recovered && now - began > WORKER_DOWNTIME_BUDGET.milliseconds)))
     return (breach.verdict === "fail" ? failedOutcome : inconclusiveOutcome)(
       `no running worker with fresh data for more than the failover budget (${WORKER_DOWNTIME_BUDGET_TEXT}): ${breach.reason}`,
-      `find the cause: ${commands.why}; ${commands.lease}. The watch restarts from the worker's recovery`,
+      `find the cause: ${commands.why}; ${commands.lease}. The monitoring period restarts from the worker's recovery`,
     );
   if (now - pendingSince > triggersJudgedWithin.milliseconds)
     return inconclusiveOutcome(
-      `the guardian has had no passing verdict for ${triggersJudgedWithin}: ${pending.join("; ")}`,
+      `the guardian's rollback checks have not all passed for ${triggersJudgedWithin}: ${pending.join("; ")}`,
       `check the services that it reads: ${commands.smoke}`,
     );
   return undefined;
 }
 
 /**
- * Formats the remaining time, rounded up to hours, then to 10 minutes, then to minutes, so that a two-day watch prints
- * about 60 lines.
+ * Formats the remaining monitoring time, rounded up: to hours above 2 hours, to 10 minutes above 10 minutes, and
+ * otherwise to minutes. A line is printed only when its text changes, so two days print about 60 lines.
  */
 function formatTimeLeft(ms: number): string {
   const minutes = Math.ceil(Math.max(0, ms) / 60_000);

@@ -1,6 +1,6 @@
 /**
- * Notifies the receivers of the guardian's alerts that a data move is about to halt trading. Uses the guardian's alert
- * format.
+ * Sends a notice that a data move is about to halt trading. Uses the same receivers and format as the alerts of the
+ * guardian (the monitoring job).
  */
 import { needsAlertToken, sendAlert } from "../../../../runtime/shared/alert-destination";
 import type { DestinationSettings } from "../../../../runtime/shared/alert-formats";

@@ -51,8 +51,8 @@ export async function resolveConvexFunctionsSourceCode(
 }
 
 /**
- * Rejects because no app source is configured. The error is deferred until the source is used: an undo needs no
- * functions, and the preflight lists it with its other problems.
+ * Rejects with an error that no source of the app's Convex functions is configured. The error is raised only when the
+ * source is used, so that an undo can run without one, and the preflight can list it with its other problems.
  */
 const refuseUnknownApp = (): Promise<never> =>
   Promise.reject(

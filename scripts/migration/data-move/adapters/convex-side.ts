@@ -61,7 +61,8 @@ export function createConvexAdminClient(
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {
       if (!(await instance.tables()).includes(INGESTION_RUNS_TABLE)) return undefined;
-      // Skip the query for the newest ingestion run if it would time out on SQLite. Row counts also reveal a new run.
+      // Skip the query for the newest ingestion run if it would time out on SQLite. Callers can still detect a new run
+      // from the table's row count.
       if (await isTooLargeToQuery(instance, await instance.count(INGESTION_RUNS_TABLE), "verification"))
         return undefined;
       for await (const { started_at } of instance.documents(INGESTION_RUNS_TABLE, "desc", 1))
@@ -95,7 +96,7 @@ export function createConvexAdminClient(
       const { closed, withoutId } = await closeRunningIngestionRuns(instance);
       if (withoutId.length > 0)
         say(
-          `${withoutId.length} runs stay marked as running, because they have no id by which the app could close them: ${withoutId.slice(0, 3).join(", ")}`,
+          `${withoutId.length} ingestion runs stay marked as running, because they have no id by which the app could close them: ${withoutId.slice(0, 3).join(", ")}`,
         );
       return closed;
     },

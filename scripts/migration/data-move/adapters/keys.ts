@@ -18,8 +18,8 @@ import type { DataMoveVerdictAndReport, MoveConsulKeys } from "../clients";
 const DATA_MOVE_GATE = "data-move";
 
 /**
- * Ignores a Consul permission error for the trading halt key. A cluster deployed by an earlier release denies access to
- * that key, and does not support trading halts.
+ * Ignores a Consul permission error for the trading halt key. A cluster deployed by an older gvfx version denies access
+ * to that key, and does not support trading halts.
  */
 function ignoreDenial(error: unknown): undefined {
   if (!(error instanceof ConsulKeyAccessDenied)) throw error;
@@ -60,7 +60,7 @@ export function createMoveConsulKeys(
       return { verdict, record };
     },
     unwritable: () => findUnwritableKeys(kv, [verdictKey, recordKey]),
-    // Write both keys atomically, so that a verdict is never paired with another move's record.
+    // Write the verdict and the JSON report to Consul atomically, so that they always belong to the same data move.
     setEvidence: ({ verdict, record }) =>
       kv.writeAll(paths.evidence, { [DATA_MOVE_GATE]: verdict, [`${DATA_MOVE_GATE}.record`]: record }),
   };

@@ -149,8 +149,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
           `the login shell on the legacy host does not find ${missing.join(" and ")}, ` +
             `which move${missing.length > 1 ? "" : "s"} the database of TIMESCALE_URL. Fix: ${INSTALL_CLIENT_HINT}`,
         ];
-      // Read the secret outside `queryOrReport`, so that a secret store failure is not reported as an unreachable
-      // database.
+      // Read the target database's URL from the secret store before any query, so that a secret store failure is not
+      // reported as an unreachable database.
       await targetUrl();
       const queryOrReport = async (side: CutoverSide, sql: string, what: string): Promise<readonly string[]> =>
         psql(side, sql).catch((error: Error) => {

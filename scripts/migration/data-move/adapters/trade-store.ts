@@ -5,7 +5,10 @@ import { buildSqlQueryScript } from "../../../systems/legacy/psql";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
 import type { LegacyTradeStore } from "../clients";
 
-/** Selects each trade that has unfinished executions, and whether they all have an order id from the exchange. */
+/**
+ * SQL that maps the id of each trade with unfinished executions to whether all of those executions have an exchange
+ * order id.
+ */
 const ORDER_IDS_SQL = `
 SELECT coalesce(jsonb_object_agg(trade_id, known), '{}') FROM (
   SELECT trade_id, bool_and(coalesce(exchange_order_id, '') <> '') AS known FROM trade_executions

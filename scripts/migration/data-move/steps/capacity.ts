@@ -23,7 +23,8 @@ export const checkNodeDiskSpaceStep: DataMoveStep<"capacity"> = {
   phase: "prepare",
   readOnly: true,
   async run({ clients, attempts, fact, optionalFact: maybe }) {
-    // Skip the disk space check if trading is already halted, as in a move begun by a release without this step.
+    // Skip the disk space check if trading is already halted. This happens when resuming a move that was started by an
+    // older gvfx version without this step.
     if (attempts("halt-trading") > 0) return {};
     const exact = maybe("trial")?.estimate?.size;
     const size = exact

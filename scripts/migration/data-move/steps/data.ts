@@ -84,8 +84,8 @@ export const importStep: DataMoveStep<"import"> = {
 };
 
 /**
- * Throws before a retried import if another client may have written to the platform's Convex. Imports are atomic, so it
- * must be empty, or have the row counts of its pre-move backup or of legacy's snapshot.
+ * Before an import is retried, throws if another client may have written to the platform's Convex. Imports are atomic,
+ * so without such writes Convex is empty, or has the row counts of either its pre-move backup or legacy's snapshot.
  */
 async function requireKnownTargetCounts({ clients, fact, settings }: DataMoveStepContext): Promise<void> {
   const format = (counts: Iterable<readonly [string, number]>): string =>
@@ -132,8 +132,9 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
 };
 
 /**
- * Verifies that the platform's Convex matches the imported snapshot. If legacy's Convex has a change log, which reveals
- * later writes, legacy is compared with the snapshot now too. Otherwise that waits until just before the URL switch.
+ * Verifies that the platform's Convex matches the imported snapshot. Also compares legacy's Convex with the snapshot,
+ * if it has a change log in which later writes can be detected. Without a change log, that comparison is postponed
+ * until just before CONVEX_URL is switched.
  */
 export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   id: "compare",
@@ -141,10 +142,12 @@ export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   phase: "freeze",
   async run(context) {
     const { tables, files } = selectImportedSnapshot(context);
-    // With `dataMove.archiveMarketData`, the export step has already recorded a position in legacy's change log. Using
-    // it avoids a second export of legacy's Convex, which would take half of the trading halt.
+    // With `dataMove.archiveMarketData`, reuse the position in legacy Convex's change log that the export step
+    // recorded. This avoids a second export of legacy's Convex, which would account for half of the trading halt's
+    // duration.
     const earlyMarker = context.fact("export").legacyMarker;
-    // Record the change log's position before exporting legacy, so that every write is in the export or the log.
+    // Record the current position in legacy Convex's change log before exporting it again, so that every write is
+    // either in that export or in the log after this position.
     const legacyMarker = earlyMarker ?? (await context.clients.source.markWrites());
     await settleAll([
       requireIdenticalCopy(context),
@@ -289,9 +292,9 @@ async function compareDatabases(
 }
 
 /**
- * Verifies that legacy's data has not changed since the export. Unlike row counts, this detects rows that were updated
- * in place. Reads Convex's change log if the "compare" step left a marker and the log is readable, and otherwise
- * exports it again. Then compares legacy's TIMESCALE_URL database with the copy.
+ * Verifies that legacy's data has not changed since the export, including rows updated in place, which row counts would
+ * miss. Checks Convex's change log from the position that the "compare" step recorded; if there is no position or the
+ * log is unreadable, exports legacy's Convex again. Then compares legacy's TIMESCALE_URL database with the copy.
  * @param database whether to compare the database too; by default, only if it was moved
  * @throws UserError if either has changed
  */

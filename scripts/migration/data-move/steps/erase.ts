@@ -17,7 +17,10 @@ import {
   requireUnchangedSincePreflight,
 } from "./safety-checks";
 
-/** A database above this size is worth erasing even without a completed import: a failed one leaves its rows too. */
+/**
+ * Size of Convex's Postgres database above which Convex is erased before an import, even if no earlier import
+ * completed. A failed import also leaves its rows behind.
+ */
 const BLOATED_DATABASE = Size.mebibytes(64);
 /**
  * Time allowed for Convex to restart after it is erased. Nomad waits ten seconds, or up to five minutes after repeated
@@ -35,7 +38,8 @@ export function planTargetConvexErasure(
   verdict: string | undefined,
   { convexDatabaseBytes }: StorageUsage,
 ): DataMoveStepResults["preflight"]["erasure"] {
-  // Convex's environment variables are secrets and have no backup, so erase only if legacy has the same values.
+  // Erasing the platform's Convex deletes its environment variables, which are secrets and have no backup. Allow it
+  // only if they can be restored from identical values in legacy's Convex.
   if (verdict === "pass" || [...target.variables].some(([name, value]) => source.variables.get(name) !== value))
     return undefined;
   return {
@@ -86,16 +90,17 @@ export async function undoImport(context: DataMoveStepContext): Promise<void> {
   }
   if (fact("preflight").erasure) {
     if ((await canEraseAndRebuild(context)) && (await eraseTarget(context))) await deployFunctions(context);
-    // Restore the environment variables even if this attempt erased nothing, because an interrupted one may have.
+    // Restore Convex's environment variables even if this attempt did not erase Convex, because an earlier, interrupted
+    // attempt may have erased it.
     await restoreVariables(context);
   }
   await clients.target.importFrom(kept.file);
 }
 
 /**
- * Returns whether another client has written rows to the platform's Convex. Imports are atomic, so otherwise Convex
- * either equals legacy's snapshot, or has no rows beyond its pre-move backup. Compares contents, because row counts
- * miss an update in place.
+ * Returns whether another client has written rows to the platform's Convex. Without such writes, Convex either equals
+ * legacy's snapshot or has no rows beyond its pre-move backup, because imports are atomic. Compares contents, because
+ * row counts miss an update in place.
  */
 async function hasRowsOfAnotherClient({ clients, fact, file }: DataMoveStepContext): Promise<boolean> {
   const path = file("target-now.zip");
@@ -158,7 +163,7 @@ async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {
   await requireUnusedAndBackedUp(context);
   const filesProblem = await clients.storage.eraseConvex();
   if (filesProblem !== undefined)
-    say(`the replaced stored files still use disk space in the object store: ${filesProblem}`);
+    say(`the erased Convex's files still use disk space in the object store: ${filesProblem}`);
   const findProblem = (): Promise<string | undefined> =>
     Promise.all([clients.target.imports(), clients.target.counts()]).then(
       ([imports, counts]) => (imports.length + counts.size > 0 ? "it still has data" : undefined),

@@ -98,8 +98,8 @@ export async function restoreKillSwitch({
   if (!noted?.killSwitch) return;
   await waitForHealthyApi(clients, signal);
   const [now, halt] = await Promise.all([clients.api.killSwitch(), clients.keys.halt()]);
-  // A `gvfx trading halt` issued during the move exists only in Consul, so apply it to the kill switch now. A kill
-  // switch that was enabled earlier for another reason is restored below.
+  // If an operator ran `gvfx trading halt` during the move, that halt is recorded only in Consul, so enable the app's
+  // kill switch for it. A kill switch that was already on for another reason is handled below.
   if (halt && (!now.enabled || (now.reason === formatDataMoveHaltReason(move) && !noted.killSwitch.enabled))) {
     for (const agent of noted.agents)
       await clients.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
@@ -109,7 +109,7 @@ export async function restoreKillSwitch({
   if (now.enabled && now.reason !== formatDataMoveHaltReason(move)) {
     if (!noted.killSwitch.enabled || now.reason !== noted.killSwitch.reason)
       say(
-        `the kill switch is on for another reason (${now.reason ?? "none is given"}), and was left on. An operator has halted trading since the move did, and has to switch it off`,
+        `the kill switch is on for another reason (${now.reason ?? "none is given"}), and was left on. An operator enabled it during the move, and has to switch it off`,
       );
     return;
   }
@@ -159,7 +159,8 @@ export async function haltTradingForUndo(
   } catch (error) {
     if (signal.aborted) throw error;
     const why = (error as Error).message;
-    // No trade can have happened: the move's kill switch stays on until the "resume-trading" step, which has not run.
+    // Continue although the API could not halt trading, if the move never reached its "resume-trading" step. The kill
+    // switch that the move enabled is then still on, so no trade can have happened.
     if (context.attempts("resume-trading") === 0) {
       say(`the legacy API does not respond (${why}); the data move has already halted trading, and it stays halted`);
       return emergency;

@@ -51,9 +51,9 @@ export async function settleOrders(
     );
     most = Math.max(most, open.length);
     if (open.length === 0) return most;
-    // Reconcile only if every open order has an exchange order id, because a reconciliation cannot skip orders. Each
-    // reconciliation would use up one of the app's three lookups for an order without an id, after which the app raises
-    // an alert every time.
+    // Ask the app to reconcile orders with the exchange only once every open order has an exchange order id. A
+    // reconciliation covers all orders, and the app tries to look up an order without an id only three times, after
+    // which every reconciliation raises an alert.
     if (open.every(({ stage }) => stage === "accepted") && now() - reconciledAt >= RECONCILE_INTERVAL_MS) {
       await api.reconcile();
       reconciledAt = now();

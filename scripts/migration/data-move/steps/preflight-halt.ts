@@ -28,7 +28,7 @@ export interface TradingHaltForecast {
   readonly alternatives?: { readonly fullSeconds: number; readonly archiveSeconds: number };
   readonly risk?: HaltRisk;
   readonly unreadRows?: UnusedConvexRowCounts;
-  /** Set if legacy's Convex is on SQLite. */
+  /** The predicted cost of exporting legacy's Convex. Set only if that Convex uses SQLite. */
   readonly sqlite?: SqliteExportPlan;
   /** Why the data's size could not be read. */
   readonly estimateError?: string;

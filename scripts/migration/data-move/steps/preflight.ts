@@ -64,7 +64,10 @@ export const describeSkippedTimescaleObject = (what: string): string =>
 interface PreflightFindings extends TradingHaltForecast, SettingFindings {
   readonly facts: DataMoveStepResults["preflight"] | undefined;
   readonly problems: readonly string[];
-  /** Unset if the data's size or the nodes' disks could not be read. */
+  /**
+   * The disk space that the import needs on the nodes. Unset if the data's size or the nodes' disk usage could not be
+   * read.
+   */
   readonly capacity?: ImportCapacity;
 }
 

@@ -19,7 +19,8 @@ export const trialExportStep: DataMoveStep<"trial"> = {
   phase: "prepare",
   readOnly: true,
   async run({ clients, file, attempts, say, optionalFact: maybe, move, settings, measurements = [] }) {
-    // Skip the trial export if legacy is already being stopped, as in a move begun by a release without this step.
+    // Skip the trial export if the step that stops the legacy processes has already begun. This happens when resuming a
+    // move that was started by an older gvfx version without a trial export.
     if (attempts("stop") > 0) return { seconds: null };
     const path = file("trial.zip");
     const began = clients.clock.now().getTime();
@@ -35,7 +36,7 @@ export const trialExportStep: DataMoveStep<"trial"> = {
       throw createMoveRefusalError([
         "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
       ]);
-    say(`an export takes ${seconds.toFixed(0)} s`);
+    say(`an export of legacy's Convex takes ${seconds.toFixed(0)} s`);
     const sampled = maybe("preflight")?.estimate?.size;
     if (!sampled) return { seconds };
     const size = refineDataSize(sampled, { tables, files });

@@ -22,7 +22,10 @@ export const describePostUndoTradingHalt = ({
   `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${resumeTrading}`,
 ];
 
-/** Stores the halt in Consul, where the gateways and the guardian enforce it. Returns the active halt. */
+/**
+ * Stores the trading halt in Consul, so that the gateways and the guardian (the monitoring job) enforce it. Returns the
+ * active halt.
+ */
 export async function recordPostUndoTradingHalt({ clients, move, say }: DataMoveStepContext): Promise<TradingHalt> {
   const wanted = {
     since: clients.clock.now().toISOString(),

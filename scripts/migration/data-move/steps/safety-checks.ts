@@ -299,8 +299,8 @@ export async function requireUnchangedSincePreflight(context: DataMoveStepContex
     findWritersWithWrongConvexUrl(context),
   ]);
   const problems = [...findNomadWriterProblems(owners, settings), ...files, ...writers, ...evidence];
-  // Check that the platform's Convex still has the row counts of its backup. Skip this when the import is retried,
-  // because the first attempt has changed those counts itself.
+  // Check that the platform's Convex still has the same row counts as its pre-move backup. Skip this when the import is
+  // retried, because the first attempt changed those counts.
   if (attempts("import") <= 1) {
     const now = await clients.target.counts();
     // An interrupted "erase" step may have emptied the platform's Convex without recording a result.

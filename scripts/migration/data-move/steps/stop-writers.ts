@@ -47,13 +47,14 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
     const files = await findEnvFilesWithWrongConvexUrl(context);
     if (files.length > 0)
       throw createMoveRefusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
-    // Legacy's own Convex still has the ingestion runs that stopping the worker interrupted. Left open, they would
-    // block ingestion for half an hour.
+    // Close the ingestion runs that were interrupted when the move stopped the worker. Legacy's own Convex still shows
+    // them as running, which would block ingestion for half an hour.
     if ((await clients.host.inspect()).writers.worker.running === undefined)
       await clients.source
         .closeRuns()
         .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
-    // Enable the kill switch in legacy's own database before the restart: it may be off there despite the move's halt.
+    // If trading must stay halted after the undo, enable the kill switch in legacy's own database before restarting the
+    // legacy processes, because it may be off in that database.
     const halt = context.rewindHalt();
     if (halt) await clients.trades.enableKillSwitch(halt);
     await startLegacyWriters(context, running);

@@ -139,10 +139,11 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
           database === undefined
             ? undefined
             : await clients.timescale?.targetUrl().catch((error: Error) => {
-                // Only warn, because a secret store outage must not delay legacy's restart. TIMESCALE_URL is checked
-                // again before the platform's database is emptied.
+                // If the platform's database URL cannot be read from the secret store, only warn, so that the outage
+                // does not delay legacy's restart. TIMESCALE_URL is checked again before the platform's database is
+                // emptied.
                 say(
-                  `whether ${path} on the legacy host names the platform's database in ${TIMESCALE_URL_VARIABLE} could not be checked (${error.message}): check it manually`,
+                  `could not check whether ${path} on the legacy host sets ${TIMESCALE_URL_VARIABLE} to the platform's database (${error.message}): check it manually`,
                 );
                 return undefined;
               });
@@ -222,7 +223,8 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
     return { at };
   },
   async undo({ clients, file, say, optionalFact: maybe, move, settings }) {
-    // Check reachability first: an unreachable Convex must not make the undo fail while legacy is stopped.
+    // Test whether the platform's Convex is reachable before stopping the legacy processes. If it is not, the undo
+    // skips the export instead of failing while legacy is stopped.
     const connectionError = await clients.target.answers().then(
       () => undefined,
       (error: Error) => error.message,
@@ -231,7 +233,7 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
     if (connectionError !== undefined) {
       say(
         `the platform's Convex does not respond (${connectionError}): ` +
-          `its data, including all writes since the thaw, was not exported and stays in place. ` +
+          `its data, including all writes since legacy switched to it, was not exported and stays in place. ` +
           `Export it once it responds: gvfx data export --from nomad`,
       );
       return "left";
@@ -243,22 +245,22 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
     const { problems, tables } = await clients.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw createMoveRefusalError([
-        `${path}, the only copy of the writes since the thaw, is invalid: ` +
+        `${path}, the only copy of the writes since legacy switched to the platform's Convex, is invalid: ` +
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
       ]);
     requireExportHasAllNonEmptyTables(path, tables, counts);
-    say(`the platform's Convex data, including all writes since the thaw, is saved in ${path}`);
+    say(`the platform's Convex data, including all writes since legacy switched to it, is saved in ${path}`);
     if (!maybe("preflight")?.timescale) return undefined;
     if (!clients.timescale)
       throw new Error(
         "the environment does not name the database of TIMESCALE_URL any more (dataMove.timescale), " +
-          "which this move has moved too: its writes since the thaw cannot be saved. " +
+          "which this move also copied, so the writes made to the copy cannot be saved. " +
           "Fix: restore that setting, and undo again",
       );
     const dump = await clients.timescale.keep(`given-up-${move}.dump`).catch((error: Error) => {
       throw new Error(
-        `the platform's TIMESCALE_URL database, with its writes since the thaw, could not be saved (${error.message}), ` +
+        `the platform's TIMESCALE_URL database, with the writes since legacy switched to it, could not be saved (${error.message}), ` +
           `so it was not dropped. Fix: resolve that, and resume: ${settings.commands.undo}`,
       );
     });
@@ -274,8 +276,8 @@ export const verifyWorkerWritesToNewConvexStep: DataMoveStep<"writing"> = {
   async run({ clients, fact, settings, signal }) {
     const { counts, newestRun } = fact("quiet");
     if (!fact("preflight").running.includes("worker")) return { run: null };
-    // Detect a new ingestion run by comparing it with the newest imported run instead of the local time, so that both
-    // timestamps come from the legacy host's clock.
+    // An ingestion run is new if it started after the newest imported run. This machine's time is not used, so that
+    // both timestamps come from the legacy host's clock.
     const isNew = (run: string | undefined): run is string => run !== undefined && run > (newestRun ?? "");
     const run = await pollUntil(() => clients.target.newestRun(), isNew, {
       ms: settings.writesWithin.milliseconds,
@@ -285,8 +287,8 @@ export const verifyWorkerWritesToNewConvexStep: DataMoveStep<"writing"> = {
     });
     if (!isNew(run))
       throw new Error(
-        `no ingestion run has begun in the platform's Convex within ${settings.writesWithin} of the thaw: ` +
-          `see backend-jobs.log on the legacy host; a worker under the lease waits for worker-owner to be legacy`,
+        `no ingestion run has begun in the platform's Convex within ${settings.writesWithin} of the legacy worker's restart: ` +
+          `see backend-jobs.log on the legacy host; a worker that uses the lease starts only if the worker-owner key is legacy`,
       );
     const left = [...(await clients.source.counts())]
       .filter(([table, rows]) => counts[table] !== rows)

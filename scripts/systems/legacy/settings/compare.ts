@@ -64,9 +64,9 @@ const REPLACED_KEYS: ReadonlySet<string> = new Set([
 const STORE_SWITCH_KEYS = Object.values(STORE_SWITCHES);
 
 /**
- * Variables that are compared only if the legacy host sets them. The platform deliberately overrides the app's defaults
- * for RL_SERVICE_TIMEOUT_MS (ends training after 15 s) and CORS_ORIGIN (allows any origin). The flags that make the app
- * store data in Postgres are checked separately, by `gvfx data move`.
+ * Variables that are compared only if the legacy host sets them. Two have defaults that the platform deliberately
+ * overrides: RL_SERVICE_TIMEOUT_MS, whose default ends training after 15 s, and CORS_ORIGIN, whose default allows any
+ * origin. The others are the flags that make the app store data in Postgres, which `gvfx data move` checks separately.
  */
 const OPTIONAL_KEYS: ReadonlySet<string> = new Set(["RL_SERVICE_TIMEOUT_MS", "CORS_ORIGIN", ...STORE_SWITCH_KEYS]);
 
@@ -104,7 +104,8 @@ function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSetting
     if (OPTIONAL_KEYS.has(key) && !(key in legacy)) continue;
     for (const [section, service] of Object.entries(SERVICE_BY_TUNING_SECTION) as [TuningSection, AppService][]) {
       if (!entry.services.includes(service)) continue;
-      // A custom setting (one not in ENV_CONTRACT) that `tuning` sets for some services is compared only for those.
+      // If `tuning` sets a custom variable (one not in ENV_CONTRACT) for only some services, skip the comparison for
+      // the other services.
       const isSetElsewhere = !(key in tuning[section]) && Object.values(tuning).some((values) => key in values);
       if (!ENV_CONTRACT.includes(entry) && isSetElsewhere) continue;
       const store = STORE_SWITCH_KEYS.find((name) => name === key);
