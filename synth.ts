@@ -2,14 +2,14 @@
 import { readFileSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { App } from "cdktf";
-import { RESOURCE_RULES, secretsInSynthesized } from "./constructs/guardrails/guardrails";
+import { RESOURCE_RULES, findSecretsInStackJson } from "./constructs/guardrails/guardrails";
 import { JOB_RULES } from "./constructs/guardrails/rules";
-import { forgetOtherStates } from "./constructs/state/initialization";
+import { clearForeignBackendCache } from "./constructs/state/initialization";
 import { findMissingState, setPlanRefusal } from "./constructs/state/missing-state";
-import { stackFiles, writeInPlace } from "./constructs/state/output-folder";
+import { stackFiles, synthesizeToOutputFolder } from "./constructs/state/output-folder";
 import { danglingReferences } from "./constructs/state/platform-stack";
 import { makeStatesPrivate } from "./constructs/state/privacy";
-import { anchorStatePaths } from "./constructs/state/relocated-output";
+import { writeStatePathOverride } from "./constructs/state/relocated-output";
 import { STACK_IDS } from "./contracts/stacks";
 import { otherEnvironmentsTerraformBackends } from "./environments/load";
 import type { Environment } from "./environments/schema";
@@ -44,9 +44,13 @@ export function synthesize(environment: Environment, outdir?: string, declare: D
  * @throws Error if a guardrail is violated, in which case no stack is left in the directory
  */
 export function synthesizeInPlace(environment: Environment, cdktfOutdir?: string, declare?: DeclareStacks): string {
-  const folder = writeInPlace(environment.name, (outdir) => synthesize(environment, outdir, declare), cdktfOutdir);
-  forgetOtherStates(folder, STACK_IDS, otherEnvironmentsTerraformBackends(environment.name));
-  for (const file of stackFiles(folder)) anchorStatePaths(environment, join(folder, dirname(file)));
+  const folder = synthesizeToOutputFolder(
+    environment.name,
+    (outdir) => synthesize(environment, outdir, declare),
+    cdktfOutdir,
+  );
+  clearForeignBackendCache(folder, STACK_IDS, otherEnvironmentsTerraformBackends(environment.name));
+  for (const file of stackFiles(folder)) writeStatePathOverride(environment, join(folder, dirname(file)));
   makeStatesPrivate(environment, folder);
   for (const stack of STACK_IDS) setPlanRefusal(join(folder, "stacks", stack), findMissingState(environment, stack));
   return folder;
@@ -71,7 +75,7 @@ export function synthesizeGuarded(app: App): void {
   }
   const stacks = stackFilePaths().map(([stackId, file]) => [stackId, readFileSync(file, "utf8")] as const);
   const violations = [
-    ...stacks.flatMap(([stackId, text]) => secretsInSynthesized(stackId, text)),
+    ...stacks.flatMap(([stackId, text]) => findSecretsInStackJson(stackId, text)),
     ...danglingReferences(stacks),
   ];
   if (violations.length === 0) return;

@@ -4,7 +4,7 @@
  */
 import { FEEDS } from "./markets";
 
-export const STORE_SWITCHES = {
+export const POSTGRES_STORAGE_FLAGS = {
   /** Stores market data in Postgres. When off, market data is stored in Convex. */
   marketData: "TIMESCALE_MARKET_DATA_ENABLED",
   /**
@@ -13,7 +13,7 @@ export const STORE_SWITCHES = {
    */
   trading: "TIMESCALE_RL_OPS_ENABLED",
 } as const;
-export type StoreSwitch = (typeof STORE_SWITCHES)[keyof typeof STORE_SWITCHES];
+export type PostgresStorageFlag = (typeof POSTGRES_STORAGE_FLAGS)[keyof typeof POSTGRES_STORAGE_FLAGS];
 
 /** Values that the app parses as false. */
 const FALSE_VALUES = ["", "0", "false", "no", "off"];
@@ -22,20 +22,20 @@ const FALSE_VALUES = ["", "0", "false", "no", "off"];
 export const isOn = (value: string | undefined): boolean => !FALSE_VALUES.includes((value ?? "").trim().toLowerCase());
 
 /**
- * Returns whether the app stores a kind of data in Postgres, according to the STORE_SWITCHES variable `key`.
+ * Returns whether the app stores a kind of data in Postgres, according to the POSTGRES_STORAGE_FLAGS variable `key`.
  * @param tuning the API's or the worker's tuning; validation ensures that both set these variables identically
  */
-export const inPostgres = (tuning: Readonly<Record<string, string>>, key: StoreSwitch): boolean =>
+export const inPostgres = (tuning: Readonly<Record<string, string>>, key: PostgresStorageFlag): boolean =>
   isOn(tuning[key] ?? "true");
 
 /**
- * For each environment variable in STORE_SWITCHES, the Convex tables that the app stops reading when that variable is
+ * For each environment variable in POSTGRES_STORAGE_FLAGS, the Convex tables that the app stops reading when that variable is
  * true. The migration from the legacy host (`gvfx data move`) does not copy their rows to Postgres.
  */
-export const TABLES_REPLACED_BY: Readonly<Record<StoreSwitch, readonly string[]>> = {
-  [STORE_SWITCHES.marketData]: Object.values(FEEDS),
+export const REPLACED_CONVEX_TABLES: Readonly<Record<PostgresStorageFlag, readonly string[]>> = {
+  [POSTGRES_STORAGE_FLAGS.marketData]: Object.values(FEEDS),
   // With trading data in Postgres, only the frontend's statistics still read the Convex table `trades`.
-  [STORE_SWITCHES.trading]: [
+  [POSTGRES_STORAGE_FLAGS.trading]: [
     "account_risk_policies",
     "account_risk_state",
     "agent_configurations",
@@ -62,3 +62,10 @@ export const TABLES_REPLACED_BY: Readonly<Record<StoreSwitch, readonly string[]>
     "trades",
   ],
 };
+
+/** @deprecated Use {@link POSTGRES_STORAGE_FLAGS}. */
+export { POSTGRES_STORAGE_FLAGS as STORE_SWITCHES };
+/** @deprecated Use {@link PostgresStorageFlag}. */
+export type { PostgresStorageFlag as StoreSwitch };
+/** @deprecated Use {@link REPLACED_CONVEX_TABLES}. */
+export { REPLACED_CONVEX_TABLES as TABLES_REPLACED_BY };

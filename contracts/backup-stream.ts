@@ -31,7 +31,7 @@ export const STREAM_FILES = {
    * Every object written before that time is in `objects`.
    */
   objectsUntil: "objects-until",
-  /** File with the stream's newest recovery point (StreamMark), written by the WAL receiver. */
+  /** File with the stream's newest recovery point (StreamRecoveryPoint), written by the WAL receiver. */
   mark: "mark.json",
   /** File with the run id of the base backup from which the stream continues without a gap. Written by gvfx-backup. */
   base: "base",
@@ -55,7 +55,7 @@ export const streamIdentitySchema = z.object({
 export type StreamIdentity = z.infer<typeof streamIdentitySchema>;
 
 /** Schema of mark.json, which holds a backup stream's newest recovery point. */
-export const streamMarkSchema = z.object({
+export const streamRecoveryPointSchema = z.object({
   /**
    * Recovery point, on the data node's clock. Every transaction committed before it is in `wal`, and every object
    * written before it is in `objects`.
@@ -69,7 +69,7 @@ export const streamMarkSchema = z.object({
    */
   step: z.templateLiteral([lsn, "@", time]).optional(),
 });
-export type StreamMark = z.infer<typeof streamMarkSchema>;
+export type StreamRecoveryPoint = z.infer<typeof streamRecoveryPointSchema>;
 
 export const mirroredObjectSchema = z.object({
   bucket: z.string(),
@@ -112,7 +112,7 @@ export const TAG_PREFIXES = {
   /** Tag prefix for a stream snapshot's newest recovery point. */
   until: "until:",
   /**
-   * Tag prefix that records the latest backward jump of the data node's clock (`StreamMark.step`), on base backups and
+   * Tag prefix that records the latest backward jump of the data node's clock (`StreamRecoveryPoint.step`), on base backups and
    * stream snapshots. Of two snapshots of one stream, the one with the higher LSN in this tag is newer, regardless of
    * their timestamps.
    */
@@ -146,4 +146,11 @@ export interface StreamStatus {
 }
 
 /** File in STREAMS_FOLDER with the Unix time until which the stream is expected to lag because of a Convex import. */
-export const IMPORT_UNTIL_FILE = "import-until";
+export const IMPORT_LAG_DEADLINE_FILE = "import-until";
+
+/** @deprecated Use {@link streamRecoveryPointSchema}. */
+export { streamRecoveryPointSchema as streamMarkSchema };
+/** @deprecated Use {@link StreamRecoveryPoint}. */
+export type { StreamRecoveryPoint as StreamMark };
+/** @deprecated Use {@link IMPORT_LAG_DEADLINE_FILE}. */
+export { IMPORT_LAG_DEADLINE_FILE as IMPORT_UNTIL_FILE };

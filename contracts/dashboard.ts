@@ -18,7 +18,7 @@ export interface Section {
 }
 
 /** An event annotation that is drawn on every graph. */
-export interface Mark {
+export interface GraphAnnotation {
   readonly what: string;
   readonly expr: string;
   readonly by: string;
@@ -60,8 +60,11 @@ export interface Dashboard {
   /** PromQL query for the open alerts that the guardian (monitoring service) has sent to the operator. */
   readonly pages: string;
   readonly sections: readonly Section[];
-  readonly marks: readonly Mark[];
+  readonly marks: readonly GraphAnnotation[];
 }
 
 /** @deprecated Use {@link Dashboard}. */
 export type Screen = Dashboard;
+
+/** @deprecated Use {@link GraphAnnotation}. */
+export type { GraphAnnotation as Mark };

@@ -26,7 +26,7 @@ export interface EnvDeclarations {
 }
 
 /** Returns ENV_CONTRACT plus an environment's `app.settings` and `app.secrets`. Built-in entries take precedence. */
-export function contractOf({ app }: EnvDeclarations): readonly EnvEntry[] {
+export function buildEnvContract({ app }: EnvDeclarations): readonly EnvEntry[] {
   const declare = (key: string, kind: EnvKind, secret: boolean): EnvEntry => {
     const services = APP_SERVICES.filter((service) => !entriesFor(service).some((entry) => entry.key === key));
     return { key, kind, secret, services, required: false, default: null };
@@ -176,3 +176,6 @@ function productionErrors(env: EnvSpec): string[] {
     );
   return errors;
 }
+
+/** @deprecated Use {@link buildEnvContract}. */
+export { buildEnvContract as contractOf };

@@ -1,7 +1,7 @@
 /** The app's HTTP routes that change state, classified by how long their handlers can take to respond. */
 
 /** An HTTP route of the app that changes state. */
-export interface Write {
+export interface WriteRoute {
   readonly method: "POST" | "PUT" | "PATCH" | "DELETE";
   /** Path in the syntax of the app's router: `:name` matches one segment. */
   readonly path: string;
@@ -19,7 +19,7 @@ const WAITS_FOR_LEARNING = "training or evaluation";
 // Order routes get the long timeout, because a gateway timeout would prompt the caller to send the order again.
 const WAITS_FOR_EXCHANGE = "the exchange";
 
-export const API_WRITES: readonly Write[] = [
+export const API_WRITES: readonly WriteRoute[] = [
   { method: "POST", path: "/sync/tradingview", long: WAITS_FOR_INGESTION },
   { method: "POST", path: "/enrichment/run", long: "enrichment of each idea in turn" },
   { method: "PUT", path: "/agent/config" },
@@ -88,9 +88,9 @@ export const API_WRITES: readonly Write[] = [
 ];
 
 /** Routes of the frontend itself, besides its proxy to the API. A server action posts to the path of its page. */
-export const FRONTEND_WRITES: readonly Write[] = [];
+export const FRONTEND_WRITES: readonly WriteRoute[] = [];
 
-export const RL_SERVICE_WRITES: readonly Write[] = [
+export const RL_SERVICE_WRITES: readonly WriteRoute[] = [
   // Inference needs no long gateway timeout: the app gives up on it after 15 s (RL_SERVICE_TIMEOUT_MS).
   { method: "POST", path: "/inference" },
   { method: "POST", path: "/evaluations", long: WAITS_FOR_LEARNING },
@@ -98,3 +98,6 @@ export const RL_SERVICE_WRITES: readonly Write[] = [
   { method: "POST", path: "/training/run", long: WAITS_FOR_LEARNING },
   { method: "POST", path: "/monitoring/drift" },
 ];
+
+/** @deprecated Use {@link WriteRoute}. */
+export type { WriteRoute as Write };

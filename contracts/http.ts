@@ -2,7 +2,7 @@
  * The parts of the app's HTTP contract that the gateway needs: which routes are slow. All other routes respond within
  * the ordinary timeout.
  */
-import { API_WRITES, FRONTEND_WRITES, RL_SERVICE_WRITES, type Write } from "./http-writes";
+import { API_WRITES, FRONTEND_WRITES, RL_SERVICE_WRITES, type WriteRoute } from "./http-writes";
 import { Duration } from "./units";
 import type { GatewayService } from "./services";
 
@@ -40,7 +40,7 @@ export const NO_RETRY_HEADER = "x-gvfx-no-retry";
  * The state-changing routes of each service. Routes with `long` get the long gateway timeout. The frontend lists no
  * routes: its proxy (/api/backend/) ends every call after 45 s, and its other routes only read.
  */
-export const WRITES: Readonly<Record<GatewayService, readonly Write[]>> = {
+export const WRITE_ROUTES_BY_SERVICE: Readonly<Record<GatewayService, readonly WriteRoute[]>> = {
   frontend: FRONTEND_WRITES,
   api: API_WRITES,
   "rl-service": RL_SERVICE_WRITES,
@@ -51,7 +51,7 @@ export interface LongRoute {
   /**
    * HTTP method that gets the long timeout. Other methods on the route's path, such as GET, get the ordinary timeout.
    */
-  readonly method: Write["method"];
+  readonly method: WriteRoute["method"];
   /** Anchored regular expression on the path. */
   readonly path: string;
   readonly timeout: Duration;
@@ -59,10 +59,14 @@ export interface LongRoute {
 }
 
 /** Routes for which the gateway uses a longer timeout. */
-export const LONG_ROUTES: readonly LongRoute[] = (Object.keys(WRITES) as GatewayService[]).flatMap((service) =>
-  WRITES[service].flatMap(({ method, path, long }) =>
-    long
-      ? [{ service, method, path: `^${path.replaceAll(/:[A-Za-z]+/g, "[^/]+")}$`, timeout: LONGEST_CALL, why: long }]
-      : [],
-  ),
+export const LONG_ROUTES: readonly LongRoute[] = (Object.keys(WRITE_ROUTES_BY_SERVICE) as GatewayService[]).flatMap(
+  (service) =>
+    WRITE_ROUTES_BY_SERVICE[service].flatMap(({ method, path, long }) =>
+      long
+        ? [{ service, method, path: `^${path.replaceAll(/:[A-Za-z]+/g, "[^/]+")}$`, timeout: LONGEST_CALL, why: long }]
+        : [],
+    ),
 );
+
+/** @deprecated Use {@link WRITE_ROUTES_BY_SERVICE}. */
+export { WRITE_ROUTES_BY_SERVICE as WRITES };

@@ -1,5 +1,5 @@
 /** The platform's container images by role, and the digests that images.lock.json pins them to. */
-import { byContainer, CONTAINER_KEYS } from "./services";
+import { mapContainerServices, CONTAINER_KEYS } from "./services";
 
 /** Official images of the optional gvfx-metrics job. */
 export const METRICS_IMAGES = {
@@ -122,27 +122,27 @@ function lockEntryErrors(role: string, value: unknown): string[] {
 }
 
 /** The maintained fork of MinIO. Its image contains both the server and the `mc` client. */
-export const SILO = { image: "pgsty/silo", tag: "RELEASE.2026-11-12T00-00-00Z" } as const;
+export const MINIO_FORK_IMAGE = { image: "pgsty/silo", tag: "RELEASE.2026-11-12T00-00-00Z" } as const;
 
 /** The versions of the third-party images that the platform is tested with. */
 export const TESTED_TAGS = {
   convex: "652b828b5129e6cdbcaa3c20efa8d116d09ff3bf",
   postgres: "17-bookworm",
-  minio: SILO.tag,
-  minioClient: SILO.tag,
+  minio: MINIO_FORK_IMAGE.tag,
+  minioClient: MINIO_FORK_IMAGE.tag,
   haproxy: "lts",
   restic: "0.18.1",
   runtime: RUNTIME_IMAGE.tag,
   prometheus: METRICS_IMAGES.prometheus.tag,
   postgresExporter: METRICS_IMAGES.postgresExporter.tag,
-  ...byContainer(({ tag }) => tag),
+  ...mapContainerServices(({ tag }) => tag),
 } satisfies Record<Exclude<ImageRole, AppImageRole>, string>;
 
 /**
  * Shell expression that expands to the object store's server executable, in either a Silo image or a mirrored MinIO
  * image.
  */
-export const OBJECT_SERVER = '"$(command -v silo || echo minio)"';
+export const OBJECT_STORE_EXECUTABLE = '"$(command -v silo || echo minio)"';
 
 /** Maps the MinIO tags in lock files of earlier releases to their repositories. */
 const MINIO_TAGS: ReadonlyMap<string | null, string> = new Map([
@@ -156,7 +156,7 @@ const MINIO_TAGS: ReadonlyMap<string | null, string> = new Map([
  * image.
  */
 export function pinnedRepository(repository: string, { digest, source }: LockedImage): string {
-  return repository === SILO.image && digest !== null ? (MINIO_TAGS.get(source) ?? repository) : repository;
+  return repository === MINIO_FORK_IMAGE.image && digest !== null ? (MINIO_TAGS.get(source) ?? repository) : repository;
 }
 
 /** Returns the image reference `repository@digest`, with UNPINNED_DIGEST if the image is not pinned. */
@@ -188,3 +188,8 @@ export function nodePlatform({
 }): string {
   return /arm64|aarch64/.test(versions.nomad.url) ? "linux/arm64" : "linux/amd64";
 }
+
+/** @deprecated Use {@link MINIO_FORK_IMAGE}. */
+export { MINIO_FORK_IMAGE as SILO };
+/** @deprecated Use {@link OBJECT_STORE_EXECUTABLE}. */
+export { OBJECT_STORE_EXECUTABLE as OBJECT_SERVER };

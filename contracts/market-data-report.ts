@@ -7,7 +7,7 @@ export const CORRECTIONS_VARIABLE = "GVFX_MARKET_CORRECTIONS";
  * name, because that module's source is embedded in several jobs, and the app's variable name may appear only in the
  * worker's job.
  */
-export const FLUSH_VARIABLE = "GVFX_FLUSH_MS";
+export const FLUSH_INTERVAL_ENV_VARIABLE = "GVFX_FLUSH_MS";
 
 /** The result of comparing a sample of closed candles and funding rates with the exchange's. */
 export interface ExchangeComparison {
@@ -80,3 +80,6 @@ export interface MarketDataReport {
     readonly pair?: string;
   }[];
 }
+
+/** @deprecated Use {@link FLUSH_INTERVAL_ENV_VARIABLE}. */
+export { FLUSH_INTERVAL_ENV_VARIABLE as FLUSH_VARIABLE };

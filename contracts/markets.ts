@@ -60,7 +60,7 @@ export const FEEDS = Object.fromEntries(FEED_NAMES.map((feed) => [feed, FEED_REC
  */
 const UNSTREAMED_PAIRS = ["Gold-USDT"];
 /** Returns whether a pair is allowed to have no market data, because the exchange does not stream it. */
-export const mayBeEmpty = (pair: string): boolean =>
+export const isUnstreamedPair = (pair: string): boolean =>
   UNSTREAMED_PAIRS.some((name) => normalizePair(name) === normalizePair(pair));
 
 /** Normalizes a pair for comparison. The exchange ignores case and dashes. */
@@ -72,7 +72,7 @@ function normalizePair(pair: string): string {
 const GOLD_ALIASES = ["GOLD", "GOLDUSDT"];
 
 /** Returns the exchange's spelling of a pair. The app stores its rows under exactly this name. */
-export function spelled(pair: string): string {
+export function toExchangePairName(pair: string): string {
   return normalizePair(pair) === "GOLDUSDT" ? "Gold-USDT" : pair.toUpperCase();
 }
 
@@ -143,3 +143,8 @@ export function catalogBuildArguments(catalog: MarketCatalog): Record<string, st
     NEXT_PUBLIC_MARKET_CRYPTO_PAIRS: catalog.crypto.join(","),
   };
 }
+
+/** @deprecated Use {@link toExchangePairName}. */
+export { toExchangePairName as spelled };
+/** @deprecated Use {@link isUnstreamedPair}. */
+export { isUnstreamedPair as mayBeEmpty };

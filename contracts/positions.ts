@@ -31,7 +31,7 @@ export interface PendingOrder extends Position {
   readonly ageMs: number;
 }
 
-export interface AppBooks {
+export interface AppTradingState {
   /**
    * Whether the app trades live: its configuration or an agent run is in live mode, or it has a live position or order.
    */
@@ -48,12 +48,12 @@ export interface ExchangeAccount {
 }
 
 /** Why the exchange rejected a request: the API key, the source IP address or the clock. An order would fail too. */
-export type Rejection = "key" | "address" | "clock";
+export type ExchangeRejectionReason = "key" | "address" | "clock";
 
 export interface ReadFailure {
   /** Error message. It contains neither the exchange API key nor a request signature. */
   readonly error: string;
-  readonly rejected?: Rejection;
+  readonly rejected?: ExchangeRejectionReason;
 }
 
 export type PositionsReading =
@@ -64,14 +64,14 @@ export type PositionsReading =
       readonly at: number;
       readonly exchange: ExchangeAccount | ReadFailure;
       /** The app's positions and orders, read from its database just before and just after the exchange was read. */
-      readonly app: readonly [AppBooks, AppBooks] | ReadFailure;
+      readonly app: readonly [AppTradingState, AppTradingState] | ReadFailure;
     };
 
 /**
- * SQL that selects the app's live positions and pending orders ({@link AppBooks}) as JSON text, from one snapshot. As
+ * SQL that selects the app's live positions and pending orders ({@link AppTradingState}) as JSON text, from one snapshot. As
  * in the app's risk limits, a trade's size is its `position_size`, or its `quantity` until that is recorded.
  */
-export const APP_BOOKS_SQL = `
+export const APP_TRADING_STATE_SQL = `
 WITH held AS (
   SELECT instrument AS symbol, side, sum(coalesce(position_size, quantity)::numeric) AS size FROM trades
   WHERE mode = 'live' AND status IN ('placed', 'partial', 'filled') AND closed_at IS NULL
@@ -95,3 +95,10 @@ SELECT jsonb_build_object(
   'positions', (SELECT coalesce(jsonb_agg(held), '[]') FROM held),
   'orders', (SELECT coalesce(jsonb_agg(pending ORDER BY "ageMs" DESC), '[]') FROM pending)
 )::text AS books`;
+
+/** @deprecated Use {@link AppTradingState}. */
+export type { AppTradingState as AppBooks };
+/** @deprecated Use {@link APP_TRADING_STATE_SQL}. */
+export { APP_TRADING_STATE_SQL as APP_BOOKS_SQL };
+/** @deprecated Use {@link ExchangeRejectionReason}. */
+export type { ExchangeRejectionReason as Rejection };

@@ -80,7 +80,7 @@ export function parseRotation(text: string, file: string): Rotation {
 const PEM_CERTIFICATES_PATTERN = /^(-----BEGIN CERTIFICATE-----\n[A-Za-z0-9+/=\n]+-----END CERTIFICATE-----\n)+$/;
 
 /** Normalizes PEM text to LF line endings, with a trailing newline and no surrounding whitespace. */
-export function pemOf(text: string): string {
+export function normalizePem(text: string): string {
   return `${text.replace(/\s*[\r\n]\s*/g, "\n").trim()}\n`;
 }
 
@@ -90,7 +90,7 @@ export function pemOf(text: string): string {
  * @throws Error if it contains anything else, especially a private key
  */
 export function parseCaFile(saved: string, file: string): string {
-  const text = pemOf(saved);
+  const text = normalizePem(saved);
   if (text.includes("PRIVATE KEY"))
     throw new ProblemError(
       "private-key",
@@ -116,12 +116,15 @@ function tryParseJson(text: string): unknown {
 }
 
 /** Returns the rotation step that is currently deployed, or undefined if no rotation is in progress. */
-export function stepOf({ accepted, used }: Generations): Step | undefined {
+export function currentRotationStep({ accepted, used }: Generations): Step | undefined {
   return accepted.length === 1 ? undefined : used === accepted[0] ? "accept" : "use";
 }
 
 /** Returns the next rotation step and the generations that it deploys. "retire" completes the rotation. */
-export function nextOf({ accepted, used }: Generations): { readonly step: Step; readonly generations: Generations } {
+export function planNextRotationStep({ accepted, used }: Generations): {
+  readonly step: Step;
+  readonly generations: Generations;
+} {
   const [first, second = first + 1] = accepted;
   if (accepted.length === 1) return { step: "accept", generations: { accepted: [first, second], used } };
   if (used === first) return { step: "use", generations: { accepted, used: second } };
@@ -132,9 +135,18 @@ export function nextOf({ accepted, used }: Generations): { readonly step: Step; 
  * Returns a construct id with the generation as a suffix. Generation 1 has no suffix, so a cluster that was never
  * rotated keeps its ids.
  */
-export function ofGeneration(name: string, generationNumber: number): string {
+export function addGenerationSuffix(name: string, generationNumber: number): string {
   return generationNumber === 1 ? name : `${name}-${generationNumber}`;
 }
 
 /** @deprecated Use {@link parseCaFile}. */
 export const parseAuthority = parseCaFile;
+
+/** @deprecated Use {@link normalizePem}. */
+export { normalizePem as pemOf };
+/** @deprecated Use {@link currentRotationStep}. */
+export { currentRotationStep as stepOf };
+/** @deprecated Use {@link planNextRotationStep}. */
+export { planNextRotationStep as nextOf };
+/** @deprecated Use {@link addGenerationSuffix}. */
+export { addGenerationSuffix as ofGeneration };

@@ -261,7 +261,7 @@ export const DECLARED_SECRETS_FOLDER = "app/declared/";
 /**
  * Returns whether a secret is an optional entry of `app.secrets`. Jobs that read it start even if its path is missing.
  */
-export function mayHaveNoPath({ path, required }: Secret): boolean {
+export function isOptionalAppSecret({ path, required }: Secret): boolean {
   return !required && path.startsWith(DECLARED_SECRETS_FOLDER);
 }
 
@@ -299,7 +299,7 @@ export const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KE
  * indefinitely for a missing path.
  */
 export function pathsThatMustExist(catalog: readonly Secret[] = SECRETS): string[] {
-  const awaited = catalog.filter((secret) => secret.readers.length > 0 && !mayHaveNoPath(secret));
+  const awaited = catalog.filter((secret) => secret.readers.length > 0 && !isOptionalAppSecret(secret));
   return [...new Set(awaited.map((secret) => secret.path))].sort();
 }
 
@@ -337,3 +337,6 @@ export function secretFor(job: JobName, field: string, catalog: readonly Secret[
 export function secretVariable(path: string): string {
   return `secrets/${path}`;
 }
+
+/** @deprecated Use {@link isOptionalAppSecret}. */
+export { isOptionalAppSecret as mayHaveNoPath };

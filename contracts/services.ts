@@ -286,7 +286,7 @@ export function listJobRecords(environment: OptionalSections): JobRecord[] {
 }
 
 /** Returns the names of the Nomad jobs that an environment deploys, optionally filtered by `matches`. */
-export function jobsOf(
+export function listDeployedJobNames(
   environment: OptionalSections,
   matches: (record: JobRecord) => boolean = () => true,
 ): readonly JobName[] {
@@ -299,20 +299,20 @@ export function jobsOf(
  * Nomad system jobs, whose failed allocations Nomad does not replace. The backup stream job runs on one app node, and
  * the other system jobs on both.
  */
-export const SYSTEM_JOBS: readonly JobName[] = jobsOf({}, ({ runs }) => runs === "system");
+export const SYSTEM_JOBS: readonly JobName[] = listDeployedJobNames({}, ({ runs }) => runs === "system");
 
 /** The jobs that hold the data which a restore replaces, in start order. */
-export const DATA_PLANE_JOBS: readonly string[] = jobsOf({}, ({ writes }) => writes === "stores");
+export const DATA_PLANE_JOBS: readonly string[] = listDeployedJobNames({}, ({ writes }) => writes === "stores");
 
 /** The singleton jobs that hold or write the app's data. Every environment deploys them. */
-export const ESSENTIAL_JOBS: readonly string[] = jobsOf(
+export const ESSENTIAL_JOBS: readonly string[] = listDeployedJobNames(
   {},
   ({ runs, writes }) => runs === "single" && writes !== "nothing",
 );
 
 /** Returns the jobs that write the app's data. A restore stops them until the restore command is run with `--start`. */
 export function listAppWriters(environment: OptionalSections): readonly string[] {
-  return jobsOf(environment, ({ writes }) => writes === "app-data");
+  return listDeployedJobNames(environment, ({ writes }) => writes === "app-data");
 }
 
 /** Returns the Consul services that only this job may register. */
@@ -323,11 +323,14 @@ export function servicesOf(job: JobName): readonly string[] {
 export const PLATFORM_SERVICES: readonly string[] = JOB_KEYS.flatMap((key) => getServiceRecord(key).registers);
 
 /** Prometheus scrape targets: each job's name without "gvfx-", and the Consul service and path of its metrics. */
-export const MEASURED: readonly { readonly name: string; readonly service: string; readonly path: string }[] =
-  JOB_KEYS.flatMap((key) => {
-    const { metrics, job } = getServiceRecord(key);
-    return metrics ? [{ name: job.replace("gvfx-", ""), service: metrics[0], path: metrics[1] }] : [];
-  });
+export const METRICS_SCRAPE_TARGETS: readonly {
+  readonly name: string;
+  readonly service: string;
+  readonly path: string;
+}[] = JOB_KEYS.flatMap((key) => {
+  const { metrics, job } = getServiceRecord(key);
+  return metrics ? [{ name: job.replace("gvfx-", ""), service: metrics[0], path: metrics[1] }] : [];
+});
 
 /** Key of a single-container service, whose job is generated from its `container` specification. */
 export type ContainerKey = {
@@ -338,10 +341,10 @@ export const CONTAINER_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).con
 export function containerOf(key: ContainerKey): Container {
   return getServiceRecord(key).container!;
 }
-/** @deprecated Keys of the single-container services and the optional jobs. Use `CONTAINER_KEYS` or `jobsOf`. */
+/** @deprecated Keys of the single-container services and the optional jobs. Use `CONTAINER_KEYS` or `listDeployedJobNames`. */
 export const ADDED_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container ?? getServiceRecord(key).onlyWith);
 /** Builds a record with one value for each single-container service. */
-export function byContainer<T>(
+export function mapContainerServices<T>(
   value: (container: Container, key: ContainerKey) => T,
 ): Readonly<Record<ContainerKey, T>> {
   return Object.fromEntries(CONTAINER_KEYS.map((key) => [key, value(containerOf(key), key)])) as Record<
@@ -477,3 +480,10 @@ export const HOST_NETWORK = "tailnet";
 export const EGRESS_NETWORK = "gvfx-exchange";
 /** Tailscale's address range, RFC 6598 shared address space. */
 export const TAILNET_CIDR = "100.64.0.0/10";
+
+/** @deprecated Use {@link METRICS_SCRAPE_TARGETS}. */
+export { METRICS_SCRAPE_TARGETS as MEASURED };
+/** @deprecated Use {@link mapContainerServices}. */
+export { mapContainerServices as byContainer };
+/** @deprecated Use {@link listDeployedJobNames}. */
+export { listDeployedJobNames as jobsOf };

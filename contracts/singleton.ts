@@ -10,10 +10,10 @@ import { Duration } from "./units";
  * Minimum safety margin of the timing constraints in docs/design/worker.md. It covers clock error, machine load and
  * unforeseen delays.
  */
-export const LEAST_MARGIN = Duration.seconds(1);
+export const MIN_TIMING_MARGIN = Duration.seconds(1);
 
 /** Shortest session TTL that Consul accepts (agent/consul/config.go, SessionTTLMin). */
-export const LEAST_SESSION_TTL = Duration.seconds(10);
+export const MIN_CONSUL_SESSION_TTL = Duration.seconds(10);
 /**
  * Consul invalidates an unrenewed session after twice its TTL (agent/structs/structs.go, SessionTTLMultiplier).
  * Measured: 20.0 to 20.2 s for a TTL of 10 s.
@@ -55,29 +55,37 @@ export const NOMAD_ELECTION = Duration.seconds(5);
  * Time allowed for a replacement worker to be placed, start its container and write its first rows. Measured in the
  * lab: 10 s after killing a node, including the detection of its loss.
  */
-export const WORKER_START = Duration.seconds(5);
+export const WORKER_START_ALLOWANCE = Duration.seconds(5);
 /**
  * Time allowed for the worker's supervisor (runtime/worker-lease) to kill all of the worker's processes and confirm
  * that they have exited: one 100 ms timer tick, plus a margin for a busy machine.
  */
-export const KILL_AND_VERIFY = Duration.seconds(1);
+export const WORKER_KILL_ALLOWANCE = Duration.seconds(1);
 
 /**
  * Longest allowed time without a running worker after the worker's node is lost, even if that node was Nomad's leader.
  */
-export const LONGEST_GAP = Duration.seconds(45);
+export const MAX_WORKER_DOWNTIME = Duration.seconds(45);
 
 /**
  * Guaranteed limits on the time without a worker (gap) or with two (overlap) in the failure drill's scenarios. The ids
  * match those in docs/reference/drill.md.
  */
-export const PROMISES: readonly { readonly id: string; readonly what: string; readonly most: Duration }[] = [
+export const WORKER_FAILOVER_GUARANTEES: readonly {
+  readonly id: string;
+  readonly what: string;
+  readonly most: Duration;
+}[] = [
   {
     id: "hand-over",
     what: "gap during a planned handover: drain, new version, `gvfx lease give`",
     most: Duration.seconds(5),
   },
-  { id: "node-lost", what: "gap when the worker's node is lost, with or without the Nomad leader", most: LONGEST_GAP },
+  {
+    id: "node-lost",
+    what: "gap when the worker's node is lost, with or without the Nomad leader",
+    most: MAX_WORKER_DOWNTIME,
+  },
   {
     id: "frozen",
     what: "overlap when a node is paused past its lease and then resumes",
@@ -95,7 +103,7 @@ export const MAX_KILL_TIMEOUT = LONGEST_CALL.plus(Duration.minutes(10));
  * Number of sequential Consul requests in a lease renewal, and also in a lease release (release the lock, then destroy
  * the session).
  */
-export const REQUESTS_IN_A_ROW = 2;
+export const REQUESTS_PER_LEASE_OPERATION = 2;
 
 /** The lease timings that determine how long a planned stop of the worker can take. */
 export interface StopTimes {
@@ -108,7 +116,7 @@ export interface StopTimes {
  * requests to release the lease.
  */
 export function longestStop({ stopGrace, requestTimeout }: StopTimes): Duration {
-  return stopGrace.plus(KILL_AND_VERIFY).plus(requestTimeout.times(REQUESTS_IN_A_ROW));
+  return stopGrace.plus(WORKER_KILL_ALLOWANCE).plus(requestTimeout.times(REQUESTS_PER_LEASE_OPERATION));
 }
 
 /**
@@ -116,5 +124,20 @@ export function longestStop({ stopGrace, requestTimeout }: StopTimes): Duration 
  * worker would wait about half a minute for Consul to free it.
  */
 export function workerKillTimeout(lease: StopTimes): Duration {
-  return longestStop(lease).plus(LEAST_MARGIN);
+  return longestStop(lease).plus(MIN_TIMING_MARGIN);
 }
+
+/** @deprecated Use {@link MIN_TIMING_MARGIN}. */
+export { MIN_TIMING_MARGIN as LEAST_MARGIN };
+/** @deprecated Use {@link MIN_CONSUL_SESSION_TTL}. */
+export { MIN_CONSUL_SESSION_TTL as LEAST_SESSION_TTL };
+/** @deprecated Use {@link WORKER_START_ALLOWANCE}. */
+export { WORKER_START_ALLOWANCE as WORKER_START };
+/** @deprecated Use {@link WORKER_KILL_ALLOWANCE}. */
+export { WORKER_KILL_ALLOWANCE as KILL_AND_VERIFY };
+/** @deprecated Use {@link MAX_WORKER_DOWNTIME}. */
+export { MAX_WORKER_DOWNTIME as LONGEST_GAP };
+/** @deprecated Use {@link WORKER_FAILOVER_GUARANTEES}. */
+export { WORKER_FAILOVER_GUARANTEES as PROMISES };
+/** @deprecated Use {@link REQUESTS_PER_LEASE_OPERATION}. */
+export { REQUESTS_PER_LEASE_OPERATION as REQUESTS_IN_A_ROW };

@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 
 export function readText(path: string): string {
-  return decoded(readFileSync(path));
+  return decodeTextBytes(readFileSync(path));
 }
 
 /** Decodes UTF-8, or the UTF-16 that Windows PowerShell's `>` writes. Strips the byte-order mark. */
-export function decoded(bytes: Uint8Array): string {
+export function decodeTextBytes(bytes: Uint8Array): string {
   return new TextDecoder(detectEncoding(bytes)).decode(bytes);
 }
 
@@ -18,3 +18,6 @@ export function detectEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le
       ? "utf-16be"
       : "utf-8";
 }
+
+/** @deprecated Use {@link decodeTextBytes}. */
+export { decodeTextBytes as decoded };

@@ -1,7 +1,7 @@
 /** Loads an environment from a file at any path. */
 import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
-import { decoded } from "../contracts/text-file";
+import { decodeTextBytes } from "../contracts/text-file";
 import { compileSources, runModuleScript, SourceError, createModuleScript } from "./compile.cjs";
 import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
@@ -25,7 +25,7 @@ export function readEnvironmentFile(file: string): unknown {
         `GVFX_ENV contains "/" or ".", so it is treated as the path of an environment file.\n` +
         `Fix: set GVFX_ENV to the path of a .ts, .js or .json file, or a name without them`,
     );
-  const text = decoded(readFileSync(file));
+  const text = decodeTextBytes(readFileSync(file));
   const outfile = `${file}.cjs`;
   const { outputFiles } = compileSources({
     stdin: {

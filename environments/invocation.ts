@@ -1,10 +1,10 @@
 /** The gvfx command line that a message suggests for an environment. */
 import { quoted } from "../contracts/shell";
 import { DEFAULT_ENVIRONMENT, environmentSelector } from "./load";
-import { IN_CHECKOUT } from "./source-root";
+import { RUNS_IN_SOURCE_CHECKOUT } from "./source-root";
 
 /** The command that runs gvfx, from a checkout or as an installed package, without the GVFX_ENV prefix. */
-export const GVFX_BASE_COMMAND = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
+export const GVFX_BASE_COMMAND = RUNS_IN_SOURCE_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
 
 /** Quotes a word of a suggested command line, unless a shell would read it unchanged. */
 export function quoteIfNeeded(word: string): string {

@@ -1,7 +1,7 @@
 /**
  * The lab with market data in Convex. It is a separate file, because an operator's edited lab.ts may lack this export.
  */
-import { STORE_SWITCHES } from "../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../contracts/app-store";
 import { lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
@@ -10,7 +10,7 @@ export const labWithMarketDataInConvex: EnvironmentInput = {
   ...lab,
   tuning: {
     ...lab.tuning,
-    api: { ...lab.tuning.api, [STORE_SWITCHES.marketData]: "false" },
-    worker: { ...lab.tuning.worker, [STORE_SWITCHES.marketData]: "false" },
+    api: { ...lab.tuning.api, [POSTGRES_STORAGE_FLAGS.marketData]: "false" },
+    worker: { ...lab.tuning.worker, [POSTGRES_STORAGE_FLAGS.marketData]: "false" },
   },
 };

@@ -3,7 +3,7 @@
  * remaining stacks match the example environment, at a smaller size. docs/guides/lab.md lists the components that are
  * test doubles.
  */
-import { byContainer } from "../contracts/services";
+import { mapContainerServices } from "../contracts/services";
 import { production } from "./example";
 import type { EnvironmentInput } from "./schema";
 import { OUTSIDE_NAME } from "./schema/lab";
@@ -95,7 +95,7 @@ export const labWithoutTailnet: EnvironmentInput = {
     runtime: `${REGISTRY}/bun`,
     prometheus: `${REGISTRY}/metrics`,
     postgresExporter: `${REGISTRY}/postgres-exporter`,
-    ...byContainer((_, key) => `${REGISTRY}/${String(key).toLowerCase()}`),
+    ...mapContainerServices((_, key) => `${REGISTRY}/${String(key).toLowerCase()}`),
   },
   // The health deadline is shorter than production's, because the images are already on the nodes. It must still cover
   // the first deploy, when all jobs start during the first backup and its test restore. Those take about 30 s on two

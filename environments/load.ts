@@ -12,7 +12,7 @@ import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment, type EnvironmentParser } from "./parse";
 import { findPlaceholders } from "./placeholders";
-import { IN_CHECKOUT, rejectCheckoutSubdirectory, SOURCE_ROOT } from "./source-root";
+import { RUNS_IN_SOURCE_CHECKOUT, rejectCheckoutSubdirectory, SOURCE_ROOT } from "./source-root";
 import * as productionExports from "./production";
 import { environmentSchema, type Environment, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import {
@@ -191,7 +191,7 @@ function loadRegistered(name: string, parse: EnvironmentParser): Environment {
 function loadFromPath(path: string, parse: EnvironmentParser): Environment {
   const file = resolve(path);
   const input = readEnvironmentFile(file);
-  const inCheckout = IN_CHECKOUT && !relative(SOURCE_ROOT, file).startsWith("..");
+  const inCheckout = RUNS_IN_SOURCE_CHECKOUT && !relative(SOURCE_ROOT, file).startsWith("..");
   const same = inCheckout && environmentNames().find((name) => isDeepStrictEqual(ENVIRONMENTS[name], input));
   if (same && !existsSync(localEnvironmentFileName(same))) return loadRegistered(same, parse);
   const parsed = parse(path, input);
@@ -211,7 +211,7 @@ function loadFromPath(path: string, parse: EnvironmentParser): Environment {
 function requireNothingShared(own: EnvironmentIdentity, names: readonly string[]): void {
   // Compare with the registered environments only in a checkout: in an installed package they are just examples. Skip
   // invalid environments, which cannot be loaded.
-  const others = (IN_CHECKOUT ? names : []).flatMap((name) => {
+  const others = (RUNS_IN_SOURCE_CHECKOUT ? names : []).flatMap((name) => {
     const { data } = environmentSchema.safeParse(withDefaults(ENVIRONMENTS[name]), { jitless: true });
     return data ? [environmentIdentity(name, data)] : [];
   });

@@ -15,7 +15,7 @@ export const SOURCE_ROOT =
   typeof EMBEDDED_SOURCE_ROOT === "string" ? resolve(EMBEDDED_SOURCE_ROOT) : findSourceRoot(__dirname);
 
 /** Whether the process started inside the checkout, as npm scripts do. */
-export const IN_CHECKOUT = relative(SOURCE_ROOT, process.cwd()).split("/")[0] !== "..";
+export const RUNS_IN_SOURCE_CHECKOUT = relative(SOURCE_ROOT, process.cwd()).split("/")[0] !== "..";
 
 function findSourceRoot(folder: string): string {
   if (existsSync(join(folder, "scripts", "gvfx.ts"))) return folder;

@@ -2,6 +2,6 @@ import { entriesFor } from "../contracts/env";
 import type { Environment } from "./schema";
 
 /** Returns a numeric setting of the worker: its value in `tuning.worker`, or else the app's default. */
-export function numericWorkerSetting(env: Environment, key: string): number {
+export function readNumericWorkerSetting(env: Environment, key: string): number {
   return Number(env.tuning.worker[key] ?? entriesFor("worker").find((entry) => entry.key === key)?.default);
 }

@@ -4,7 +4,7 @@ import { loadEnvironment } from "../environments/load";
 import type { EnvironmentParser } from "../environments/parse";
 import type { Environment } from "../environments/schema";
 import { runToCompletion } from "./command/exit";
-import { tolerateClosedOutput } from "./command/interrupt";
+import { interruptOnClosedOutput } from "./command/interrupt";
 import { refuseMistypedCommandLine } from "./command/mistyped";
 import { addMigrationHooks } from "./migration/hooks";
 import { createCoreProgram } from "./program";
@@ -33,5 +33,5 @@ async function main(): Promise<void> {
 }
 
 unsetExportedNomadReaderToken(process.env);
-tolerateClosedOutput();
+interruptOnClosedOutput();
 void runToCompletion(main());

@@ -23,7 +23,7 @@ import { statusCommand } from "./health/status/command";
 import { releaseCommand } from "./release/command";
 import { reviewCommand } from "./deploy/review/command";
 import { caCertificateCommand, DEPRECATED_CA_COMMAND_NAME, rotateCommand } from "./keys/rotation/command";
-import { kitCommand } from "./keys/kit/command";
+import { recoveryKitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
 import { createTradingCommand } from "./trading/command";
 import { parseEnvironmentForTrading } from "./trading/emergency/environment";
@@ -67,7 +67,7 @@ export function createCoreProgram(environment: EnvironmentLoader, optional: Opti
       secretsCommand(environment),
       rotateCommand(environment),
       caCertificateCommand(environment),
-      kitCommand(environment),
+      recoveryKitCommand(environment),
     ],
     "Move data and the worker:": [dataCommand(environment, data), ...migration, createLeaseCommand(environment)],
     "Rehearse and develop:": [...development, reviewCommand(environment)],

@@ -10,7 +10,7 @@ import { apiJob, frontendJob, rlServiceJob } from "../constructs/jobs/app";
 import { binanceBackfillJob, binanceJob } from "../constructs/jobs/binance";
 import { containerJobs } from "../constructs/jobs/container";
 import { declaredJobs } from "../constructs/jobs/declared";
-import { imagesJob } from "../constructs/jobs/prepull";
+import { imagePrepullJob } from "../constructs/jobs/prepull";
 import { trimJob } from "../constructs/jobs/trim";
 import { AppVariables } from "../constructs/jobs/variables";
 import { workerJob } from "../constructs/jobs/worker";
@@ -40,7 +40,7 @@ export class AppStack extends PlatformStack {
     const afterVariables = { ...deploy, dependsOn: variables };
 
     // This job pre-pulls the container images of all stacks onto the nodes. It is independent of the other jobs.
-    new NomadJob(this, "images", { job: imagesJob(environment, images), ...deploy });
+    new NomadJob(this, "images", { job: imagePrepullJob(environment, images), ...deploy });
     new NomadJob(this, "rl-service", { job: rlServiceJob(environment, images), ...afterVariables });
     const api = new NomadJob(this, "api", { job: apiJob(environment, images), ...afterVariables });
     new NomadJob(this, "frontend", { job: frontendJob(environment, images), ...afterVariables });

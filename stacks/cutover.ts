@@ -9,7 +9,7 @@ import type { Environment } from "../environments/schema";
 import { migrationSecretVariables } from "../constructs/access/secret-rights";
 import { LegacyLease } from "../constructs/consul/legacy-lease";
 import { consulProvider } from "../constructs/consul/provider";
-import { Evidence } from "../constructs/cutover/evidence";
+import { CutoverGateResults } from "../constructs/cutover/evidence";
 import { CutoverOperator } from "../constructs/cutover/operator";
 import { CutoverSwitches } from "../constructs/cutover/switches";
 import { guardianJob } from "../constructs/jobs/guardian";
@@ -50,7 +50,7 @@ export class CutoverStack extends PlatformStack {
       retired: environment.legacy.retired,
     });
 
-    const evidence = new Evidence(this, "evidence", { namespace });
+    const evidence = new CutoverGateResults(this, "evidence", { namespace });
     new NomadJob(this, "guardian", {
       job: guardianJob(environment, images),
       preventDestroy: false,

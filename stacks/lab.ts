@@ -15,10 +15,10 @@ import { ExistingAgents } from "../constructs/lab/existing";
 import { HostKey } from "../constructs/lab/host-key";
 import type { LabLogin } from "../constructs/lab/login";
 import { LabMachine } from "../constructs/lab/machine";
-import { CLIENT, RELEASES } from "../constructs/lab/members";
+import { EXTRA_CLIENT_MACHINE, DOWNLOAD_SERVER_MACHINE } from "../constructs/lab/members";
 import { LabNodes, LabSsh } from "../constructs/lab/nodes";
 import { OpenBao } from "../constructs/lab/openbao";
-import { exitMachine, LabTailnet, operatorMachine } from "../constructs/lab/tailnet";
+import { createExitNodeMachine, LabTailnet, operatorMachine } from "../constructs/lab/tailnet";
 import { legacyMachine, registryMachine } from "../constructs/lab/outside";
 import { configureBackend } from "../constructs/state/backend";
 import { PlatformStack } from "../constructs/state/platform-stack";
@@ -85,14 +85,14 @@ export class LabStack extends PlatformStack {
     });
     if (hasTailnet(environment)) {
       operatorMachine(this, network, environment, agents && addMachine);
-      if (environment.egress) exitMachine(this, network);
+      if (environment.egress) createExitNodeMachine(this, network);
     }
     if (lab.existing) {
       const { client, releases } = lab.existing;
-      addMachine(CLIENT, client, { files: agents!.filesOf(CLIENT, client) });
-      new LabMachine(this, RELEASES, {
+      addMachine(EXTRA_CLIENT_MACHINE, client, { files: agents!.filesOf(EXTRA_CLIENT_MACHINE, client) });
+      new LabMachine(this, DOWNLOAD_SERVER_MACHINE, {
         ...network,
-        name: RELEASES,
+        name: DOWNLOAD_SERVER_MACHINE,
         address: releases,
         image: nodeImage,
         entrypoint: ["serve-releases.sh"],

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { ORDINARY_TIMEOUT } from "../../contracts/http";
 import { RL_SERVICE_WRITES } from "../../contracts/http-writes";
 import { wrapApiHandler } from "../../runtime/app-preload/api-handler";
-import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
+import { APP_STATUS_REPORT_HTTP_PATH } from "../../runtime/shared/work-report";
 import { clock, useFakeClock } from "./support/app-double";
 
 useFakeClock(0);
@@ -31,7 +31,7 @@ function createApi(folder = join(root, "task/work")) {
 test("on startup the API wrapper deletes a previous process's busy marker file, and serves the lock report without calling the app", async () => {
   writeFileSync(join(root, "busy"), "");
   const { handle, isBusy } = createApi(root);
-  const response = await handle(new Request(`http://api${WORK_REPORT_PATH}`), undefined);
+  const response = await handle(new Request(`http://api${APP_STATUS_REPORT_HTTP_PATH}`), undefined);
   expect([isBusy(), await response.json()]).toEqual([false, { held: [], dropped: [], acquiring: [], problems: {} }]);
 });
 

@@ -1,7 +1,7 @@
 /** The correction of kline frames on a fake clock. The app is a double, with and without its fault. */
 import zlib, { gunzipSync, gzipSync } from "node:zlib";
 import { DAY_MS } from "../../contracts/candle-interval";
-import { KlineCorrection } from "../../runtime/app-preload/kline-correction";
+import { CandleTimestampCorrector } from "../../runtime/app-preload/kline-correction";
 import { MINUTE_MS, toIso } from "../../runtime/app-preload/time";
 import { replace } from "../support/replace-export";
 import { clock, createMarket, useFakeClock } from "./support/app-double";
@@ -22,7 +22,7 @@ describe("the timestamp correction of kline (candle) WebSocket frames", () => {
 
   /** Streams for 20 s. Returns what the app then receives of a month's candle, and where it stored the minute's. */
   async function stream(parse: ((row: Row) => number) | undefined, store: (row: Row) => number, monthly: Row) {
-    const correction = new KlineCorrection("1m");
+    const correction = new CandleTimestampCorrector("1m");
     const socket = new (correction.wrap(EventTarget as never))("");
     const received: Row[] = [];
     socket.addEventListener("message", (event) => {
@@ -81,7 +81,7 @@ describe("the kline (candle) timestamp correction, given a single WebSocket mess
     gzipSync(JSON.stringify({ dataType: `${BTC}@kline_${interval}`, data }));
 
   function connect() {
-    const correction = new KlineCorrection("1m");
+    const correction = new CandleTimestampCorrector("1m");
     const socket = new (correction.wrap(EventTarget as never))("");
     return {
       decide: (parser?: unknown) => void correction.decide(async () => parser, market.app, ["ETH-USDT", BTC], 5_000),

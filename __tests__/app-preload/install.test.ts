@@ -5,19 +5,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import threads from "node:worker_threads";
 import { install, type Clock } from "@sinonjs/fake-timers";
-import { CORRECTIONS_VARIABLE, FLUSH_VARIABLE } from "../../contracts/market-data-report";
+import { CORRECTIONS_VARIABLE, FLUSH_INTERVAL_ENV_VARIABLE } from "../../contracts/market-data-report";
 import { POSITIONS_PATH } from "../../contracts/positions";
 import type { RequestHandler } from "../../runtime/app-preload/api-handler";
 import { readAppPositionsAndOrders } from "../../runtime/app-preload/app-books";
 import { loadAppFunctions } from "../../runtime/app-preload/app-functions";
 import { FUNDING_PATH, KLINES_PATH } from "../../runtime/app-preload/exchange-client";
-import { startKeepaliveSweep } from "../../runtime/app-preload/keepalive";
+import { startShorteningTcpKeepalive } from "../../runtime/app-preload/keepalive";
 import { findSettingsWithMissingFiles } from "../../runtime/app-preload/missing-files";
 import { MINUTE_MS } from "../../runtime/app-preload/time";
 import {
-  readWorkReport,
+  readAppStatusReport,
   MARKET_REPAIR_ENV_VARIABLE,
-  WORK_REPORT_DIR_ENV_VARIABLE,
+  APP_STATUS_DIR_ENV_VARIABLE,
   WORKER_ENTRY_POINT_ENV_VARIABLE,
 } from "../../runtime/shared/work-report";
 import { reload, replace } from "../support/replace-export";
@@ -68,7 +68,7 @@ function preload(main: string, env: Record<string, string> = {}, lacks?: string)
   replace(globalThis, "fetch", send);
   replace(globalThis, "WebSocket", EventTarget);
   const own = {
-    [WORK_REPORT_DIR_ENV_VARIABLE]: folder,
+    [APP_STATUS_DIR_ENV_VARIABLE]: folder,
     [WORKER_ENTRY_POINT_ENV_VARIABLE]: WORKER,
     BINGX_BASE_URL: EXCHANGE_URL,
   };
@@ -94,7 +94,7 @@ test.each([
   async (main, expected) => {
     const { isWrapped, sent, bun } = preload(main, { NEWS_FEED_PATH: join(folder, "missing") });
     await fetch("http://convex.invalid", { body: '{"path":"ingestion_runs:create","args":{"trigger":"schedule"}}' });
-    const { problems, marketData } = readWorkReport(folder);
+    const { problems, marketData } = readAppStatusReport(folder);
     expect({
       serve: isWrapped.serve,
       trigger: JSON.parse(sent[0]).args.trigger,
@@ -106,7 +106,7 @@ test.each([
 );
 
 test("the preload wraps neither fetch nor Bun.serve if its work folder variable is empty, or outside the main thread", () => {
-  expect(preload(API, { [WORK_REPORT_DIR_ENV_VARIABLE]: "" }).isWrapped).toEqual({ fetch: false, serve: false });
+  expect(preload(API, { [APP_STATUS_DIR_ENV_VARIABLE]: "" }).isWrapped).toEqual({ fetch: false, serve: false });
   replace(threads, "isMainThread", false);
   expect(preload(API).isWrapped).toEqual({ fetch: false, serve: false });
 });
@@ -152,15 +152,18 @@ describe("the worker's market data maintenance", () => {
     const { market, sent } = preload(WORKER, { ...PAIRS, BINGX_MARKET_DATA_INTERVALS: "1h, 1y,5m" });
     for (const interval of ["1m", "5m", "1h"]) await market.storeShifted("BTC-USDT", interval, 3);
     await advance(14);
-    expect([readWorkReport(folder).marketData, sent]).toEqual([{ startedAt: START, missing: [], isPaused: false }, []]);
+    expect([readAppStatusReport(folder).marketData, sent]).toEqual([
+      { startedAt: START, missing: [], isPaused: false },
+      [],
+    ]);
     await advance(30);
-    expect(readWorkReport(folder).marketData).toMatchObject({ comparison: { rows: 4 }, repair: { percent: 100 } });
+    expect(readAppStatusReport(folder).marketData).toMatchObject({ comparison: { rows: 4 }, repair: { percent: 100 } });
     expect([...new Set(sent.map((url) => new URL(url).searchParams.get("interval")))]).toEqual(["5m", "1h"]);
   });
 
   test.each([
     [{}, 10_000],
-    [{ [FLUSH_VARIABLE]: "4000" }, 16_000],
+    [{ [FLUSH_INTERVAL_ENV_VARIABLE]: "4000" }, 16_000],
   ])(
     "with the environment variables %j, a candle that differs from the exchange's is requested again after %d ms",
     async (env, ms) => {
@@ -176,7 +179,7 @@ describe("the worker's market data maintenance", () => {
     await market.storeShifted("BTC-USDT", "1m", 3);
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
     await advance(25);
-    const { exchangeFaults, isRepairOff, repair } = readWorkReport(folder).marketData!;
+    const { exchangeFaults, isRepairOff, repair } = readAppStatusReport(folder).marketData!;
     expect([exchangeFaults, isRepairOff, repair]).toMatchObject([
       [{ kind: "symbol", pair: "BTC-USDT" }],
       true,
@@ -202,7 +205,7 @@ describe("the worker's market data maintenance", () => {
     async (lacks, missing, problems) => {
       preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: "off", BINGX_MARKET_DATA_INTERVALS: "1m" }, lacks);
       await clock.tickAsync(16 * MINUTE_MS);
-      const report = readWorkReport(folder);
+      const report = readAppStatusReport(folder);
       expect([report.marketData?.missing, Object.keys(report.problems)]).toEqual([missing, problems]);
     },
   );
@@ -238,7 +241,7 @@ describe("the periodic scan that sets TCP keepalive options on the app's sockets
     replace(modules, "createRequire", () => () => ({ dlopen: () => ({ symbols }) }));
     const listings = [undefined, ["4", "5", "6"], ["5"]];
     replaceProc("readdirSync", () => listings.shift() ?? fs.openSync(join(folder, "missing"), "r"));
-    startKeepaliveSweep();
+    startShorteningTcpKeepalive();
     clock.tick(7_500);
     expect([Object.fromEntries(options), set.mock.calls.length, listings]).toEqual([
       { "5 6 4": 5, "5 6 5": 2, "5 6 6": 9 },
@@ -248,7 +251,7 @@ describe("the periodic scan that sets TCP keepalive options on the app's sockets
   });
 
   test("logs one warning and stops if libc cannot be loaded", () => {
-    startKeepaliveSweep();
+    startShorteningTcpKeepalive();
     clock.tick(10_000);
     expect([logged, clock.countTimers()]).toEqual([[expect.stringContaining("without libc")], 0]);
   });

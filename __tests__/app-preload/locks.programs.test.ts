@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { DRAIN_SCRIPT } from "../../constructs/jobs/drain";
 import { programText } from "../../constructs/jobs/program";
 import { IngestLockReaper } from "../../runtime/guardian/lock-reaper";
-import { FIX_LOCKS_ERROR_SUMMARY } from "../../runtime/shared/ingest-locks";
+import { CLEARED_LOCK_ERROR_SUMMARY } from "../../runtime/shared/ingest-locks";
 import { MemoryStore } from "../lab/convex/support/memory-store";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { createWait } from "../support/wait";
@@ -185,7 +185,7 @@ describeUnless(missing, "ingest locks", () => {
   );
 
   test("an ingestion run set to failed by the app's lock cleanup script becomes abandoned, and a real failure stays failed", async () => {
-    for (const error_summary of [FIX_LOCKS_ERROR_SUMMARY, "write failed"])
+    for (const error_summary of [CLEARED_LOCK_ERROR_SUMMARY, "write failed"])
       await store.call("ingestion_runs:create", {
         source_type: "bingx",
         trigger: "schedule",

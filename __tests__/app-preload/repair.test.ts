@@ -3,12 +3,12 @@ import { candleCloseTime, DAY_MS } from "../../contracts/candle-interval";
 import {
   findCandleGaps,
   matchesStoredCandle,
-  wasWrittenByStream,
+  wasWrittenFromWebSocket,
   readCandles,
   storeCandles,
 } from "../../runtime/app-preload/candle-rows";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
-import { fillFundingGaps, refreshFunding } from "../../runtime/app-preload/funding-repair";
+import { fillFundingGaps, keepFundingRatesCurrent } from "../../runtime/app-preload/funding-repair";
 import { MarketDataRepair } from "../../runtime/app-preload/market-data-repair";
 import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
 import { clock, createMarket, finish, toRow, useFakeClock } from "./support/app-double";
@@ -26,7 +26,7 @@ const listWrong = (interval: string, served: ExchangeCandle[]) =>
   served.filter(
     (it) =>
       !matchesStoredCandle(it, market.candles(BTC, interval)) ||
-      wasWrittenByStream(market.candles(BTC, interval).get(it.time)),
+      wasWrittenFromWebSocket(market.candles(BTC, interval).get(it.time)),
   );
 
 test.each([
@@ -211,7 +211,7 @@ describe("the refresh of stored funding rates", () => {
   function start(hours: number[]): void {
     for (const time of hours.map(settledAt))
       market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });
-    void refreshFunding(market.app, market.createClient(), [BTC]);
+    void keepFundingRatesCurrent(market.app, market.createClient(), [BTC]);
   }
   async function advance(minutes: number): Promise<void> {
     await finish(new Promise((resolve) => setTimeout(resolve, minutes * MINUTE_MS)));

@@ -17,7 +17,7 @@ import { join } from "node:path";
 import { renderCommand } from "../../scripts/build/render";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript } from "../command/support/transcript";
-import { jobsOf } from "../../contracts/services";
+import { listDeployedJobNames } from "../../contracts/services";
 import { imageLock } from "../../environments/files";
 import { loadEnvironment } from "../../environments/load";
 import { isUneditedExample } from "../environments/support/unedited-example";
@@ -90,7 +90,7 @@ test("gvfx render writes all job files even if its standard output pipe is close
     const render = `node scripts/gvfx.mjs render --out ${out} | true`;
     expect(spawnSync("sh", ["-c", render], { cwd: root, encoding: "utf8" }).stderr).toBe("");
     expect(readdirSync(out).sort()).toEqual(
-      jobsOf(loadEnvironment())
+      listDeployedJobNames(loadEnvironment())
         .map((job) => `${job}.nomad.json`)
         .sort(),
     );

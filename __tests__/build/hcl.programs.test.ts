@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { imagesJob } from "../../constructs/jobs/prepull";
+import { imagePrepullJob } from "../../constructs/jobs/prepull";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { renderJob } from "../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../contracts/images";
@@ -105,8 +105,8 @@ describeUnless(
       const lockFile = join(folder, `${name}.json`);
       if (content) writeFileSync(lockFile, JSON.stringify(content));
       const lock = readImageLock(lockFile);
-      const hcl = renderJobHcl(renderJob(imagesJob(environment, withDigestPlaceholders(lock))), files);
-      expectSameJob(renderJob(imagesJob(environment, lock)), insertLockFileDigestLookups(hcl, lockFile));
+      const hcl = renderJobHcl(renderJob(imagePrepullJob(environment, withDigestPlaceholders(lock))), files);
+      expectSameJob(renderJob(imagePrepullJob(environment, lock)), insertLockFileDigestLookups(hcl, lockFile));
     });
 
     test("when the job contains strings that need escaping in HCL, alone and in pairs", () => {

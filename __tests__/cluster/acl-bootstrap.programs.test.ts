@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { AclBootstrap, BOOTSTRAP } from "../../constructs/cluster/acl-bootstrap";
+import { AclBootstrap, ACL_BOOTSTRAP_SCRIPT } from "../../constructs/cluster/acl-bootstrap";
 import { one, synthesize } from "./support/cluster";
 
 // These tests use the real retries and delays.
@@ -43,7 +43,7 @@ async function bootstrap(answers: readonly (number | "cut")[], known: () => bool
       {
         env: {
           PATH: process.env.PATH,
-          SCRIPT: BOOTSTRAP,
+          SCRIPT: ACL_BOOTSTRAP_SCRIPT,
           ADDRESS: address,
           CA_CERT: "",
           SECRET,

@@ -2,8 +2,8 @@
 import { pollUntil } from "../../scripts/command/poll";
 import {
   formatAdoptionPlan,
-  parseNomadSurveys,
-  buildNomadSurveyScript,
+  planAdoptionFromNodeReports,
+  buildInspectNomadAgentScript,
   type AdoptionPlan,
 } from "../../scripts/deploy/adopt/plan";
 import { FORMER_CONFIG, FormerAgentDouble, SERVERS } from "./support/former-agent-double";
@@ -21,9 +21,9 @@ function track<Node extends NodeDouble>(node: Node): Node {
 
 async function survey(node: NodeDouble): Promise<AdoptionPlan | undefined> {
   const { env } = node.cluster;
-  const { status, output } = await node.shell(buildNomadSurveyScript(env, "server-1", node.root));
+  const { status, output } = await node.shell(buildInspectNomadAgentScript(env, "server-1", node.root));
   expect(status).toBe(0);
-  return parseNomadSurveys(env, { "server-1": output.split("\n") });
+  return planAdoptionFromNodeReports(env, { "server-1": output.split("\n") });
 }
 
 async function switched(node: FormerAgentDouble = track(new FormerAgentDouble())): Promise<FormerAgentDouble> {

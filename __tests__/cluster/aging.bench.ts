@@ -7,13 +7,13 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { nomadAgentConfig, type Block } from "../../constructs/cluster/nomad-agent";
+import { nomadAgentConfig, type AgentConfigBlock } from "../../constructs/cluster/nomad-agent";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
-import { APP_SERVICE_JOB, JOB_KEYS, JOBS, jobsOf } from "../../contracts/services";
+import { APP_SERVICE_JOB, JOB_KEYS, JOBS, listDeployedJobNames } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
-import { readNomadRevision } from "../../runtime/backup/nomad-revision";
+import { hashNomadSnapshotState } from "../../runtime/backup/nomad-revision";
 import { STREAM_STATUS_INTERVAL_MS } from "../../runtime/backup/supervisor";
 import { ReceiverDouble } from "../data/backup/support/receiver-double";
 import { ResticTask } from "../data/backup/support/restic-task";
@@ -29,9 +29,11 @@ const [SECRET_CHANGE, RELEASE] = [60, 100];
 const MB = 1e6;
 
 const { env, witness, all } = cluster();
-const server = nomadAgentConfig(env, witness, all).server as Block;
-const client = all.map((node) => nomadAgentConfig(env, node, all).client as Block).find((it) => it?.enabled)!;
-const jobs = JOB_KEYS.filter((key) => jobsOf(env).includes(JOBS[key])).map((key) =>
+const server = nomadAgentConfig(env, witness, all).server as AgentConfigBlock;
+const client = all
+  .map((node) => nomadAgentConfig(env, node, all).client as AgentConfigBlock)
+  .find((it) => it?.enabled)!;
+const jobs = JOB_KEYS.filter((key) => listDeployedJobNames(env).includes(JOBS[key])).map((key) =>
   renderJob(JOB_BUILDERS[key](env, pinned)),
 );
 const nomad = new AcceleratedNomad(INTERVAL_MS / PACE_MS);
@@ -112,7 +114,7 @@ test("a day's Nomad snapshots add under 100 MB to the repository, and the run af
   try {
     for (let run = 0; run < RUNS_PER_DAY; run++) {
       const file = folder.write("cluster/nomad.snap", readFileSync(snapshotFile(run)));
-      expect(task.start({}, { nomadRevision: await readNomadRevision(file, run * INTERVAL_MS) }).status).toBe(0);
+      expect(task.start({}, { nomadRevision: await hashNomadSnapshotState(file, run * INTERVAL_MS) }).status).toBe(0);
       const summary = JSON.parse(folder.readStep("stored")!);
       added += summary.data_added_packed / MB;
       if (run === SECRET_CHANGE) {

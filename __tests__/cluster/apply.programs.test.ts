@@ -2,7 +2,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { Duration } from "../../contracts/units";
 import { APPLY_BODY } from "../../constructs/cluster/apply/script";
-import { assertPlain } from "../../constructs/cluster/bundle";
+import { assertNoTerraformTemplate } from "../../constructs/cluster/bundle";
 import { NodeDouble, NOMAD_PROGRAM } from "./support/node-double";
 
 const nodes: NodeDouble[] = [];
@@ -339,8 +339,8 @@ test.concurrent(
 test.concurrent(
   "the node's apply script contains no interpolation or directive syntax that Terraform would evaluate",
   async () => {
-    expect(() => assertPlain("the script", APPLY_BODY)).not.toThrow();
-    expect(() => assertPlain("the script", "a=${b}")).toThrow("the script");
-    expect(() => assertPlain("the script", "curl -w '%{http_code}'")).toThrow("the script");
+    expect(() => assertNoTerraformTemplate("the script", APPLY_BODY)).not.toThrow();
+    expect(() => assertNoTerraformTemplate("the script", "a=${b}")).toThrow("the script");
+    expect(() => assertNoTerraformTemplate("the script", "curl -w '%{http_code}'")).toThrow("the script");
   },
 );

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ConsulTrust, COPY } from "../../constructs/cluster/consul-trust";
+import { ConsulTrust, COPY_CONSUL_TRUST_SCRIPT } from "../../constructs/cluster/consul-trust";
 import { cluster, one, synthesize } from "./support/cluster";
 
 const { env, server1, server2, witness } = cluster();
@@ -24,7 +24,7 @@ test("the copy of Consul's gossip key and CA reruns when the machine is replaced
   };
   expect(triggers_replace).toEqual({ machine: "machine-1", files: "/etc/consul.d/gossip.key /etc/consul.d/ca.pem" });
   const { SCRIPT, ...settings } = provisioner[0]["local-exec"].environment;
-  expect(SCRIPT).toBe(COPY);
+  expect(SCRIPT).toBe(COPY_CONSUL_TRUST_SCRIPT);
   expect(settings).toEqual({
     FROM: "server-1 22 deploy@100.64.0.11\nserver-2 22 deploy@100.64.0.12",
     TO: "witness 22 root@100.64.0.13",
@@ -70,7 +70,7 @@ exec sh "${root}/command"`,
       encoding: "utf8",
       env: {
         PATH: `${join(root, "bin")}:/usr/bin:/bin`,
-        SCRIPT: COPY,
+        SCRIPT: COPY_CONSUL_TRUST_SCRIPT,
         FROM: "server-1 22 deploy@one\nserver-2 2202 deploy@two",
         TO: "witness 22 root@three",
         KNOWN_HOSTS: "server-1 key-1\nserver-2 key-2\nwitness key-3",

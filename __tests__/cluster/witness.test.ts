@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { ref, Token } from "cdktf";
-import { cloudInit, type FirstBoot } from "../../constructs/cluster/cloud-init";
+import { cloudInit, type CloudInitOptions } from "../../constructs/cluster/cloud-init";
 import { Witness } from "../../constructs/cluster/witness";
 import type { EnvironmentInput } from "../../environments/schema";
 import { environment, existing, one, synthesize } from "./support/cluster";
@@ -76,7 +76,7 @@ test("the Witness construct throws if the environment uses an existing machine a
 });
 
 describe("the witness node's cloud-init setup", () => {
-  const boot: FirstBoot = {
+  const boot: CloudInitOptions = {
     hostname: "witness",
     user: "root",
     sshPort: 22,

@@ -1,4 +1,9 @@
-import { consulPolicyText, cutoverOperatorRules, jobRules, jobsOfConsul } from "../../constructs/consul/consul-rules";
+import {
+  consulPolicyText,
+  cutoverOperatorRules,
+  jobRules,
+  listJobsUsingConsul,
+} from "../../constructs/consul/consul-rules";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { PLATFORM_SERVICES, servicesOf } from "../../contracts/identity";
@@ -13,7 +18,7 @@ const CA = "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n";
 const { resource } = synthesize(production, CA);
 const NODES = ["server-1", "server-2"];
 const paths = kvPaths("gvfx");
-const KEYS = JOB_KEYS.filter((key) => jobsOfConsul().includes(JOBS[key]));
+const KEYS = JOB_KEYS.filter((key) => listJobsUsingConsul().includes(JOBS[key]));
 const job = (key: (typeof JOB_KEYS)[number]) => renderJob(JOB_BUILDERS[key](production, pinned));
 const policy = (name: string) => readPolicy(named(resource, "consul_acl_policy", name).rules as string);
 

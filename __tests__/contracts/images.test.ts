@@ -2,14 +2,14 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { imageReference, nodePlatform, OBJECT_SERVER, SILO } from "../../contracts/images";
+import { imageReference, nodePlatform, OBJECT_STORE_EXECUTABLE, MINIO_FORK_IMAGE } from "../../contracts/images";
 
 const digest = `sha256:${"1".repeat(64)}`;
 
 test.each([
-  [SILO.image, SILO.tag, SILO.image],
-  [SILO.image, "RELEASE.2025-09-07T16-13-09Z", "minio/minio"],
-  [SILO.image, "RELEASE.2025-08-13T08-35-41Z", "minio/mc"],
+  [MINIO_FORK_IMAGE.image, MINIO_FORK_IMAGE.tag, MINIO_FORK_IMAGE.image],
+  [MINIO_FORK_IMAGE.image, "RELEASE.2025-09-07T16-13-09Z", "minio/minio"],
+  [MINIO_FORK_IMAGE.image, "RELEASE.2025-08-13T08-35-41Z", "minio/mc"],
   ["registry.example.com/minio", "RELEASE.2025-09-07T16-13-09Z", "registry.example.com/minio"],
 ])("the repository %s, with a digest pinned from the tag %s, is pulled from %s", (repository, source, expected) => {
   expect(imageReference(repository, { digest, source })).toBe(`${expected}@${digest}`);
@@ -21,7 +21,7 @@ test.each(["silo", "minio"])(
     const PATH = mkdtempSync(join(tmpdir(), "gvfx-image-"));
     try {
       writeFileSync(join(PATH, name), `#!/bin/sh\necho ${name} "$1"`, { mode: 0o755 });
-      expect(String(execFileSync("/bin/sh", ["-c", `exec ${OBJECT_SERVER} server`], { env: { PATH } }))).toBe(
+      expect(String(execFileSync("/bin/sh", ["-c", `exec ${OBJECT_STORE_EXECUTABLE} server`], { env: { PATH } }))).toBe(
         `${name} server\n`,
       );
     } finally {

@@ -1,14 +1,20 @@
 import fc from "../support/properties";
-import { FIRST_GENERATIONS, nextOf, parseRotation, stepOf, type Generations } from "../../contracts/rotation";
+import {
+  FIRST_GENERATIONS,
+  planNextRotationStep,
+  parseRotation,
+  currentRotationStep,
+  type Generations,
+} from "../../contracts/rotation";
 
 test("a key rotation takes three deploys (accept the new key, use it, retire the old one), and leaves only the new key", () => {
   let generations: Generations = { accepted: [1], used: 1 };
   const seen = [];
   do {
-    const next = nextOf(generations);
+    const next = planNextRotationStep(generations);
     seen.push([next.step, next.generations]);
     generations = next.generations;
-  } while (stepOf(generations) !== undefined);
+  } while (currentRotationStep(generations) !== undefined);
   expect(seen).toEqual([
     ["accept", { accepted: [1, 2], used: 1 }],
     ["use", { accepted: [1, 2], used: 2 }],
@@ -21,7 +27,7 @@ test("at every step of a key rotation, nodes that are one deploy apart accept th
     fc.property(fc.integer({ min: 1, max: 1_000 }), fc.integer({ min: 1, max: 10 }), (first, steps) => {
       let before: Generations = { accepted: [first], used: first };
       for (let n = 0; n < steps; n++) {
-        const { generations: after } = nextOf(before);
+        const { generations: after } = planNextRotationStep(before);
         expect(before.accepted).toContain(after.used);
         expect(after.accepted).toContain(before.used);
         before = after;

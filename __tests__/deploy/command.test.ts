@@ -8,7 +8,7 @@ import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { deployCommand } from "../../scripts/deploy/command";
-import type { FirstBootClients } from "../../scripts/deploy/first-deploy/volumes";
+import type { VolumeInitializationClients } from "../../scripts/deploy/first-deploy/volumes";
 import { createRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -116,7 +116,7 @@ async function deploy(
     terraform: () => terraform,
     synthesize: async () => ({ stacks: STACKS, held: 7 }),
     lackedSecrets: async () => lacked,
-    volumes: () => ({ onDataNode: async () => dataNode }) as unknown as FirstBootClients,
+    volumes: () => ({ onDataNode: async () => dataNode }) as unknown as VolumeInitializationClients,
     reviewFoundation: async () => undefined,
     checkHealth: () => Promise.reject(new Error("only a first deploy checks the health")),
   });

@@ -1,13 +1,13 @@
 /** The object store's pin: the warning about a vulnerable release, and the policy rules of the fixed one. */
 import { BACKUP_POLICY, CONVEX_POLICY } from "../../constructs/jobs/objectstore";
-import { SILO, UNPINNED_IMAGES } from "../../contracts/images";
-import { describeImageAdvisory } from "../../scripts/deploy/image-advisory";
+import { MINIO_FORK_IMAGE, UNPINNED_IMAGES } from "../../contracts/images";
+import { describeMinioImageAdvisory } from "../../scripts/deploy/image-advisory";
 import { formatPlatformStatus } from "../../scripts/health/status/command";
 import { readCommands } from "../data/backup/support/off-site-guide";
 import { status } from "../health/status/support/observed";
 
 const describePin = (source: string | null) =>
-  describeImageAdvisory({ ...UNPINNED_IMAGES, minio: { digest: `sha256:${"1".repeat(64)}`, source } }, "gvfx");
+  describeMinioImageAdvisory({ ...UNPINNED_IMAGES, minio: { digest: `sha256:${"1".repeat(64)}`, source } }, "gvfx");
 
 test.each(["RELEASE.2025-09-07T16-13-09Z", "RELEASE.2026-10-26T00-00-00Z", "RELEASE.2026-11-09T00-00-00Z-amd64"])(
   "an object store image pinned to the vulnerable %s gets a warning with the changelog's upgrade command",
@@ -17,7 +17,7 @@ test.each(["RELEASE.2025-09-07T16-13-09Z", "RELEASE.2026-10-26T00-00-00Z", "RELE
   },
 );
 
-test.each([SILO.tag, "RELEASE.2027-01-02T00-00-00Z", null])(
+test.each([MINIO_FORK_IMAGE.tag, "RELEASE.2027-01-02T00-00-00Z", null])(
   "an object store image pinned to %s gets no vulnerability warning",
   (source) => {
     expect(describePin(source)).toBeUndefined();

@@ -14,7 +14,7 @@ import { LabFaultInjector } from "../../scripts/drill/lab-faults";
 import type { NomadOperatorClient, RegisteredJob } from "../../scripts/systems/nomad/operator";
 import { CommandInterrupted } from "../../scripts/command/errors";
 import { runCleanupSteps } from "../../scripts/drill/cleanup";
-import { WorkerJobs } from "../../scripts/drill/worker-jobs";
+import { DrillWorkerJobController } from "../../scripts/drill/worker-jobs";
 import { FaultInjector } from "../../scripts/lab/break/fault-injector";
 import { ActiveFaults } from "../../scripts/lab/break/active-faults";
 import { listLabMachines } from "../../scripts/systems/lab/machines";
@@ -98,7 +98,7 @@ class Setting {
       })),
     restartAllocation: this.note("restart"),
   } as unknown as NomadClient;
-  readonly jobs = new WorkerJobs(env, machines.slice(0, 2), this.engine, this.client, this.operator);
+  readonly jobs = new DrillWorkerJobController(env, machines.slice(0, 2), this.engine, this.client, this.operator);
   readonly acts = new LabOperatorActions({
     jobs: this.jobs,
     engine: this.engine,

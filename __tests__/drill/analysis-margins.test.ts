@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import {
   measureShutdownTimes,
   computeTimingMargins,
-  measureFaultToStandbyTimes,
+  measureReplacementStartDelays,
   measureTakeoverTimes,
 } from "../../scripts/drill/analysis-margins";
 import type { DrillCaseRun, LeasePhase, WorkerRunningInterval } from "../../scripts/drill/result";
@@ -196,8 +196,8 @@ test("replacement time runs from the fault to the start of a new allocation, and
     phase(16_000, "b", "standby", "starting"),
     phase(40_000, "b", "active"),
   ];
-  expect(measureFaultToStandbyTimes(run({ events, phases }))).toEqual([11_000]);
-  expect(measureFaultToStandbyTimes(run({ events, phases: phases.slice(0, 2) }))).toEqual([]);
+  expect(measureReplacementStartDelays(run({ events, phases }))).toEqual([11_000]);
+  expect(measureReplacementStartDelays(run({ events, phases: phases.slice(0, 2) }))).toEqual([]);
 });
 
 describe("a drill report's timing margins (measured times against their limits)", () => {

@@ -23,7 +23,7 @@ import {
   WORKER_FROZEN_AFTER_MS,
   MAX_WORKER_STALL_MS,
   HEARTBEAT_TICK_MS,
-  type WorkerJobPolicy,
+  type WorkerJobVariant,
   type WorkerRunningInterval,
 } from "../../scripts/drill/result";
 
@@ -39,7 +39,7 @@ const ran = (
   instance: string,
   from: number,
   to: number,
-  policy: WorkerJobPolicy = "lease",
+  policy: WorkerJobVariant = "lease",
   node = "server-1",
 ): WorkerRunningInterval => ({
   policy,

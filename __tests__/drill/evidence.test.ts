@@ -1,5 +1,5 @@
 /** Parsing a drill's evidence: ticks, connections, orders, ingestion runs, logs and clocks. */
-import { selectWorkerConnections, countOrders, leasedWorkerOrderTimes } from "../../scripts/drill/exchange";
+import { selectWorkerConnections, countOrders, listLeaseHolderOrderTimes } from "../../scripts/drill/exchange";
 import { DrillClock } from "../../scripts/drill/clock";
 import { countDuplicateIngestionRuns } from "../../scripts/drill/database";
 import { findMainProcessId } from "../../scripts/drill/lab-faults";
@@ -146,7 +146,7 @@ describe("connections and orders recorded by the lab's fake exchange", () => {
       order("worker-gvfx-worker-plain-40", 40_000, "p1"),
     ];
     expect(countOrders({ orders, duplicates: [] }, stretches, window, 0).ordersInOverlap).toBe(1);
-    expect(leasedWorkerOrderTimes({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
+    expect(listLeaseHolderOrderTimes({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
   });
 });
 

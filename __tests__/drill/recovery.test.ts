@@ -4,7 +4,7 @@ import { AlertSink } from "../../lab/doubles/exchange/alerts";
 import { drillCommand } from "../../scripts/drill/command";
 import {
   hasRecoveredInTime,
-  runRecoveryMatrixCell,
+  runFaultRecoveryScenario,
   isUnalertedOutage,
   type LabHealth,
   type RecoveryLab,
@@ -15,7 +15,7 @@ import {
   listQuickRecoveryScenarios,
   RECOVERY_FAULTS,
   INTERRUPTED_OPERATIONS,
-  sampleRecoveryMatrixCells,
+  sampleFaultRecoveryScenarios,
   findFaultSkipReason,
 } from "../../scripts/drill/recovery/matrix";
 import { findDeployingJobs } from "../../scripts/drill/recovery/lab";
@@ -104,26 +104,26 @@ test("the Vault and Consul outage faults are skipped in a lab that has neither V
 });
 
 test("the drill measures the time from a fault's end until the lab stays healthy, and names the last service to recover", async () => {
-  const result = await runRecoveryMatrixCell(vault, new LabDouble(30 * SECOND));
+  const result = await runFaultRecoveryScenario(vault, new LabDouble(30 * SECOND));
   expect(result).toMatchObject({ fault: "vault", healthyAfterSeconds: 30, down: { "gvfx-worker": 29 }, problems: [] });
   expect(hasRecoveredInTime(result)).toBe(true);
 });
 
 test("the drill starts its deploy before injecting a fault that stops Nomad, and after injecting any other fault", async () => {
   const [first, second] = [new LabDouble(0), new LabDouble(0)];
-  await runRecoveryMatrixCell(vault, first);
-  await runRecoveryMatrixCell(quorum, second);
+  await runFaultRecoveryScenario(vault, first);
+  await runFaultRecoveryScenario(quorum, second);
   expect(first.done.slice(0, 2)).toEqual(["take away vault", "begin deploy-worker"]);
   expect(second.done.slice(0, 2)).toEqual(["begin deploy-worker", "take away quorum"]);
 });
 
 test("a run counts as not recovered if the lab recovers too late or never, or if two workers ran at once", async () => {
-  expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
-  const never = await runRecoveryMatrixCell(vault, new LabDouble(3_600 * SECOND));
+  expect(hasRecoveredInTime(await runFaultRecoveryScenario(vault, new LabDouble(121 * SECOND)))).toBe(false);
+  const never = await runFaultRecoveryScenario(vault, new LabDouble(3_600 * SECOND));
   expect([never.healthyAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
   const two = new LabDouble(0);
   two.twoMs = 1;
-  expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, two))).toBe(false);
+  expect(hasRecoveredInTime(await runFaultRecoveryScenario(vault, two))).toBe(false);
 });
 
 test.each<[string, Partial<LabDouble>]>([
@@ -131,7 +131,7 @@ test.each<[string, Partial<LabDouble>]>([
   ["no answered request", { requests: { sent: 9, failed: 9 } }],
   ["no tick of any worker", { noneMs: Infinity }],
 ])("a run with %s is inconclusive, although the lab is healthy again", async (_title, lab) => {
-  await expect(runRecoveryMatrixCell(vault, Object.assign(new LabDouble(0), lab))).rejects.toThrow(
+  await expect(runFaultRecoveryScenario(vault, Object.assign(new LabDouble(0), lab))).rejects.toThrow(
     /inconclusive.*\nFix: /,
   );
 });
@@ -145,7 +145,7 @@ test("a deployment whose status cannot be read counts as still in progress", asy
 
 test("reports progress during a long fault and a long recovery", async () => {
   const lab = new LabDouble(200 * SECOND);
-  await runRecoveryMatrixCell({ ...vault, lasts: Duration.minutes(10) }, lab);
+  await runFaultRecoveryScenario({ ...vault, lasts: Duration.minutes(10) }, lab);
   const times = [0, ...lab.saidAt, lab.time];
   expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThanOrEqual(30 * SECOND);
 });
@@ -153,14 +153,14 @@ test("reports progress during a long fault and a long recovery", async () => {
 test("a service that the drill stopped is started again, even if the drill fails in between", async () => {
   const lab = new LabDouble(0);
   lab.begin = async () => Promise.reject(new Error("Nomad refused the job"));
-  await expect(runRecoveryMatrixCell(vault, lab)).rejects.toThrow("refused");
+  await expect(runFaultRecoveryScenario(vault, lab)).rejects.toThrow("refused");
   expect(lab.done).toEqual(["take away vault", "bring back"]);
 });
 
 test("the recovery drill does not run on an unhealthy lab", async () => {
   const lab = new LabDouble(0);
   lab.broken = true;
-  await expect(runRecoveryMatrixCell(vault, lab)).rejects.toThrow(
+  await expect(runFaultRecoveryScenario(vault, lab)).rejects.toThrow(
     /unhealthy, so the drill would be inconclusive: gvfx-worker/,
   );
   expect(lab.done).toEqual([]);
@@ -168,19 +168,19 @@ test("the recovery drill does not run on an unhealthy lab", async () => {
 
 test("a seeded sample of scenarios is deterministic, has each fault once, and covers every operation that a fault can interrupt", () => {
   for (let seed = 1; seed <= 50; seed++) {
-    const cells = sampleRecoveryMatrixCells(seed);
+    const cells = sampleFaultRecoveryScenarios(seed);
     expect(cells.map(({ fault }) => fault)).toEqual(RECOVERY_FAULTS);
     expect(new Set(cells.filter(({ fault }) => !fault.tailnet).map(({ moment }) => moment))).toEqual(
       new Set(INTERRUPTED_OPERATIONS),
     );
-    expect(sampleRecoveryMatrixCells(seed)).toEqual(cells);
-    expect(sampleRecoveryMatrixCells(seed + 1)).not.toEqual(cells);
+    expect(sampleFaultRecoveryScenarios(seed)).toEqual(cells);
+    expect(sampleFaultRecoveryScenarios(seed + 1)).not.toEqual(cells);
   }
 });
 
 describe("alerts during the recovery drill", () => {
   const run = (lab: Partial<LabDouble>) =>
-    runRecoveryMatrixCell(sampleRecoveryMatrixCells(1)[0], Object.assign(new LabDouble(0), lab));
+    runFaultRecoveryScenario(sampleFaultRecoveryScenarios(1)[0], Object.assign(new LabDouble(0), lab));
 
   test.each([
     [5, 20],
@@ -296,7 +296,7 @@ describe("the recovery drill's command", () => {
       return results.map(({ fault, moment }) => [fault, moment]);
     };
     const all = await cells();
-    expect(all).toEqual(sampleRecoveryMatrixCells(1).map(({ fault, moment }) => [fault.id, moment.id]));
+    expect(all).toEqual(sampleFaultRecoveryScenarios(1).map(({ fault, moment }) => [fault.id, moment.id]));
     expect(await cells("--seed", "1", "--faults", "node,consul")).toEqual(
       all.filter(([fault]) => ["node", "consul"].includes(fault)),
     );

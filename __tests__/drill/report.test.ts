@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { drillTimingMarginsSchema } from "../../scripts/build/docs/worker";
 import { html } from "../../scripts/deploy/preview/page/html";
-import { renderDrillPage, readDrillRecord } from "../../scripts/build/docs/drill";
+import { renderDrillPage, readLastDrillResults } from "../../scripts/build/docs/drill";
 import { verdictTitle } from "../../scripts/drill/report/overview";
 import { summarizeDrillReport, serializeReportSummary, serializeFullReport } from "../../scripts/drill/report/json";
 import { assignTimelineLanes, workerNodeNames } from "../../scripts/drill/report/lanes";
@@ -289,8 +289,8 @@ describe("the drill summary in docs/", () => {
     expect(renderDrillPage(made, undefined)).toBe(made);
     expect(renderDrillPage(page, undefined)).not.toContain("**86.5 s**");
     expect(() => renderDrillPage("# A page", undefined)).toThrow(/^docs\/reference\/drill\.md .*"<!-- .*"/);
-    expect(readDrillRecord("docs/no-such-drill.json")).toBeUndefined();
-    expect(() => readDrillRecord("package.json")).toThrow(/^package\.json .* undefined, .* 1,/);
+    expect(readLastDrillResults("docs/no-such-drill.json")).toBeUndefined();
+    expect(() => readLastDrillResults("package.json")).toThrow(/^package\.json .* undefined, .* 1,/);
   });
 });
 

@@ -1,5 +1,9 @@
 /** Which runs of a drill stay valid when it resumes with other settings. */
-import { keepRunsValidAfterResume, mayLoseNomadLeader, withoutRunsOfCases } from "../../scripts/drill/resume";
+import {
+  updateReportForResumedDrill,
+  mayLoseNomadLeader,
+  removeCaseResultsFromReport,
+} from "../../scripts/drill/resume";
 import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
 import { summarizeDrillReport } from "../../scripts/drill/report/json";
 import { renderDrillSummary } from "../../scripts/drill/report/markdown";
@@ -28,11 +32,11 @@ const under = (values: Record<string, string>, commit = "bbbb") => ({
 const order = ({ runs }: DrillReport) => runs.map(({ caseId, repetition }) => `${caseId} ${repetition}`);
 
 test("resuming a drill with the same commit and settings leaves its saved results unchanged", () => {
-  expect(keepRunsValidAfterResume(begun, under({}, "aaaa"))).toBe(begun);
+  expect(updateReportForResumedDrill(begun, under({}, "aaaa"))).toBe(begun);
 });
 
 test("resuming a drill on a new commit keeps every finished run, and records the commit that those runs used", () => {
-  const report = keepRunsValidAfterResume(begun, under({}));
+  const report = updateReportForResumedDrill(begun, under({}));
   expect(order(report)).toEqual(order(begun));
   expect([report.commit, report.earlier]).toEqual([
     "bbbb",
@@ -51,7 +55,7 @@ test("resuming a drill on a new commit keeps every finished run, and records the
 });
 
 test("resuming with a changed setting discards the runs that depend on it, and the kept runs record the old value", () => {
-  const report = keepRunsValidAfterResume(begun, under({ "nomad.failoverHeartbeatTtl": "31s" }));
+  const report = updateReportForResumedDrill(begun, under({ "nomad.failoverHeartbeatTtl": "31s" }));
   expect(order(report)).toEqual(["node-killed 1", "redeploy 1", "node-killed 2"]);
   expect(report.settings.values["nomad.failoverHeartbeatTtl"]).toBe("31s");
   expect(report.earlier).toEqual([
@@ -72,8 +76,8 @@ test("resuming with a changed setting discards the runs that depend on it, and t
 });
 
 test("after a drill is resumed twice, each kept run still records the commit and settings that it ran with", () => {
-  const once = keepRunsValidAfterResume(begun, under({}));
-  const twice = keepRunsValidAfterResume(
+  const once = updateReportForResumedDrill(begun, under({}));
+  const twice = updateReportForResumedDrill(
     { ...once, runs: [...once.runs, run("redeploy", 2)] },
     under({ "nomad.failoverHeartbeatTtl": "31s" }, "cccc"),
   );
@@ -96,7 +100,7 @@ test("after a drill is resumed twice, each kept run still records the commit and
 
 test("a drill cannot resume if settings that affect every case have changed, and the error lists their old and new values", () => {
   expect(() =>
-    keepRunsValidAfterResume(
+    updateReportForResumedDrill(
       begun,
       under({ "lease.ttl": "12s", "nomad.heartbeatGrace": "6s", "nomad.failoverHeartbeatTtl": "31s" }),
     ),
@@ -121,9 +125,9 @@ test("mayLoseNomadLeader identifies the drill cases in which Nomad may lose its 
 });
 
 test("asking to repeat a case discards its earlier runs, and keeps those of the other cases", () => {
-  expect(withoutRunsOfCases(begun, [])).toBe(begun);
-  const once = keepRunsValidAfterResume(begun, under({}));
-  const without = withoutRunsOfCases(once, findCasesById(["node-killed"]));
+  expect(removeCaseResultsFromReport(begun, [])).toBe(begun);
+  const once = updateReportForResumedDrill(begun, under({}));
+  const without = removeCaseResultsFromReport(once, findCasesById(["node-killed"]));
   expect(order(without)).toEqual(["node-killed-leader 1", "redeploy 1"]);
   expect(without.earlier).toEqual([
     {

@@ -1,7 +1,7 @@
 /** Backfills market data through the app's own ingestion, and verifies it in the tables. */
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
-import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../constructs/gateway/haproxy";
 import type { CoverageReport } from "../../scripts/data/backfill/report";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { requestConsul, environment, eventually, gvfxData, dataTestsMissing, namespace } from "./support/lab-fixture";
@@ -27,7 +27,7 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
     await requestConsul(TRAFFIC, { method: "PUT", body: "legacy" });
     await eventually(30, async () => {
       for (const gateway of GATEWAYS)
-        expect((await request(`${gateway}/health`)).headers[SIDE_HEADER]).not.toBe("nomad");
+        expect((await request(`${gateway}/health`)).headers[SERVED_BY_HEADER]).not.toBe("nomad");
     });
   }, 60_000);
   afterAll(async () => void (await requestConsul(TRAFFIC, { method: "PUT", body: traffic })));

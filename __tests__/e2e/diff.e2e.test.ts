@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
 import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
-import { providerCredentials } from "../../scripts/systems/lab/variables";
+import { readLabProviderCredentials } from "../../scripts/systems/lab/variables";
 import { STACK_IDS } from "../../contracts/stacks";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { environment, GVFX_LAB, LAB, labMissing } from "./support/lab-fixture";
@@ -27,7 +27,7 @@ const gvfxDiff = (args: readonly string[], accept: readonly number[], name = LAB
 const barePlan = () =>
   run("terraform", ["plan", "-detailed-exitcode", "-input=false", "-no-color", "-lock=false"], {
     cwd: join(LAB_SYNTH_OUTPUT_FOLDER, "stacks", "app"),
-    env: { CHECKPOINT_DISABLE: "1", ...providerCredentials(environment, "app") },
+    env: { CHECKPOINT_DISABLE: "1", ...readLabProviderCredentials(environment, "app") },
     accept: [0],
   });
 

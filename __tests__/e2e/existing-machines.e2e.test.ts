@@ -6,7 +6,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { WATCHDOG_UNIT } from "../../constructs/cluster/adopt/switch";
 import { ADOPTION_STATE } from "../../constructs/cluster/paths";
-import { CLIENT, EXIT, RELEASES } from "../../constructs/lab/members";
+import { EXTRA_CLIENT_MACHINE, EXIT_NODE_TAG, DOWNLOAD_SERVER_MACHINE } from "../../constructs/lab/members";
 import { containerName } from "../../constructs/lab/names";
 import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
 import { DAY_MS } from "../../contracts/candle-interval";
@@ -70,7 +70,7 @@ function initFlags(): string {
     "nomad.maxSyncLatency": "500ms",
     "legacy.commands": legacy.commands,
     "legacy.acceptedDifferences": legacy.acceptedDifferences,
-    "tailnet.exitNodeTag": EXIT,
+    "tailnet.exitNodeTag": EXIT_NODE_TAG,
     egress,
     resources,
     rollout,
@@ -117,7 +117,7 @@ async function readTheirs(): Promise<string[]> {
     "systemctl show --property MainPID consul; find /etc/consul.d /usr/bin/consul -type f -exec cksum {} + | sort";
   return Promise.all([
     shell("server-2", `pgrep -of ${quoted("^/bin/sh -c while .*/reports/log")}`),
-    shell(CLIENT, "pgrep -fx '/bin/sleep infinity'"),
+    shell(EXTRA_CLIENT_MACHINE, "pgrep -fx '/bin/sleep infinity'"),
     shell("witness", `${token} consul kv get ${PREEXISTING_CONSUL_KV_PATH}`),
     ...NODES.map((node) => shell(node, consul)),
   ]);
@@ -155,7 +155,7 @@ describeUnless(labMissing(), "existing machines", () => {
     await gvfxLab("up");
     await prepareLaptop();
     // The bucket shares the address of a machine that stands for the internet.
-    await startS3("--network", `container:${containerName(RELEASES)}`);
+    await startS3("--network", `container:${containerName(DOWNLOAD_SERVER_MACHINE)}`);
     await expectOneWorker("legacy");
     // Without a limit, the real worker would backfill years of candles.
     await configureExchange({ latencyMs: 300, exclusiveEndTime: true, candlesFrom: Date.now() - 2 * DAY_MS });

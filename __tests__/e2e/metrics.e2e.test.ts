@@ -1,5 +1,5 @@
 /** Metrics and alerts, tested with the lab's real Prometheus. */
-import { MEASURED } from "../../contracts/services";
+import { METRICS_SCRAPE_TARGETS } from "../../contracts/services";
 import { alertRules } from "../../constructs/metrics/rules";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { nodeWithoutData } from "../../environments/schema";
@@ -42,7 +42,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
       }>("targets?state=active");
       expect(activeTargets.filter(({ health }) => health !== "up").map(({ lastError }) => lastError)).toEqual([]);
       const jobs = new Set(activeTargets.map(({ labels }) => labels.job));
-      expect([...jobs].sort()).toEqual([...MEASURED.map(({ name }) => name), "consul", "nomad"].sort());
+      expect([...jobs].sort()).toEqual([...METRICS_SCRAPE_TARGETS.map(({ name }) => name), "consul", "nomad"].sort());
     });
   });
 

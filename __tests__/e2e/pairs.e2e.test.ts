@@ -6,7 +6,7 @@ import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import { isLegacyConvexUrl } from "../../scripts/migration/data-move/steps/safety-checks";
-import { moveSettings } from "../../scripts/migration/data-move/settings";
+import { buildDataMoveSettings } from "../../scripts/migration/data-move/settings";
 import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -239,7 +239,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect(said).toContain("which matches the move's snapshot");
     expect((await gvfx("cutover status")).said).toMatch(/: rolled back[^]*to cut over again: .*\n$/);
     const { output } = await onLegacy('. backend/.env; echo "$CONVEX_URL"');
-    expect(isLegacyConvexUrl(output.trim(), moveSettings(environment))).toBe(true);
+    expect(isLegacyConvexUrl(output.trim(), buildDataMoveSettings(environment))).toBe(true);
     expect(
       (await gvfxData(["diff", join(MOVES, listMoveIds(MOVES)[0], "legacy.zip"), "--against", "legacy"], [0, 1])).said,
     ).not.toMatch(/^ *\w*trades +[\d,]+ +[1-9]/m);

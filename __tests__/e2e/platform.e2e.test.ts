@@ -6,7 +6,7 @@ import { join } from "node:path";
 import tls from "node:tls";
 import { imageReference, IMAGE_ROLES } from "../../contracts/images";
 import { findDuplicateIngestionRuns, findIngestionOverlaps } from "../../lab/doubles/backend/ingestion-faults";
-import { JOBS, jobsOf, type JobName } from "../../contracts/services";
+import { JOBS, listDeployedJobNames, type JobName } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { listSshEndpoints, writeSshLoginFiles } from "../../scripts/systems/lab/ssh-login";
@@ -41,7 +41,7 @@ import {
 } from "./support/lab-fixture";
 
 const API_HEALTH = "http://gvfx-api.service.consul:8787/health";
-const LONG_RUNNING: readonly JobName[] = jobsOf(environment).filter(
+const LONG_RUNNING: readonly JobName[] = listDeployedJobNames(environment).filter(
   (job) => job !== JOBS.backup && job !== JOBS.backupRehearsal && job !== JOBS.images,
 );
 
@@ -469,7 +469,7 @@ describeUnless(labMissing(), "the lab", () => {
         ),
       );
       // A new evaluation of every job: Nomad would now place there all that it could.
-      for (const job of jobsOf(environment))
+      for (const job of listDeployedJobNames(environment))
         await requestNomad(`/v1/job/${job}/evaluate?namespace=${namespace}`, {
           method: "POST",
           body: { JobID: job, EvalOptions: {} },

@@ -1,11 +1,11 @@
 /** The app's own frontend and RL service in the lab. Runs when GVFX_APP_SOURCE names a checkout. */
 import { readFileSync } from "node:fs";
 import type { Browser } from "playwright-core";
-import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../constructs/gateway/haproxy";
 import { kvPaths } from "../../contracts/kv";
 import { SECTIONS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
-import { resolveSectionCheckOptions } from "../../scripts/health/acceptance/options";
+import { resolveMarketSectionCheckOptions } from "../../scripts/health/acceptance/options";
 import { runAcceptanceChecks } from "../../scripts/health/acceptance/result";
 import { marketSectionChecks } from "../../scripts/health/acceptance/sections";
 import { readAppCheckoutSettings, listImagesBuiltFromCheckout } from "../../scripts/lab/app-source";
@@ -28,7 +28,7 @@ import {
 const FRONTEND = "http://127.0.0.1:13000";
 const RL_SERVICE = "http://127.0.0.1:19101";
 const SWITCH = `/v1/kv/${kvPaths(namespace).sections}`;
-const headers = { [SIDE_HEADER]: "nomad" };
+const headers = { [SERVED_BY_HEADER]: "nomad" };
 const { markets } = environment;
 /**
  * A chart preloads just over 5,000 one-minute candles. With fewer, it raises its request's limit until the API answers
@@ -130,7 +130,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
   });
 
   test("the gvfx sections check fails if the configured trading pairs differ from those that the frontend image was built with", async () => {
-    const options = await resolveSectionCheckOptions(connect(environment, {}), "open");
+    const options = await resolveMarketSectionCheckOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
     const routes = marketSectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
     const checked = await runAcceptanceChecks(routes, new AbortController().signal);

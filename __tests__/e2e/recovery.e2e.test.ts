@@ -3,7 +3,7 @@
  * a lost machine.
  */
 import { Duration } from "../../contracts/units";
-import { runRecoveryMatrixCell, isUnalertedOutage } from "../../scripts/drill/recovery/cell";
+import { runFaultRecoveryScenario, isUnalertedOutage } from "../../scripts/drill/recovery/cell";
 import { openRecoveryLab } from "../../scripts/drill/recovery/lab";
 import { listQuickRecoveryScenarios } from "../../scripts/drill/recovery/matrix";
 import { DockerClient } from "../../scripts/systems/docker";
@@ -33,7 +33,7 @@ describeUnless(labMissing(), "automatic recovery", () => {
   test.each(cells.map((cell) => [`${cell.fault.id} away for ${cell.lasts}, ${cell.moment.id}`, cell] as const))(
     "after an injected fault (%s), the platform is healthy within 120 s and never runs two workers",
     async (_title, cell) => {
-      const result = await runRecoveryMatrixCell(cell, opened.scene);
+      const result = await runFaultRecoveryScenario(cell, opened.scene);
       say(JSON.stringify(result));
       expect(result).toMatchObject({ problems: [], twoWorkersMs: 0 });
       expect(isUnalertedOutage(result)).toBe(false);

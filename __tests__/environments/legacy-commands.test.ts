@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { LEGACY_PID_FILES, legacyCommands } from "../../environments/schema/legacy-commands";
-import { leaseCommandHints } from "../../scripts/worker/lease-access";
+import { buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 
 const commands = legacyCommands(3000);
 let folder: string;
@@ -91,6 +91,6 @@ test("the ssh command that the CLI suggests starts the worker on the legacy host
   rmSync(join(folder, "bin/bun"));
   write(".bash_profile", 'PATH="$HOME/tools:$PATH"\n');
   write("bin/ssh", '#!/bin/sh\n# A double of ssh.\nshift 3\ncd / && exec sh -c "$*"\n');
-  run(leaseCommandHints(env).startLegacy, { SHELL: "bash" });
+  run(buildLeaseCommandHints(env).startLegacy, { SHELL: "bash" });
   expect(await awaitLog("backend-jobs.log")).toBe(`http://convex run ${folder}/backend/src/jobs/worker.ts\n`);
 });

@@ -7,12 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { buildSync } from "esbuild";
-import { haproxyConfig, SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { haproxyConfig, SERVED_BY_HEADER } from "../../constructs/gateway/haproxy";
 import { programText } from "../../constructs/jobs/program";
 import { NODE_KEEPALIVE_PRELOAD } from "../../constructs/jobs/tcp-settings";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { DEAD_NODE_LIMIT_MS } from "../../contracts/keepalive";
-import { WORK_REPORT_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
+import { APP_STATUS_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import { environment } from "../jobs/support/example-environment";
 import { createWait } from "../support/wait";
 import { CAN_LINK_NODES, LinkedNodes, LOCAL, REMOTE, type Program } from "./support/linked-nodes";
@@ -30,7 +30,7 @@ require("node:http").createServer({ requestTimeout: 0 }, (request, response) => 
 process.on("SIGUSR2", () => held.forEach((answer) => answer()));`;
 
 const FETCH = `const [url, side, bytes] = process.argv.slice(2);
-fetch(url, { method: "POST", headers: { "${SIDE_HEADER}": side }, body: "x".repeat(bytes) })
+fetch(url, { method: "POST", headers: { "${SERVED_BY_HEADER}": side }, body: "x".repeat(bytes) })
   .then(({ status }) => status, (error) => error.cause?.code ?? error.code)
   .then((result) => { console.log(String(result)); process.exit(); });`;
 
@@ -66,7 +66,7 @@ function fetchWith(runtime: readonly string[], base: string, side = "nomad", byt
 function listCallers(): Record<string, Caller> {
   const preloaded = {
     BUN_OPTIONS: `--preload=${path("app-preload.mjs")}`,
-    [WORK_REPORT_DIR_ENV_VARIABLE]: path("work"),
+    [APP_STATUS_DIR_ENV_VARIABLE]: path("work"),
   };
   return {
     "gateway to replica": fetchWith(["bun"], GATEWAY),

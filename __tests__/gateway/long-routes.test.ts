@@ -1,4 +1,4 @@
-import { LONG_ROUTES, LONGEST_CALL, SAFE_METHODS, WRITES } from "../../contracts/http";
+import { LONG_ROUTES, LONGEST_CALL, SAFE_METHODS, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
 import appWriteRoutes from "./app-write-routes.json";
 
 test.each([
@@ -36,7 +36,7 @@ test.each([
 });
 
 test("the gateway's table of write routes has no duplicate, and no route with a method that the gateway retries", () => {
-  for (const writes of Object.values(WRITES)) {
+  for (const writes of Object.values(WRITE_ROUTES_BY_SERVICE)) {
     const calls = writes.map(({ method, path }) => `${method} ${path}`);
     expect(calls).toEqual([...new Set(calls)]);
     expect(writes.filter(({ method }) => (SAFE_METHODS as readonly string[]).includes(method))).toEqual([]);
@@ -47,7 +47,7 @@ test("the gateway's table of write routes has no duplicate, and no route with a 
 test.each(["api", "rl-service"] as const)(
   "every write route of the app's %s is in the gateway's table of write routes",
   (service) => {
-    const classified = WRITES[service].map(({ method, path }) => `${method} ${path}`);
+    const classified = WRITE_ROUTES_BY_SERVICE[service].map(({ method, path }) => `${method} ${path}`);
     expect(appWriteRoutes[service]).not.toEqual([]);
     expect(classified).toEqual(expect.arrayContaining(appWriteRoutes[service]));
   },

@@ -1,8 +1,8 @@
 import { request } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
-import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../constructs/gateway/haproxy";
 import { BACKFILL_PATH } from "../../contracts/http";
-import { switchesTemplate, SWITCH_SKEW } from "../../constructs/gateway/switches";
+import { switchesTemplate, MAX_MAP_UPDATE_DELAY } from "../../constructs/gateway/switches";
 import { formatHaltRecord, parseHaltRecord } from "../../runtime/guardian/halt-record";
 import { BackendDouble } from "./support/backend-double";
 import { DnsDouble } from "./support/dns-double";
@@ -137,9 +137,9 @@ describeWithHaproxy("the gateway as it runs", () => {
         `traffic is ${traffic}`,
       );
       took.push(performance.now() - writtenAt);
-      expect((await fetch(`${gateway.api}/answer`)).headers.get(SIDE_HEADER)).toBe(traffic);
+      expect((await fetch(`${gateway.api}/answer`)).headers.get(SERVED_BY_HEADER)).toBe(traffic);
     }
-    expect(Math.max(...took)).toBeLessThan(SWITCH_SKEW.milliseconds);
+    expect(Math.max(...took)).toBeLessThan(MAX_MAP_UPDATE_DELAY.milliseconds);
     // A change while HAProxy cannot answer: the attempt is lost, the next one is not.
     process.kill(gateway.haproxyPid(), "SIGSTOP");
     gateway.writeSwitches("nomad", "open");
@@ -147,7 +147,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     process.kill(gateway.haproxyPid(), "SIGCONT");
     const resumedAt = performance.now();
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${nomad.port}`, "the change is made good");
-    expect(performance.now() - resumedAt).toBeLessThan(SWITCH_SKEW.milliseconds);
+    expect(performance.now() - resumedAt).toBeLessThan(MAX_MAP_UPDATE_DELAY.milliseconds);
     // A value cannot inject a second command.
     gateway.writeSwitches("legacy;shutdown sessions server api_legacy/legacy", "open");
     await until(() => gateway.log.includes("is not one word"), "the refusal is said");
@@ -182,8 +182,8 @@ describeWithHaproxy("the gateway as it runs", () => {
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");
     const side = async (method: string, named?: string) =>
       (
-        await fetch(`${gateway.api}/answer`, { method, ...(named ? { headers: { [SIDE_HEADER]: named } } : {}) })
-      ).headers.get(SIDE_HEADER);
+        await fetch(`${gateway.api}/answer`, { method, ...(named ? { headers: { [SERVED_BY_HEADER]: named } } : {}) })
+      ).headers.get(SERVED_BY_HEADER);
     expect([await side("GET", "nomad"), await side("GET", "legacy"), await side("HEAD", "nomad")]).toEqual([
       "nomad",
       "legacy",
@@ -196,7 +196,7 @@ describeWithHaproxy("the gateway as it runs", () => {
       await side("GET"),
     ]).toEqual(["legacy", "legacy", "legacy", "legacy"]);
     // A section that is closed to users is also closed to a caller who names the side.
-    expect((await fetch(`${gateway.frontend}/gold`, { headers: { [SIDE_HEADER]: "nomad" } })).status).toBe(404);
+    expect((await fetch(`${gateway.frontend}/gold`, { headers: { [SERVED_BY_HEADER]: "nomad" } })).status).toBe(404);
   });
 
   test("a backfill POST goes to the side (Nomad or legacy) in its x-gvfx-side header; other writes ignore that header", async () => {
@@ -204,7 +204,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     gateway.writeSwitches("legacy", "closed");
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");
     const side = async (url: string, method = "POST", named = "nomad") =>
-      (await fetch(url, { method, headers: { [SIDE_HEADER]: named } })).headers.get(SIDE_HEADER);
+      (await fetch(url, { method, headers: { [SERVED_BY_HEADER]: named } })).headers.get(SERVED_BY_HEADER);
     expect(await side(`${gateway.api}${BACKFILL_PATH}`)).toBe("nomad");
     expect([
       await side(`${gateway.api}${BACKFILL_PATH}`, "POST", "other"),

@@ -1,5 +1,5 @@
 /** Tests the disk forecast on simulated histories of a 100 GiB disk with a reserve of 6 GiB. */
-import { updatePeakDiskUsage, assessDiskTrends, isFullSoon, type DiskTrend } from "../../runtime/shared/disk-trend";
+import { updatePeakDiskUsage, assessDiskTrends, isDiskFullSoon, type DiskTrend } from "../../runtime/shared/disk-trend";
 import { DAY, GIB, simulateDisk, START } from "./support/disk-history";
 
 const limits = { node: "a", reserveBytes: 6 * GIB, minFreeBytes: 2 * GIB };
@@ -15,7 +15,7 @@ const QUARTER_DAYS = Array.from({ length: 100 }, (_, index) => 6 + index / 4);
 test("forecasts the day on which a disk's daily peak usage reaches its reserved free space, whatever the time of day of the forecast", () => {
   expect(growing(44.99)).toBe(94);
   for (const day of QUARTER_DAYS) expect(forecast(day, growing).daysUntilFull).toBe(45 - Math.floor(day));
-  expect([30, 31].map((day) => isFullSoon(forecast(day, growing)))).toEqual([false, true]);
+  expect([30, 31].map((day) => isDiskFullSoon(forecast(day, growing)))).toEqual([false, true]);
 });
 
 test.each<[string, (day: number) => number]>([
@@ -43,18 +43,18 @@ test.each([15, 20, 30].flatMap((rate) => [0, 10, 10.5].map((from) => [rate, from
   (rate, from) => {
     const full = from + 44 / rate;
     for (let day = full - 1; day < full; day += 1 / 24)
-      expect(isFullSoon(forecast(day, (at) => 50 + rate * Math.max(0, at - from)))).toBe(true);
+      expect(isDiskFullSoon(forecast(day, (at) => 50 + rate * Math.max(0, at - from)))).toBe(true);
   },
 );
 
 test("a disk that grows in one 15 GiB step per day is reported as nearly full a day before it fills", () => {
   const used = (day: number): number => 50 + 15 * Math.max(0, Math.floor(day - 9.5));
-  expect([11, 11.5, 12.25].map((day) => isFullSoon(forecast(day, used)))).toEqual([false, true, true]);
+  expect([11, 11.5, 12.25].map((day) => isDiskFullSoon(forecast(day, used)))).toEqual([false, true, true]);
 });
 
 test("a fast-growing disk with too little history gets no forecast, but an almost full one is reported as full at once", () => {
   const busy = forecast(3, (day) => 5 + 16 * day);
-  expect([busy.state, isFullSoon(busy)]).toEqual(["not-enough-history", false]);
+  expect([busy.state, isDiskFullSoon(busy)]).toEqual(["not-enough-history", false]);
   expect(forecast(0, () => 99).state).toBe("full");
 });
 

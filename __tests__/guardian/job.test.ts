@@ -7,7 +7,7 @@ import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 import { jobRules } from "../../constructs/consul/consul-rules";
 import { escapeTemplates, unescapeTemplates } from "../../constructs/nomad/job";
 import { renderJob, renderJobJson } from "../../constructs/nomad/render";
-import { STORE_SWITCHES } from "../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { kvPaths } from "../../contracts/kv";
 import { secretPathsFor, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
@@ -32,7 +32,7 @@ test("the guardian is configured to compare the app's positions with the exchang
     exclude: ["ETH-USDT"],
   });
   expect(positionsOf({ positions: { compare: false } })).toBeUndefined();
-  expect(positionsOf({ tuning: { ...tuning, api: { [STORE_SWITCHES.trading]: "false" } } })).toBeUndefined();
+  expect(positionsOf({ tuning: { ...tuning, api: { [POSTGRES_STORAGE_FLAGS.trading]: "false" } } })).toBeUndefined();
 });
 
 test("the guardian's Nomad job violates none of the platform's job guardrails", () => {

@@ -4,7 +4,7 @@
  */
 import fc from "fast-check";
 import { runDataSourceMonitor, loadSourceStatuses } from "../../lab/doubles/backend/source-status";
-import { DataSourceMonitorTracker } from "../../runtime/guardian/monitor-passes";
+import { DuplicateWorkerDetector } from "../../runtime/guardian/monitor-passes";
 import { RollbackTriggerSampler } from "../../runtime/guardian/sampler";
 import { MemoryStore } from "../lab/backend/support/store-double";
 import { double } from "./support/doubles";
@@ -18,7 +18,7 @@ const timerTicks = (start: number, end: number, interval = 300): number[] =>
 
 /** Polls every ten seconds for two hours, and returns the times, in seconds, at which two workers were reported. */
 function detectionTimes(passes: readonly number[], { orders = [] as number[], interval = 300 } = {}): number[] {
-  const monitor = new DataSourceMonitorTracker(interval * 1_000);
+  const monitor = new DuplicateWorkerDetector(interval * 1_000);
   return timerTicks(0, 7_200, 10).filter((now) => {
     const last = (times: readonly number[]): string => iso(Math.max(0, ...times.filter((at) => at <= now)));
     const row = { source_type: "trades", last_seen_at: last(orders), updated_at: last([...passes, ...orders]) };

@@ -2,11 +2,11 @@
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
 import {
   POSITIONS_PATH,
-  type AppBooks,
+  type AppTradingState,
   type PendingOrder,
   type Position,
   type ReadFailure,
-  type Rejection,
+  type ExchangeRejectionReason,
 } from "../../contracts/positions";
 import { ProcedureClaimTracker } from "../../runtime/guardian/claims";
 import type { PositionComparisonSettings } from "../../runtime/guardian/config";
@@ -15,7 +15,7 @@ import { formatMetrics, type MetricsSnapshot } from "../../runtime/guardian/metr
 import { HealthObserver } from "../../runtime/guardian/observer";
 import { OutageMonitor } from "../../runtime/guardian/outages";
 import { PositionMonitor } from "../../runtime/guardian/position-monitor";
-import { RECONCILE_RUNBOOK, EXCHANGE_REJECTION_FIX_HINTS } from "../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK_PATH, EXCHANGE_REJECTION_FIX_HINTS } from "../../runtime/shared/position-comparison";
 import { ConsulKvDouble } from "../consul/support/kv-double";
 import { environment } from "../jobs/support/example-environment";
 import { double, KEYS, TOKENS, type Answer, type Double } from "./support/doubles";
@@ -32,7 +32,7 @@ let replicas: Double[];
 let down: Set<string>;
 let recorder: PageRecorder;
 let alerts: Record<string, string>[];
-let app: AppBooks | ReadFailure;
+let app: AppTradingState | ReadFailure;
 let exchange: Position[];
 /** What the exchange answers a node, instead of the positions. */
 let failures: Record<string, ReadFailure>;
@@ -49,13 +49,13 @@ const order = (ageMs: number, size = 1, tradeId = "t1"): PendingOrder => ({
   clientOrderId: null,
   ageMs,
 });
-const books = (positions: Position[] = [], orders: PendingOrder[] = []): AppBooks => ({
+const books = (positions: Position[] = [], orders: PendingOrder[] = []): AppTradingState => ({
   isLive: true,
   positions,
   orders,
 });
 const onAllNodes = <Value>(value: Value) => Object.fromEntries(NODES.map((node) => [node, value]));
-const rejection = (rejected: Rejection): ReadFailure => ({ error: "rejected", rejected });
+const rejection = (rejected: ExchangeRejectionReason): ReadFailure => ({ error: "rejected", rejected });
 const sent = () => alerts.filter(({ kind }) => kind === "positions").map((it) => `${it.severity} ${it.condition}`);
 const openIds = () => recorder.listOpenIds();
 const countRequests = () => replicas.map(({ requests }) => requests.length);
@@ -164,7 +164,7 @@ describe("comparing the app's positions with the exchange's", () => {
     await runRounds(1);
     expect(alerts.at(-1)?.summary).toBe(
       "The app's books need reconciling with the exchange: XAUT-USDT long is 2 at the exchange and 0 in the app. " +
-        `Fix: ${RECONCILE_RUNBOOK}`,
+        `Fix: ${RECONCILE_RUNBOOK_PATH}`,
     );
     startGuardian();
     [app, exchange] = [books([long(1)]), [long(3)]];
@@ -290,7 +290,7 @@ describe("the guardian's position polling", () => {
 });
 
 describe("a rejection by the exchange", () => {
-  test.each<Rejection>(["key", "address", "clock"])(
+  test.each<ExchangeRejectionReason>(["key", "address", "clock"])(
     "of a positions request because of the API's %s pages once, not once per API replica",
     async (name) => {
       failures = onAllNodes(rejection(name));

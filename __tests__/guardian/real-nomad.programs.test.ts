@@ -17,17 +17,17 @@ import { renderJob } from "../../constructs/nomad/render";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { JOBS } from "../../contracts/services";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
-import { NOMAD_SNAPSHOT_MAX_AGE_MS, readNomadRevision } from "../../runtime/backup/nomad-revision";
+import { NOMAD_SNAPSHOT_MAX_AGE_MS, hashNomadSnapshotState } from "../../runtime/backup/nomad-revision";
 import { FailedBackupRunRetrier } from "../../runtime/backup/outage-retry";
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
 import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
 import type { PeriodicJobAllocation } from "../../runtime/guardian/failed-runs";
-import { LedgerRetention } from "../../runtime/guardian/ledger-retention";
+import { LedgerEntryPruner } from "../../runtime/guardian/ledger-retention";
 import { NomadClient as RuntimeNomadClient } from "../../runtime/shared/nomad";
 import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
 import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
-import { createUnlistedAddressCheck } from "../../runtime/guardian/unlisted-address";
+import { createIpAllowlistCheck } from "../../runtime/guardian/unlisted-address";
 import { EXIT_IP_NOT_ALLOWLISTED } from "../../runtime/worker-lease/public-address";
 import { readStorageStatus } from "../../scripts/health/status/storage";
 import { NomadClient } from "../../scripts/systems/nomad/client";
@@ -234,7 +234,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     const alerts: string[] = [];
     let ahead = 0;
     const clock = () => Date.now() + ahead;
-    const check = createUnlistedAddressCheck(
+    const check = createIpAllowlistCheck(
       JOBS.worker,
       nomad,
       { ...runtime, now: clock },
@@ -260,7 +260,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     const file = join(agent.folder, "nomad.snap");
     const read = async (at = 0) => {
       writeFileSync(file, await agent.snapshot());
-      return readNomadRevision(file, at);
+      return hashNomadSnapshotState(file, at);
     };
     await register(SUCCESS);
     const revisions = [await read()];
@@ -290,7 +290,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
       "2001": "summary",
     };
     for (const [name, kind] of Object.entries(entries)) await put(`gvfx/cutover/${name}`, { kind });
-    await new LedgerRetention({ ledger: GUARDIAN_LEDGER, ledgerRetentionMs: 1 }, nomad, runtime).pruneIfDue();
+    await new LedgerEntryPruner({ ledger: GUARDIAN_LEDGER, ledgerRetentionMs: 1 }, nomad, runtime).pruneIfDue();
     const paths = (await agent.call<{ Path: string }[]>("GET", "vars")).map(({ Path }) => Path);
     expect(Object.keys(entries).filter((name) => !paths.includes(`gvfx/cutover/${name}`))).toEqual(["guardian/2001"]);
     await expect(nomad.deleteVariable("gvfx/cutover/2001")).rejects.toThrow("403");

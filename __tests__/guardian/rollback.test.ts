@@ -1,5 +1,5 @@
 import {
-  GUARDIAN_ROLLBACK_KV_FLAGS,
+  ROLLBACK_MARKER_KV_FLAGS,
   CutoverSwitches,
   isRollbackUnfinished,
   type CutoverSwitchChange,
@@ -144,7 +144,7 @@ test.each([
   (expected, owner, traffic) => {
     expect(
       isRollbackUnfinished(
-        { value: "nobody", index: 2, flags: GUARDIAN_ROLLBACK_KV_FLAGS, ...owner },
+        { value: "nobody", index: 2, flags: ROLLBACK_MARKER_KV_FLAGS, ...owner },
         { value: "nomad", index: 1, flags: 0, ...traffic },
       ),
     ).toBe(expected);

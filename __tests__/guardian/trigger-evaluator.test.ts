@@ -2,7 +2,7 @@
 import type { AutoRollback } from "../../runtime/guardian/auto-rollback";
 import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName } from "../../runtime/guardian/config";
 import type { CutoverSwitchTracker } from "../../runtime/guardian/switch-tracker";
-import { TriggerEvaluator } from "../../runtime/guardian/trigger-evaluator";
+import { RollbackTriggerEvaluator } from "../../runtime/guardian/trigger-evaluator";
 import type { TriggerSample, TriggerVerdict } from "../../runtime/guardian/verdict";
 import { PageRecorder } from "./support/page-recorder";
 
@@ -36,7 +36,7 @@ function evaluate(verdicts: readonly TriggerVerdict[], situation: Situation = {}
     pages.report("outage", [{ key: "service:convex", severity: "critical", summary: "", delayMs: 1 }], {
       kind: "outage",
     });
-  const evaluator = new TriggerEvaluator(
+  const evaluator = new RollbackTriggerEvaluator(
     { mode: "act", triggers: byTrigger(RULE) } as GuardianConfig,
     { now: () => 0, log },
     samples,

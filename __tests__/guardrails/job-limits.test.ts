@@ -1,7 +1,7 @@
 /** Both sides of each limit in the job rules: the last value that passes, and the first that is refused. */
-import { texts } from "../../constructs/guardrails/rule";
+import { collectNestedStrings } from "../../constructs/guardrails/rule";
 import { jobViolations } from "../../constructs/guardrails/rules";
-import { plainlyAssigned } from "../../constructs/guardrails/templates";
+import { findHardcodedSecretKeys } from "../../constructs/guardrails/templates";
 import { EGRESS_NETWORK, type JobKey } from "../../contracts/services";
 import { MAX_KILL_TIMEOUT } from "../../contracts/singleton";
 import { BATCH, env, fromVault, GROUP, lease, planted, rendered, script, TASK, type Edits } from "./support/defects";
@@ -114,13 +114,14 @@ test("an error in a rule is thrown, not reported as a violation", () => {
 });
 
 test("texts() collects the keys and string values of a nested object, but no array indexes or non-string values", () => {
-  expect(texts({ a: ["b", null, 1, undefined, { c: "d" }] })).toEqual(["a", "b", "c", "d"]);
+  expect(collectNestedStrings({ a: ["b", null, 1, undefined, { c: "d" }] })).toEqual(["a", "b", "c", "d"]);
 });
 
 describe("detection of secrets that a template assigns in plain text", () => {
   const FIELD = "{{ .Data.data.KEY }}";
   const WITH = '{{ with secret "gvfx/data/app/api-token" }}';
-  const find = (template: string, asEnv: boolean) => plainlyAssigned(template, new Set(["KEY", "DB_URL"]), asEnv);
+  const find = (template: string, asEnv: boolean) =>
+    findHardcodedSecretKeys(template, new Set(["KEY", "DB_URL"]), asEnv);
 
   test.each([
     [`${WITH}KEY=${FIELD}{{ end }}`, []],

@@ -3,7 +3,7 @@ import { findDeployProblems } from "../../scripts/health/post-deploy-check";
 import type { ObservedPlatform } from "../../scripts/health/status/report";
 import { createCommandHints } from "../../scripts/systems/connect";
 import { assessLease } from "../../scripts/worker/assess";
-import { leaseCommandHints } from "../../scripts/worker/lease-access";
+import { buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import type { LeaseObservation } from "../../scripts/worker/read-lease";
 import { environment } from "../jobs/support/example-environment";
 
@@ -26,7 +26,7 @@ function beforeCutover(unleased: LeaseObservation["unleased"]): ObservedPlatform
     },
     consul: { value: { leader: "100.64.0.11:8300", servers: undefined, failingAllocations: new Set() } },
     gateways: [{ node: "server-1", problem: undefined }],
-    lease: { value: assessLease(lease, leaseCommandHints(environment)) },
+    lease: { value: assessLease(lease, buildLeaseCommandHints(environment)) },
     expected: { namespace: "gvfx", nomadServers: 1, nodes: ["server-1"], consulServers: 3, jobs: [] },
   };
 }

@@ -1,5 +1,5 @@
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
-import { JOBS, jobsOf } from "../../contracts/services";
+import { JOBS, listDeployedJobNames } from "../../contracts/services";
 import { environment, everything, pinned, withoutVault } from "./support/example-environment";
 
 test.each([
@@ -17,5 +17,5 @@ test.each([
 );
 
 test("market data is trimmed only if the environment sets its retention", () => {
-  expect([environment, everything].map((env) => jobsOf(env).includes(JOBS.trim))).toEqual([false, true]);
+  expect([environment, everything].map((env) => listDeployedJobNames(env).includes(JOBS.trim))).toEqual([false, true]);
 });

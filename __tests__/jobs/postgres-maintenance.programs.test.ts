@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { postgresJob, ROLES } from "../../constructs/jobs/postgres";
+import { postgresJob, ROLE_SETUP_SCRIPT } from "../../constructs/jobs/postgres";
 import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 import { checkPostgresImageCompatibility } from "../../scripts/deploy/postgres-image";
 import { checkPostgresChecksumsAndCollation } from "../../scripts/health/doctor/checks/node-postgres";
@@ -49,7 +49,9 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
   }
   const stop = () => sh(`docker stop -t 60 ${SERVER} && docker rm ${SERVER}`);
   const createRoles = () =>
-    inServer(`export PGUSER=postgres CONVEX_DATABASE=convex {CONVEX,APP,BACKUP}_DB_PASSWORD=secret\n${ROLES}`);
+    inServer(
+      `export PGUSER=postgres CONVEX_DATABASE=convex {CONVEX,APP,BACKUP}_DB_PASSWORD=secret\n${ROLE_SETUP_SCRIPT}`,
+    );
 
   /** Returns the page's command that contains `words`, translated for the doubles. */
   const command = (page: string, words: string): string =>

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { jobViolations } from "../../constructs/guardrails/rules";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
-import { imagesJob } from "../../constructs/jobs/prepull";
+import { imagePrepullJob } from "../../constructs/jobs/prepull";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { deployTimeout } from "../../constructs/nomad/job";
 import { renderJob, renderJobJson } from "../../constructs/nomad/render";
@@ -16,7 +16,7 @@ import { environment, pinned, unpinned } from "./support/example-environment";
 
 const imagesOf = ({ TaskGroups }: ApiJob): string[] =>
   TaskGroups.flatMap((group) => group.Tasks.map((task) => task.Config.image));
-const job = renderJob(imagesJob(environment, pinned));
+const job = renderJob(imagePrepullJob(environment, pinned));
 
 /** Images that some job of the platform runs and that are not pulled ahead. */
 function notPulled(pulled: ApiJob, env = environment, lock = pinned): string[] {
@@ -43,13 +43,13 @@ test("control case: the test helper notPulled reports every image that the pre-p
   const older = Object.fromEntries(
     IMAGE_ROLES.map((role) => [role, { digest: `sha256:${"f".repeat(64)}`, source: null }]),
   ) as unknown as ImageLock;
-  expect(notPulled(renderJob(imagesJob(environment, older)))).toHaveLength(IMAGE_ROLES.length);
+  expect(notPulled(renderJob(imagePrepullJob(environment, older)))).toHaveLength(IMAGE_ROLES.length);
 });
 
 test("the pre-pull job runs on every app node and never on the witness node, whichever server is the data node", () => {
   for (const node of ["server-1", "server-2"]) {
     const moved = parseEnvironment("moved", { ...production, dataPlane: { ...production.dataPlane, node } });
-    const { Type, TaskGroups } = renderJob(imagesJob(moved, pinned));
+    const { Type, TaskGroups } = renderJob(imagePrepullJob(moved, pinned));
     expect(Type).toBe("sysbatch");
     for (const { Constraints } of TaskGroups)
       expect(Constraints).toEqual([{ LTarget: "${node.class}", Operand: "!=", RTarget: "witness" }]);
@@ -73,7 +73,7 @@ test("the pre-pull job is periodic (hourly), so it stays registered after a run,
 });
 
 test("the pre-pull job runs only daily in the lab environment, because each run slows down the host that the lab's nodes share", () => {
-  expect(renderJob(imagesJob(parseEnvironment("lab", lab), pinned)).Periodic?.Specs).toEqual(["0 0 * * *"]);
+  expect(renderJob(imagePrepullJob(parseEnvironment("lab", lab), pinned)).Periodic?.Specs).toEqual(["0 0 * * *"]);
 });
 
 test("pulls time out after 30 minutes and are retried at most twice", () => {
@@ -119,7 +119,7 @@ test("the pre-pull job has none of the policies that Nomad refuses in a sysbatch
 });
 
 test("the pre-pull job cannot be given a volume, a service or a count", () => {
-  const group = imagesJob(environment, pinned).group as SysbatchGroup;
+  const group = imagePrepullJob(environment, pinned).group as SysbatchGroup;
   // @ts-expect-error a host volume is on one node only
   const volume: SysbatchGroup = { ...group, volume: { name: "data", source: "gvfx-postgres" } };
   // @ts-expect-error what ends is not called
@@ -130,15 +130,15 @@ test("the pre-pull job cannot be given a volume, a service or a count", () => {
 });
 
 test("the pre-pull job changes with an image's digest, but not with replicas or tuning", () => {
-  const text = renderJobJson(imagesJob(environment, pinned));
+  const text = renderJobJson(imagePrepullJob(environment, pinned));
   const newer = { ...pinned, convex: { digest: `sha256:${"e".repeat(64)}`, source: null } };
-  expect(renderJobJson(imagesJob(environment, newer))).not.toBe(text);
+  expect(renderJobJson(imagePrepullJob(environment, newer))).not.toBe(text);
   const retuned = parseEnvironment("retuned", {
     ...production,
     replicas: { api: 1, frontend: 1, rlService: 1 },
     tuning: { ...production.tuning, worker: {} },
   });
-  expect(renderJobJson(imagesJob(retuned, pinned))).toBe(text);
+  expect(renderJobJson(imagePrepullJob(retuned, pinned))).toBe(text);
 });
 
 test("an image that is configured for both the MinIO server and the MinIO client is pulled only once", () => {
@@ -147,12 +147,12 @@ test("an image that is configured for both the MinIO server and the MinIO client
     images: { ...production.images, minioClient: production.images.minio },
   });
   const lock = { ...pinned, minioClient: pinned.minio };
-  expect(imagesOf(renderJob(imagesJob(shared, lock)))).toHaveLength(IMAGE_ROLES.length - 1);
-  expect(notPulled(renderJob(imagesJob(shared, lock)), shared, lock)).toEqual([]);
+  expect(imagesOf(renderJob(imagePrepullJob(shared, lock)))).toHaveLength(IMAGE_ROLES.length - 1);
+  expect(notPulled(renderJob(imagePrepullJob(shared, lock)), shared, lock)).toEqual([]);
 });
 
 test("the pre-pull job has only the 5-minute base timeout in terraform apply, which does not wait for image pulls", () => {
-  expect(deployTimeout(imagesJob(environment, pinned)).toString()).toBe("5m");
+  expect(deployTimeout(imagePrepullJob(environment, pinned)).toString()).toBe("5m");
   // The object store's server and client share one image.
-  expect(imagesOf(renderJob(imagesJob(environment, unpinned)))).toHaveLength(IMAGE_ROLES.length - 1);
+  expect(imagesOf(renderJob(imagePrepullJob(environment, unpinned)))).toHaveLength(IMAGE_ROLES.length - 1);
 });

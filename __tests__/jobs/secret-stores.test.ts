@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { App, TerraformStack, Testing } from "cdktf";
 import { jobViolations } from "../../constructs/guardrails/rules";
-import { variablesRead } from "../../constructs/guardrails/templates";
+import { listNomadVariableReads } from "../../constructs/guardrails/templates";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
 import { requireSecretsDelivered } from "../../constructs/jobs/secret-delivery";
@@ -55,7 +55,7 @@ describe.each(JOB_KEYS)("the job %s in an environment without Vault", (key) => {
 
   test("is granted exactly the secret variables that it reads", () => {
     const read = tasksOf(withoutVault, key)
-      .flatMap(({ Templates = [] }) => Templates.flatMap(({ EmbeddedTmpl }) => variablesRead(EmbeddedTmpl)))
+      .flatMap(({ Templates = [] }) => Templates.flatMap(({ EmbeddedTmpl }) => listNomadVariableReads(EmbeddedTmpl)))
       .filter((path) => path?.startsWith("secrets/"));
     const granted = secretReaderRules("gvfx", JOBS[key]).namespace.gvfx.variables!.path;
     expect(new Set(Object.keys(granted))).toEqual(new Set(read));

@@ -5,7 +5,7 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import { CORRECTIONS_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
 import { INTERVALS } from "../../lab/doubles/exchange/intervals";
-import { INGEST_LOCK_FEED } from "../../scripts/data/backfill/market-data";
+import { INGEST_LOCK_PSEUDO_FEED } from "../../scripts/data/backfill/market-data";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import type { Edit } from "./support/app-copy";
 import { listPolls, median } from "./support/figures";
@@ -47,7 +47,7 @@ const REFRESH_FUNDING: Edit = [
 ];
 
 const lastReport = ({ reports }: Outcome): MarketDataReport => reports.at(-1)!.marketData!;
-const countLocks = ({ runs }: Outcome): number => runs.filter(({ feed }) => feed === INGEST_LOCK_FEED).length;
+const countLocks = ({ runs }: Outcome): number => runs.filter(({ feed }) => feed === INGEST_LOCK_PSEUDO_FEED).length;
 
 describeUnless(simulationMissing(), "the real worker", () => {
   const simulations: Simulation[] = [];

@@ -1,6 +1,6 @@
 /** Tests the dashboard's status cards, time axis and event detection. */
 import { defineDashboard } from "../../constructs/metrics/dashboard";
-import type { Mark } from "../../contracts/dashboard";
+import type { GraphAnnotation } from "../../contracts/dashboard";
 import { formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
 import { buildStatusCards, type PrometheusInstantSample } from "../../runtime/dashboard/state";
 import { findTimelineEvents, computeQueryWindow, type PrometheusRangeSeries } from "../../runtime/dashboard/timeline";
@@ -135,7 +135,7 @@ describe("time axis", () => {
   });
 });
 
-test.each<[when: Mark["when"], samples: Record<number, number>, events: object[]]>([
+test.each<[when: GraphAnnotation["when"], samples: Record<number, number>, events: object[]]>([
   ["changes", { 0: 1, 15: 1, 30: 2 }, [{ at: 30 }]],
   ["appears", { 0: 1, 15: 1, 30: 1, 45: 1, 150: 1 }, [{ at: 150 }]],
   ["missing", { 0: 1, 15: 1, 120: 1 }, [{ at: 15, until: 120, ongoing: false }]],

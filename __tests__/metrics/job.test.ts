@@ -1,8 +1,8 @@
-import { MEASURED, servicesOf } from "../../contracts/services";
+import { METRICS_SCRAPE_TARGETS, servicesOf } from "../../contracts/services";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { DRAIN_SCRIPT_PATH } from "../../constructs/jobs/drain";
 import { metricsJob } from "../../constructs/metrics/job";
-import { questions } from "../../constructs/metrics/queries";
+import { listExporterSqlQueries } from "../../constructs/metrics/queries";
 import { renderJob } from "../../constructs/nomad/render";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
@@ -13,7 +13,7 @@ test("Prometheus scrapes no service that waits for open connections to close whe
     .map((build) => build(environment, pinned))
     .filter(({ group }) => JSON.stringify(group).includes(DRAIN_SCRIPT_PATH));
   expect(drained.map(({ id }) => id)).toEqual(["gvfx-api"]);
-  const scrapedServices = MEASURED.map(({ service }) => service);
+  const scrapedServices = METRICS_SCRAPE_TARGETS.map(({ service }) => service);
   for (const { id } of drained) for (const service of servicesOf(id)) expect(scrapedServices).not.toContain(service);
 });
 
@@ -30,7 +30,7 @@ test("the candle age metric uses the shortest configured candle interval, whatev
     ...production,
     coverage: { ...production.coverage, intervals: ["1M", "4h", "15m", "1h"] },
   });
-  const feeds = questions(other).find(({ name }) => name === "gvfx_feed")!.sql;
+  const feeds = listExporterSqlQueries(other).find(({ name }) => name === "gvfx_feed")!.sql;
   expect(feeds).toContain("max(open_time) + interval '15 minutes' FROM bingx_candles");
   expect(feeds).toContain("AND interval = '15m'");
 });

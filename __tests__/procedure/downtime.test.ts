@@ -8,7 +8,7 @@ import { rotateSecrets } from "../../scripts/keys/secrets/rotate";
 import type { HeldClaim } from "../../scripts/procedure/claims";
 import { connect } from "../../scripts/systems/connect";
 import { handOverWorker } from "../../scripts/worker/handover";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import { environment } from "../jobs/support/example-environment";
 import { JobsDouble } from "../keys/secrets/support/jobs-double";
 import { KeyValueDouble } from "../keys/secrets/support/vault-double";
@@ -78,7 +78,7 @@ test.each([
       createWorkerLeaseClients(connect(operator.env, operator.variables, () => "ca")).sources,
       "nomad",
       {
-        commands: leaseCommandHints(operator.env),
+        commands: buildLeaseCommandHints(operator.env),
         legacyWorkerStopped: true,
         timeout: Duration.ms(1),
         claim: async () => held,

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { JOBS } from "../../contracts/services";
 import { silentProgress } from "../../scripts/command/progress";
-import { RESTORE_CLAIM_ID, runRestore } from "../../scripts/data/restore/procedure";
+import { RESTORE_CLAIM_LOCK_ID, runRestore } from "../../scripts/data/restore/procedure";
 import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
 import { rotateCommand } from "../../scripts/keys/rotation/command";
 import { restartJobs, rotateSecrets } from "../../scripts/keys/secrets/rotate";
@@ -123,7 +123,7 @@ function restorePlan(): Scenario {
   const [clients, nodes] = [new OperationsDouble(), twoNodes()];
   const start = () =>
     runRestore(plan("in-place"), current.wrap(clients), {
-      claim: () => current.claims.take("restore", RESTORE_CLAIM_ID),
+      claim: () => current.claims.take("restore", RESTORE_CLAIM_LOCK_ID),
       signal: current.signal,
       progress: silentProgress,
       convexDatabase: "tv_goldviewfx",

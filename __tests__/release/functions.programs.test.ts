@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppSource } from "../../scripts/release/app-source";
-import { reviewFunctions } from "../../scripts/release/functions";
+import { validateConvexFunctions } from "../../scripts/release/functions";
 import { createGitRunner } from "../../scripts/systems/app/repository";
 import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../scripts/systems/convex/instance";
@@ -33,7 +33,7 @@ describeUnless(HAS_BUN ? undefined : "Bun is not installed", "the review of Conv
   function review(folder: string) {
     const convex = new ConvexInstance(double.access("nomad"));
     convex.count = async (table) => (table === "large" ? 100_000 : 99_999);
-    return reviewFunctions(cli(), convex, folder);
+    return validateConvexFunctions(cli(), convex, folder);
   }
 
   beforeAll(async () => {

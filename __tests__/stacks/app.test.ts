@@ -1,4 +1,4 @@
-import { jobsOf as listJobNames } from "../../contracts/services";
+import { listDeployedJobNames as listJobNames } from "../../contracts/services";
 import { environment, everything } from "../jobs/support/example-environment";
 import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./support/snapshot";
 import { synthesizeStacks } from "./support/synthesized";

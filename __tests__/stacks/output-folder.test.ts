@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { writeInPlace } from "../../constructs/state/output-folder";
-import { forgetOtherStates } from "../../constructs/state/initialization";
+import { synthesizeToOutputFolder } from "../../constructs/state/output-folder";
+import { clearForeignBackendCache } from "../../constructs/state/initialization";
 
 const home = process.cwd();
 let folder: string;
@@ -37,8 +37,8 @@ const synth = (text: string) => (outdir: string) => {
 const read = (...path: string[]) => readFileSync(join(...path), "utf8");
 
 test("staging's stacks go to their own folder, where cdktf's manifest points, and production's stacks are unchanged", () => {
-  expect(writeInPlace("production", synth("production"), "cdktf.out")).toBe("cdktf.out");
-  expect(writeInPlace("staging", synth("staging"), "cdktf.out")).toBe("cdktf.out.staging");
+  expect(synthesizeToOutputFolder("production", synth("production"), "cdktf.out")).toBe("cdktf.out");
+  expect(synthesizeToOutputFolder("staging", synth("staging"), "cdktf.out")).toBe("cdktf.out.staging");
   expect(read("cdktf.out", "stacks", "app", "cdk.tf.json")).toBe("production");
   const { app } = (JSON.parse(read("cdktf.out", "manifest.json")) as { stacks: Record<string, Record<string, string>> })
     .stacks;
@@ -47,19 +47,19 @@ test("staging's stacks go to their own folder, where cdktf's manifest points, an
 });
 
 test("synth through gvfx writes no cdktf manifest to cdktf.out, and writes the stacks directly to an output folder if one is given", () => {
-  writeInPlace("staging", synth("staging"));
+  synthesizeToOutputFolder("staging", synth("staging"));
   expect(existsSync("cdktf.out")).toBe(false);
-  expect(writeInPlace("staging", synth("staging"), "before")).toBe("before");
+  expect(synthesizeToOutputFolder("staging", synth("staging"), "before")).toBe("before");
   expect(read("before", "stacks", "app", "cdk.tf.json")).toBe("staging");
 });
 
 test("an unchanged file is not rewritten, because Terraform may be reading it", () => {
-  writeInPlace("production", synth("one"));
+  synthesizeToOutputFolder("production", synth("one"));
   const file = join("cdktf.out", "stacks", "app", "cdk.tf.json");
   const written = statSync(file, { bigint: true }).mtimeNs;
-  writeInPlace("production", synth("one"));
+  synthesizeToOutputFolder("production", synth("one"));
   expect(statSync(file, { bigint: true }).mtimeNs).toBe(written);
-  writeInPlace("production", synth("two"));
+  synthesizeToOutputFolder("production", synth("two"));
   expect(read(file)).toBe("two");
 });
 
@@ -67,11 +67,11 @@ test("a failed synth removes the previous cdk.tf.json, and keeps the stack's .te
   const fails = () => {
     throw new Error("[a-rule] is broken");
   };
-  expect(() => writeInPlace("staging", fails)).toThrow("[a-rule] is broken");
+  expect(() => synthesizeToOutputFolder("staging", fails)).toThrow("[a-rule] is broken");
   expect(existsSync("cdktf.out.staging")).toBe(false);
-  writeInPlace("production", synth("one"));
+  synthesizeToOutputFolder("production", synth("one"));
   mkdirSync(join("cdktf.out", "stacks", "app", ".terraform"));
-  expect(() => writeInPlace("production", fails)).toThrow();
+  expect(() => synthesizeToOutputFolder("production", fails)).toThrow();
   expect([
     existsSync(join("cdktf.out", "stacks", "app", "cdk.tf.json")),
     existsSync(join("cdktf.out", "stacks", "app", ".terraform")),
@@ -120,7 +120,7 @@ describe("a stack folder in which an earlier release ran terraform init", () => 
     "has its cached backend configuration deleted only if that backend belongs to another environment: %s",
     (_what, backend, kept) => {
       remembers(backend);
-      forgetOtherStates("cdktf.out", ["app", "cutover"], staging);
+      clearForeignBackendCache("cdktf.out", ["app", "cutover"], staging);
       expect(existsSync(file)).toBe(kept);
     },
   );

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { App, TerraformOutput, TerraformStack } from "cdktf";
 import { configureBackend } from "../../constructs/state/backend";
-import { anchorStatePaths } from "../../constructs/state/relocated-output";
+import { writeStatePathOverride } from "../../constructs/state/relocated-output";
 import { environment } from "../jobs/support/example-environment";
 import { describeUnless, hasTerraform } from "../systems/terraform/support/terraform";
 
@@ -33,7 +33,7 @@ function readOrigins(outdir: string): string[] {
   return ["foundation", "app"].map((id) => {
     const cwd = join(outdir, "stacks", id);
     const terraform = (line: string) => execFileSync("terraform", line.split(" "), { cwd, encoding: "utf8" });
-    anchorStatePaths(env, cwd);
+    writeStatePathOverride(env, cwd);
     terraform("init");
     if (id === "app") terraform("apply -auto-approve");
     return terraform("output -raw origin");

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect, terraformCredentialVariables } from "../../scripts/systems/connect";
+import { connect, buildTerraformCredentialEnv } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { buildConsulServerQueryScript } from "../../scripts/systems/node-agents";
 import { environment } from "../cluster/support/cluster";
@@ -119,7 +119,7 @@ test("CONSUL_HTTP_SSL is refused for a consul.address without TLS, also for doct
     for (const use of [
       connection.consul,
       connection.credentials,
-      () => terraformCredentialVariables(plainConsul, "foundation"),
+      () => buildTerraformCredentialEnv(plainConsul, "foundation"),
     ])
       expect(use).toThrow(refusalOf("CONSUL_HTTP_SSL"));
   } finally {

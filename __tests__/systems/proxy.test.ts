@@ -4,7 +4,7 @@ import { connect, type AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { Duration } from "../../contracts/units";
 import { request } from "../../scripts/systems/http";
-import { findProxy, noProxyVariables } from "../../scripts/systems/proxy";
+import { findProxy, buildNoProxyEnv } from "../../scripts/systems/proxy";
 import { makeCertificates } from "../health/doctor/doubles/certificates";
 import { startDouble, type Double } from "../health/doctor/doubles/server";
 
@@ -37,8 +37,8 @@ test("a SOCKS proxy is refused without showing its password", () => {
 });
 
 test("with a proxy set, Terraform's NO_PROXY contains the tailnet range as well as the operator's own entries", () => {
-  expect(noProxyVariables({})).toEqual({});
-  expect(noProxyVariables({ HTTPS_PROXY: "proxy.test", no_proxy: "a.test" }).NO_PROXY).toMatch(
+  expect(buildNoProxyEnv({})).toEqual({});
+  expect(buildNoProxyEnv({ HTTPS_PROXY: "proxy.test", no_proxy: "a.test" }).NO_PROXY).toMatch(
     /^a\.test,100\.64\.0\.0\/10,/,
   );
 });

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../contracts/units";
 import { listenForNotices, showNotice } from "../../scripts/command/notices";
-import { approveSshChecks, runScript } from "../../scripts/systems/ssh";
+import { promptForTailscaleSshApproval, runScript } from "../../scripts/systems/ssh";
 import { streamBetweenNodes } from "../../scripts/systems/ssh-stream";
 
 const CHECK_URL = "https://login.tailscale.test/a/1f2e";
@@ -53,7 +53,7 @@ test("Tailscale SSH's approval banner is not reported as the cause when the remo
 test("without a terminal, a remote script or a deploy that needs Tailscale SSH approval fails at once with the approval URL", async () => {
   const options = { variables, checkPrompt: { interactive: false, show: approve } };
   await expect(runScript(target, "", options)).rejects.toMatchObject(unapproved);
-  await expect(approveSshChecks([target], options)).rejects.toMatchObject(unapproved);
+  await expect(promptForTailscaleSshApproval([target], options)).rejects.toMatchObject(unapproved);
 });
 
 test("without a terminal, a stream between nodes that needs Tailscale SSH approval fails with the approval URL", async () => {
@@ -72,5 +72,5 @@ test("a timeout while waiting for Tailscale SSH approval gives an error with the
 
 test("the SSH approval check before a deploy ignores other login failures, which Terraform reports later", async () => {
   writeFileSync(join(folder, "ssh"), "#!/bin/sh\nexit 255\n");
-  await expect(approveSshChecks([target], { variables })).resolves.toBeUndefined();
+  await expect(promptForTailscaleSshApproval([target], { variables })).resolves.toBeUndefined();
 });

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Port } from "../../contracts/units";
-import { sshArguments } from "../../scripts/systems/ssh";
+import { buildSshArguments } from "../../scripts/systems/ssh";
 
 test("an operator's ssh config for interactive logins neither replaces gvfx's remote command nor bypasses the pinned host key", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-ssh-config-"));
@@ -25,7 +25,9 @@ Host *
   );
   try {
     const target = { name: "node", user: "u", host: "127.0.0.1", port: 22 as Port, hostKey: "ssh-ed25519 AAAA" };
-    const settings = execFileSync("ssh", ["-G", "-F", config, ...sshArguments(target, "known")], { encoding: "utf8" });
+    const settings = execFileSync("ssh", ["-G", "-F", config, ...buildSshArguments(target, "known")], {
+      encoding: "utf8",
+    });
     expect(settings).not.toMatch(/^(remotecommand|knownhostscommand) /m);
     expect(settings.split("\n")).toEqual(
       expect.arrayContaining([

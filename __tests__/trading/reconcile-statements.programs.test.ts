@@ -1,6 +1,6 @@
 /** The repairs of docs/runbooks/reconcile.md, from its text, on real Postgres. The tables have the app's columns that they use. */
 import { readFileSync } from "node:fs";
-import { APP_BOOKS_SQL, type AppBooks } from "../../contracts/positions";
+import { APP_TRADING_STATE_SQL, type AppTradingState } from "../../contracts/positions";
 import { postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
 import { describeUnless } from "../systems/terraform/support/terraform";
 
@@ -34,7 +34,7 @@ describeUnless(postgresMissing(), "the repair SQL in the order reconciliation ru
 
   /** Returns the open size, and the orders in the notation of the cases. */
   function readState(): string {
-    const { positions, orders }: AppBooks = JSON.parse(server.sql(APP_BOOKS_SQL));
+    const { positions, orders }: AppTradingState = JSON.parse(server.sql(APP_TRADING_STATE_SQL));
     const list =
       "string_agg(format('%s %s %s/%s', execution_kind, status, filled_quantity, requested_quantity), ', ' ORDER BY created_at)";
     return `${positions[0]?.size ?? 0}${orders.length > 0 ? " unsettled" : ""}: ${server.sql(`SELECT ${list} FROM trade_executions`)}`.trim();

@@ -1,7 +1,7 @@
 import { connect } from "../../scripts/systems/connect";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import { LeaseConsulClient } from "../../scripts/worker/consul";
 import { handOverWorker, type HandoverOptions } from "../../scripts/worker/handover";
 import type { CutoverSide } from "../../scripts/systems/sides";
@@ -9,7 +9,7 @@ import { ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
 import { Operator } from "./support/operator";
 import { environment as production } from "../jobs/support/example-environment";
 
-const commands = leaseCommandHints(production);
+const commands = buildLeaseCommandHints(production);
 
 let consul: ConsulDouble;
 beforeEach(async () => {

@@ -2,14 +2,14 @@
 import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { loadEnvironment } from "../../environments/load";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
 import { loadGive } from "./support/give-source";
 import { Operator } from "./support/operator";
 import { environment as production } from "../jobs/support/example-environment";
 
-const commands = leaseCommandHints(production);
+const commands = buildLeaseCommandHints(production);
 const giveAsItIs = loadGive();
 
 let consul: ConsulDouble;
@@ -156,7 +156,7 @@ test("giving the worker to legacy needs no --legacy-worker-stopped, because Noma
 });
 
 test("in the lab, the suggested command for listing legacy workers runs on the lab's legacy machine", () => {
-  expect(leaseCommandHints(loadEnvironment("lab")).listLegacyWorkers).toMatch(
+  expect(buildLeaseCommandHints(loadEnvironment("lab")).listLegacyWorkers).toMatch(
     /^npm run gvfx -- lab exec legacy -- sh -c 'ps -ww -o pid,args -p "\$\(cat \/home\/trader\/tv-goldviewfx\/\.pids\/backend-jobs\.pid\)" 2>\/dev\/null; /,
   );
 });

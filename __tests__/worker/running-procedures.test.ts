@@ -8,7 +8,7 @@ import {
 } from "../../scripts/migration/cutover/ledger-entry";
 import { openCutoverLedger } from "../../scripts/migration/cutover/connect";
 import { handWorkerToNomadOnFirstLabUp } from "../../scripts/lab/worker-owner";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import { openProcedureClaims } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./support/consul-double";
 import { Operator } from "./support/operator";
@@ -112,7 +112,7 @@ test("lab up does not hand the worker to Nomad while a data move is in progress"
   const up = (choice?: "nomad") =>
     handWorkerToNomadOnFirstLabUp(sources, {
       choice,
-      commands: leaseCommandHints(operator.env),
+      commands: buildLeaseCommandHints(operator.env),
       stopLegacy: async () => undefined,
       claim: () => openProcedureClaims(connection()).take("give-nomad"),
     });

@@ -173,7 +173,7 @@ export function guardianRules(namespace: string): NomadRules {
 }
 
 /** Optional Nomad permissions of the cutover operator: reading secret variables, and listing all namespaces' jobs. */
-export interface MigrationRights {
+export interface CutoverOperatorPermissions {
   /** Paths of the Nomad variables with the secrets for the data migration and the cutover. @default none */
   readonly secretVariables?: readonly string[];
   /**
@@ -189,7 +189,7 @@ export interface MigrationRights {
  */
 export function cutoverOperatorRules(
   namespace: string,
-  { secretVariables: secrets = [], foreignJobs }: MigrationRights = {},
+  { secretVariables: secrets = [], foreignJobs }: CutoverOperatorPermissions = {},
 ): NomadRules {
   return {
     namespace: {
@@ -304,3 +304,6 @@ function variableRules(
 ): { readonly path: Record<string, { readonly capabilities: readonly VariableCapability[] }> } {
   return { path: Object.fromEntries(variablePaths.map((path) => [path, { capabilities }])) };
 }
+
+/** @deprecated Use {@link CutoverOperatorPermissions}. */
+export type { CutoverOperatorPermissions as MigrationRights };

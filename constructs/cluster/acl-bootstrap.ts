@@ -3,10 +3,10 @@ import { Fn, type ITerraformDependable } from "cdktf";
 import { secretUuid } from "../state/secret-uuid";
 import { TerraformData } from "../state/terraform-data";
 import { Construct } from "constructs";
-import { ofGeneration } from "../../contracts/rotation";
+import { addGenerationSuffix } from "../../contracts/rotation";
 import { Duration } from "../../contracts/units";
 import { loadShellScript } from "../shell-script";
-import { assertPlain } from "./bundle";
+import { assertNoTerraformTemplate } from "./bundle";
 
 export interface AclBootstrapProps {
   /** HTTPS URL of Nomad's API, as reached from the operator's machine. */
@@ -39,10 +39,12 @@ export class AclBootstrap extends Construct {
 
   constructor(scope: Construct, id: string, props: AclBootstrapProps) {
     super(scope, id);
-    const { uuid, hex } = secretUuid(this, ofGeneration("secret", props.generation), { preventDestroy: props.protect });
+    const { uuid, hex } = secretUuid(this, addGenerationSuffix("secret", props.generation), {
+      preventDestroy: props.protect,
+    });
     this.managementToken = uuid;
 
-    assertPlain("the ACL bootstrap script", BOOTSTRAP);
+    assertNoTerraformTemplate("the ACL bootstrap script", ACL_BOOTSTRAP_SCRIPT);
     const bootstrap = new TerraformData(this, "bootstrap", {
       triggersReplace: { secret: Fn.nonsensitive(Fn.sha256(hex)) },
       provisioners: [
@@ -54,7 +56,7 @@ export class AclBootstrap extends Construct {
           // Some of these variables are sensitive, so Terraform suppresses the provisioner's live output. It shows only
           // what the script printed if the script fails.
           environment: {
-            SCRIPT: BOOTSTRAP,
+            SCRIPT: ACL_BOOTSTRAP_SCRIPT,
             ADDRESS: props.address,
             CA_CERT: props.caCertPem,
             SECRET: this.managementToken,
@@ -73,4 +75,7 @@ export class AclBootstrap extends Construct {
  * Shell script that bootstraps Nomad's ACLs from the operator's machine. It passes secrets to curl on standard input,
  * which other processes cannot see, and discards response bodies, because Terraform prints the output of a failed run.
  */
-export const BOOTSTRAP = loadShellScript("constructs/cluster/acl-bootstrap.sh");
+export const ACL_BOOTSTRAP_SCRIPT = loadShellScript("constructs/cluster/acl-bootstrap.sh");
+
+/** @deprecated Use {@link ACL_BOOTSTRAP_SCRIPT}. */
+export { ACL_BOOTSTRAP_SCRIPT as BOOTSTRAP };

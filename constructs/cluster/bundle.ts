@@ -4,11 +4,11 @@
  */
 import { hasExistingConsul, type Environment } from "../../environments/schema";
 import type { NodeTokens } from "../consul/consul-agent-tokens";
-import { FILE_MARK } from "./apply/files";
+import { BUNDLE_FILE_HEADER_PREFIX } from "./apply/files";
 import { EGRESS_SERVICE, egressFiles } from "./egress";
 import { consulAgentConfig, consulAgentSecrets } from "./consul-agent";
 import { IMAGE_GC_SERVICE, imageGcFiles } from "./image-gc";
-import { nomadAgentConfig, nomadAgentSecrets, serfKeyring, type Block } from "./nomad-agent";
+import { nomadAgentConfig, nomadAgentSecrets, serfKeyring, type AgentConfigBlock } from "./nomad-agent";
 import type { ClusterNode } from "./node";
 import { consulPaths, nomadPaths } from "./paths";
 import type { IssuedCertificate } from "./certificates";
@@ -41,7 +41,7 @@ export interface NodeSecrets {
   readonly consul: NodeTokens;
 }
 
-const formatJsonFile = (block: Block): string => `${JSON.stringify(block, undefined, 2)}\n`;
+const formatJsonFile = (block: AgentConfigBlock): string => `${JSON.stringify(block, undefined, 2)}\n`;
 
 const PUBLIC_FILE = { group: "root", mode: "0644", sensitive: false } as const;
 const SECRET_FILE = { group: "root", mode: "0600", sensitive: true } as const;
@@ -97,15 +97,16 @@ export function nodeBundle(
  */
 export function bundleText(files: readonly BundleFile[]): string {
   for (const { path, content } of files) {
-    if (content.split("\n").some((line) => line.startsWith(`${FILE_MARK} `)))
+    if (content.split("\n").some((line) => line.startsWith(`${BUNDLE_FILE_HEADER_PREFIX} `)))
       throw new Error(
-        `${path} has a line that begins with "${FILE_MARK}", which is reserved as the separator between the bundle's files; change that line`,
+        `${path} has a line that begins with "${BUNDLE_FILE_HEADER_PREFIX}", which is reserved as the separator between the bundle's files; change that line`,
       );
-    assertPlain(path, content);
+    assertNoTerraformTemplate(path, content);
   }
   return files
     .map(
-      ({ unit, mode, group, path, content }) => `${FILE_MARK} ${unit} ${mode} ${group} ${path}\n${content.trimEnd()}\n`,
+      ({ unit, mode, group, path, content }) =>
+        `${BUNDLE_FILE_HEADER_PREFIX} ${unit} ${mode} ${group} ${path}\n${content.trimEnd()}\n`,
     )
     .join("");
 }
@@ -115,10 +116,13 @@ export function bundleText(files: readonly BundleFile[]): string {
  * cdktf's own tokens are allowed.
  * @throws Error that quotes the first template sequence
  */
-export function assertPlain(what: string, text: string): void {
+export function assertNoTerraformTemplate(what: string, text: string): void {
   const template = /\$\{(?!TfToken\[)|%\{/.exec(text);
   if (template)
     throw new Error(
       `${what} has "${text.slice(template.index, template.index + 20)}", which Terraform would interpret as a template expression; in shell scripts, write $name without braces`,
     );
 }
+
+/** @deprecated Use {@link assertNoTerraformTemplate}. */
+export { assertNoTerraformTemplate as assertPlain };

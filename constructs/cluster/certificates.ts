@@ -5,7 +5,7 @@ import { PrivateKey } from "@cdktf/provider-tls/lib/private-key";
 import { SelfSignedCert } from "@cdktf/provider-tls/lib/self-signed-cert";
 import type { TerraformResourceLifecycle } from "cdktf";
 import type { Construct } from "constructs";
-import { ofGeneration } from "../../contracts/rotation";
+import { addGenerationSuffix } from "../../contracts/rotation";
 import type { Duration } from "../../contracts/units";
 
 /** Private keys use P-256, as `nomad tls` does: it is small, fast, and supported by every client. */
@@ -37,8 +37,8 @@ export function certificateAuthority(
   scope: Construct,
   { commonName, validity, lifecycle, generation = 1 }: CaProps,
 ): Ca {
-  const key = new PrivateKey(scope, ofGeneration("ca-key", generation), { ...KEY_ALGORITHM, lifecycle });
-  const { certPem } = new SelfSignedCert(scope, ofGeneration("ca", generation), {
+  const key = new PrivateKey(scope, addGenerationSuffix("ca-key", generation), { ...KEY_ALGORITHM, lifecycle });
+  const { certPem } = new SelfSignedCert(scope, addGenerationSuffix("ca", generation), {
     privateKeyPem: key.privateKeyPem,
     subject: [{ commonName }],
     isCaCertificate: true,

@@ -6,7 +6,7 @@ import { quoted } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
 import { INSTALL_PROGRAMS } from "./apply/install";
-import { PROGRAM_CACHE, PROGRAMS } from "./paths";
+import { PROGRAM_CACHE, NODE_BIN_DIR } from "./paths";
 
 /** Tailscale's UDP port, the only open port on the public address of the witness (the third Nomad server). */
 export const TAILSCALE_PORT = 41641;
@@ -16,7 +16,7 @@ const NAME_FILE = "/run/gvfx-tailscale.name";
 const FIRST_BOOT_SCRIPT_PATH = "/usr/local/sbin/gvfx-first-boot";
 
 /** Inputs of the cloud-init user data for the witness (the third Nomad server). */
-export interface FirstBoot {
+export interface CloudInitOptions {
   readonly hostname: string;
   /** SSH user with which Terraform uploads the node's configuration: root, or a user with sudo. */
   readonly user: string;
@@ -39,7 +39,7 @@ export interface FirstBoot {
  * Returns the cloud-init user data for the witness (the third Nomad server). Every value is written as JSON, which is
  * valid YAML, so that no value can change the document's structure.
  */
-export function cloudInit(boot: FirstBoot): string {
+export function cloudInit(boot: CloudInitOptions): string {
   const text = JSON.stringify;
   return `#cloud-config
 hostname: ${text(boot.hostname)}
@@ -81,12 +81,12 @@ function sshdConfig(port: number): string {
   return `Port ${port}\nPasswordAuthentication no\nKbdInteractiveAuthentication no\nPermitRootLogin prohibit-password\nHostKey /etc/ssh/ssh_host_ed25519_key\n`;
 }
 
-function firstBootScript({ hostname, sshPort, versions, controlServer }: FirstBoot): string {
+function firstBootScript({ hostname, sshPort, versions, controlServer }: CloudInitOptions): string {
   const program = (name: "nomad" | "consul") =>
     `program_ready ${name} ${[versions[name].version, versions[name].url, versions[name].sha256].map(quoted).join(" ")}\nprogram_place ${name}`;
   return loadShellScript("constructs/cluster/first-boot.sh", {
     HOSTNAME: quoted(hostname),
-    PROGRAMS,
+    PROGRAMS: NODE_BIN_DIR,
     PROGRAM_CACHE,
     TAILSCALE_PORT,
     TAILSCALE_VERSION: quoted(versions.tailscale),
@@ -99,3 +99,6 @@ function firstBootScript({ hostname, sshPort, versions, controlServer }: FirstBo
     INSTALL_NOMAD: program("nomad"),
   });
 }
+
+/** @deprecated Use {@link CloudInitOptions}. */
+export type { CloudInitOptions as FirstBoot };

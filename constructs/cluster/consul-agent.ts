@@ -4,14 +4,14 @@
 import { CLUSTER_PORTS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { NodeTokens } from "../consul/consul-agent-tokens";
-import type { Block } from "./nomad-agent";
+import type { AgentConfigBlock } from "./nomad-agent";
 import type { ClusterNode } from "./node";
 import { consulPaths } from "./paths";
 
 /**
  * Returns the Consul agent's configuration without its secrets. The gossip key is added on the node, from a local file.
  */
-export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
+export function consulAgentConfig(env: Environment, node: ClusterNode): AgentConfigBlock {
   const { consul } = env;
   return {
     node_name: node.name,
@@ -60,7 +60,7 @@ export function consulAgentConfig(env: Environment, node: ClusterNode): Block {
 }
 
 /** Returns the agent's TLS settings. If the Consul servers' API uses TLS, agent RPC is assumed to use it too. */
-function consulTlsConfig(env: Environment): Block {
+function consulTlsConfig(env: Environment): AgentConfigBlock {
   if (!env.consul.address.startsWith("https:")) return {};
   return {
     tls: {
@@ -75,6 +75,6 @@ function consulTlsConfig(env: Environment): Block {
  * Returns the Consul agent's own token and its DNS token. No default token is set, because it would apply to every
  * request without a token.
  */
-export function consulAgentSecrets(tokens: Pick<NodeTokens, "agent" | "dns">): Block {
+export function consulAgentSecrets(tokens: Pick<NodeTokens, "agent" | "dns">): AgentConfigBlock {
   return { acl: { tokens: { agent: tokens.agent, dns: tokens.dns } } };
 }

@@ -7,7 +7,7 @@ import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
-import { assertPlain } from "./bundle";
+import { assertNoTerraformTemplate } from "./bundle";
 import type { AppClusterNode, WitnessClusterNode } from "./node";
 
 export interface ConsulTrustProps {
@@ -31,7 +31,7 @@ export class ConsulTrust extends Construct {
   constructor(scope: Construct, id: string, { env, from, to, machineId, dependsOn }: ConsulTrustProps) {
     super(scope, id);
     const files = [env.consul.gossipKeyFile, ...(env.consul.address.startsWith("https:") ? [env.consul.caFile] : [])];
-    assertPlain("the script that copies Consul's files", COPY);
+    assertNoTerraformTemplate("the script that copies Consul's files", COPY_CONSUL_TRUST_SCRIPT);
     this.delivered = new TerraformData(this, "delivery", {
       triggersReplace: { machine: machineId, files: files.join(" ") },
       provisioners: [
@@ -41,7 +41,7 @@ export class ConsulTrust extends Construct {
           // The script is passed in a variable, because Terraform prints the command before running it.
           command: 'eval "$SCRIPT"',
           environment: {
-            SCRIPT: COPY,
+            SCRIPT: COPY_CONSUL_TRUST_SCRIPT,
             FROM: from.map(formatSshEndpoint).join("\n"),
             TO: formatSshEndpoint(to),
             KNOWN_HOSTS: [...from, to].map((node) => `${node.name} ${node.ssh.hostKey}`).join("\n"),
@@ -62,4 +62,7 @@ const formatSshEndpoint = ({ name, ssh }: AppClusterNode | WitnessClusterNode): 
  * so without storing them in the state, so the script uses the system's ssh with the same pinned host keys. The content
  * exists only in a pipe and a shell variable.
  */
-export const COPY = loadShellScript("constructs/cluster/consul-trust.sh");
+export const COPY_CONSUL_TRUST_SCRIPT = loadShellScript("constructs/cluster/consul-trust.sh");
+
+/** @deprecated Use {@link COPY_CONSUL_TRUST_SCRIPT}. */
+export { COPY_CONSUL_TRUST_SCRIPT as COPY };

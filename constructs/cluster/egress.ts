@@ -10,14 +10,14 @@ import { loadShellScript } from "../shell-script";
 import { EGRESS_FAILOVER } from "./egress-failover";
 import { EGRESS_ROUTING, encodeDnsSuffix } from "./egress-routing";
 import type { ClusterNode } from "./node";
-import { PROGRAMS, UNITS } from "./paths";
+import { NODE_BIN_DIR, SYSTEMD_UNIT_DIR } from "./paths";
 
 /** Name of the egress systemd service and of its script. */
 export const EGRESS_SERVICE = "gvfx-egress";
 /** Path of the egress script on a node. */
-export const EGRESS_PROGRAM = `${PROGRAMS}/${EGRESS_SERVICE}`;
+export const EGRESS_PROGRAM = `${NODE_BIN_DIR}/${EGRESS_SERVICE}`;
 /** Path of the egress service's systemd unit file. */
-export const EGRESS_UNIT = `${UNITS}/${EGRESS_SERVICE}.service`;
+export const EGRESS_UNIT = `${SYSTEMD_UNIT_DIR}/${EGRESS_SERVICE}.service`;
 
 type Egress = NonNullable<Environment["egress"]>;
 

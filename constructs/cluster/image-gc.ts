@@ -2,7 +2,7 @@
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
-import { PROGRAMS, UNITS } from "./paths";
+import { NODE_BIN_DIR, SYSTEMD_UNIT_DIR } from "./paths";
 
 export const IMAGE_GC_SERVICE = "gvfx-image-gc";
 /**
@@ -12,7 +12,7 @@ export const IMAGE_GC_SERVICE = "gvfx-image-gc";
 const WATCH = Duration.minutes(130);
 
 export function imageGcFiles({ nomad }: Environment): { path: string; content: string; mode: string }[] {
-  const program = `${PROGRAMS}/${IMAGE_GC_SERVICE}`;
+  const program = `${NODE_BIN_DIR}/${IMAGE_GC_SERVICE}`;
   const unit = `[Unit]
 Description=Removal of the platform's unused Docker images
 After=docker.service
@@ -30,6 +30,6 @@ WantedBy=multi-user.target
 `;
   return [
     { path: program, content: loadShellScript("constructs/cluster/image-gc.sh"), mode: "0755" },
-    { path: `${UNITS}/${IMAGE_GC_SERVICE}.service`, content: unit, mode: "0644" },
+    { path: `${SYSTEMD_UNIT_DIR}/${IMAGE_GC_SERVICE}.service`, content: unit, mode: "0644" },
   ];
 }

@@ -34,7 +34,7 @@ export interface WitnessClusterNode extends Node {
 export type ClusterNode = AppClusterNode | WitnessClusterNode;
 
 /** Attributes of the witness (the third Nomad server's machine) that are known only after Vultr has created it. */
-export interface MadeWitness {
+export interface ProvisionedWitness {
   readonly address: string;
   readonly hostKey: string;
 }
@@ -48,7 +48,7 @@ export interface MadeWitness {
  */
 export function clusterNodes(
   env: Environment,
-  made?: MadeWitness,
+  made?: ProvisionedWitness,
   labHostKeys: Readonly<Record<string, string>> = {},
 ): readonly ClusterNode[] {
   const address = made?.address ?? env.witness.tailnetAddress;
@@ -102,3 +102,6 @@ export function rolloutOrder(nodes: readonly ClusterNode[]): readonly ClusterNod
   const rank = (node: ClusterNode): number => (node.role === "witness" ? 0 : node.holdsData ? 2 : 1);
   return [...nodes].sort((a, b) => rank(a) - rank(b));
 }
+
+/** @deprecated Use {@link ProvisionedWitness}. */
+export type { ProvisionedWitness as MadeWitness };

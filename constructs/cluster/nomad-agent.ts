@@ -16,13 +16,13 @@ import { nomadPaths } from "./paths";
 import type { AppClusterNode, ClusterNode } from "./node";
 
 /** A block of a Nomad or Consul agent's JSON configuration. */
-export type Block = Readonly<Record<string, unknown>>;
+export type AgentConfigBlock = Readonly<Record<string, unknown>>;
 
 /**
  * How long the Nomad client of a pre-existing (adopted) cluster keeps unused Docker images. Nomad's default is three
  * minutes, but a failover must not depend on the registry, which may also be down.
  */
-export const IMAGE_DELAY = Duration.days(30);
+export const IMAGE_GC_DELAY = Duration.days(30);
 /** How long Nomad keeps finished allocations, deployments and evaluations. */
 const GC_THRESHOLD = Duration.days(3);
 /**
@@ -57,7 +57,7 @@ const METRICS_INTERVAL = Duration.seconds(15);
  * labelled block as a list of single-key objects, and also rejects a plugin's nested blocks unless they are lists.
  * @param nodes all nodes of the cluster. Their addresses are listed literally, so joining needs neither DNS nor Consul
  */
-export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: readonly ClusterNode[]): Block {
+export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: readonly ClusterNode[]): AgentConfigBlock {
   const { nomad } = env;
   const paths = nomadPaths(env);
   const hasPlainClients = Boolean(nomad.adopt?.clients.length);
@@ -124,7 +124,7 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
  * Returns the part of the Nomad agent's configuration that must not be world-readable: the token with which it
  * registers in Consul.
  */
-export function nomadAgentSecrets(secrets: { readonly consulToken: string }): Block {
+export function nomadAgentSecrets(secrets: { readonly consulToken: string }): AgentConfigBlock {
   return { consul: { token: secrets.consulToken } };
 }
 
@@ -137,7 +137,7 @@ export function serfKeyring(keys: readonly string[]): string {
   return `${JSON.stringify(keys)}\n`;
 }
 
-function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Block {
+function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): AgentConfigBlock {
   return {
     enabled: true,
     bootstrap_expect: nodes.length,
@@ -170,7 +170,7 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
  * Returns an app node's `client` block. An adopted client keeps its node class, default network and task drivers,
  * because the operator's own jobs depend on them.
  */
-function clientBlock(env: Environment, node: AppClusterNode): Block {
+function clientBlock(env: Environment, node: AppClusterNode): AgentConfigBlock {
   const { reserved, volumesRoot } = node.spec;
   const { adopt } = env.nomad;
   return {
@@ -214,7 +214,7 @@ export function volumeFolder(root: string, volume: string): string {
   return `${root}/${volume}`;
 }
 
-function dockerPlugin(env: Environment): Block {
+function dockerPlugin(env: Environment): AgentConfigBlock {
   // Jobs may mount only named host volumes, not arbitrary host paths.
   // gvfx-image-gc replaces Nomad's image GC, which loses its timers on restart and would remove the images that a
   // rollback needs.
@@ -225,10 +225,13 @@ function dockerPlugin(env: Environment): Block {
  * Returns the Docker plugin settings that the platform's jobs require on every node, including nodes with a
  * pre-existing Nomad agent.
  */
-export function dockerSettings({ images }: Environment): { readonly gc: Block; readonly auth?: Block } {
+export function dockerSettings({ images }: Environment): {
+  readonly gc: AgentConfigBlock;
+  readonly auth?: AgentConfigBlock;
+} {
   const { credentials } = images.registry;
   return {
-    gc: { image_delay: `${IMAGE_DELAY}` },
+    gc: { image_delay: `${IMAGE_GC_DELAY}` },
     ...(credentials.delivery === "node-file" ? { auth: { config: credentials.path } } : {}),
     ...(credentials.delivery === "credential-helper" ? { auth: { helper: credentials.helper } } : {}),
   };
@@ -238,7 +241,7 @@ export function dockerSettings({ images }: Environment): { readonly gc: Block; r
  * Returns `dockerSettings` in the form of Nomad's `client.options`. Nomad merges that map with the operator's, but
  * ignores all Docker options in it if the configuration has a Docker plugin block.
  */
-function dockerOptions(env: Environment): Block {
+function dockerOptions(env: Environment): AgentConfigBlock {
   const { gc, auth } = dockerSettings(env);
   return {
     "docker.cleanup.image.delay": gc.image_delay,
@@ -247,7 +250,7 @@ function dockerOptions(env: Environment): Block {
   };
 }
 
-function consulBlock({ nomad }: Environment): Block {
+function consulBlock({ nomad }: Environment): AgentConfigBlock {
   const identity = { aud: [CONSUL_AUDIENCE], ttl: `${IDENTITY_TTL}` };
   return {
     address: `127.0.0.1:${CLUSTER_PORTS.consulHttp}`,
@@ -276,7 +279,7 @@ function consulBlock({ nomad }: Environment): Block {
   };
 }
 
-function vaultBlock(vault: NonNullable<Environment["vault"]>, node: ClusterNode): Block {
+function vaultBlock(vault: NonNullable<Environment["vault"]>, node: ClusterNode): AgentConfigBlock {
   return {
     enabled: true,
     jwt_auth_backend_path: vault.authPath,
@@ -287,3 +290,8 @@ function vaultBlock(vault: NonNullable<Environment["vault"]>, node: ClusterNode)
     ...(node.role === "app" && vault.caFile !== undefined ? { ca_file: vault.caFile } : {}),
   };
 }
+
+/** @deprecated Use {@link AgentConfigBlock}. */
+export type { AgentConfigBlock as Block };
+/** @deprecated Use {@link IMAGE_GC_DELAY}. */
+export { IMAGE_GC_DELAY as IMAGE_DELAY };

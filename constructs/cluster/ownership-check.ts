@@ -3,10 +3,10 @@ import { Fn, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { TerraformData } from "../state/terraform-data";
-import { adoptionSettings, REFUSE_UNADOPTABLE, SURVEY } from "./adopt/survey";
+import { adoptionSettings, REFUSE_UNADOPTABLE, ADOPTION_SURVEY_SCRIPT } from "./adopt/survey";
 import { REFUSE_FOREIGN_NODE, ownershipSettings } from "./apply/ownership";
 import { AS_ROOT, formatSettings } from "./apply/script";
-import { assertPlain } from "./bundle";
+import { assertNoTerraformTemplate } from "./bundle";
 import type { ClusterNode } from "./node";
 import { sshConnection } from "./ssh";
 
@@ -35,7 +35,7 @@ export class OwnershipCheck extends Construct {
     super(scope, id);
     this.passed = nodes.map((node) => {
       const script = ownershipCheckScript(env, node);
-      assertPlain(`the ownership check of ${node.name}`, script);
+      assertNoTerraformTemplate(`the ownership check of ${node.name}`, script);
       return new TerraformData(this, node.name, {
         triggersReplace: { address: node.address, hostKey: Fn.sha256(node.ssh.hostKey) },
         provisioners: [
@@ -65,6 +65,6 @@ function ownershipCheckScript(env: Environment, { name }: ClusterNode): string {
     ...formatSettings({ node: name, ...ownershipSettings(env, "", name), ...adoptionSettings(env, name) }),
     AS_ROOT,
     REFUSE_FOREIGN_NODE,
-    ...(env.nomad.adopt ? [SURVEY, REFUSE_UNADOPTABLE, '[ -z "$former" ] || refuse_unadoptable'] : []),
+    ...(env.nomad.adopt ? [ADOPTION_SURVEY_SCRIPT, REFUSE_UNADOPTABLE, '[ -z "$former" ] || refuse_unadoptable'] : []),
   ].join("\n");
 }

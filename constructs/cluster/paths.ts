@@ -5,9 +5,9 @@
 import type { Environment } from "../../environments/schema";
 
 /** Directory of the executables that the platform installs on a node. */
-export const PROGRAMS = "/usr/local/bin";
+export const NODE_BIN_DIR = "/usr/local/bin";
 /** Directory of the systemd unit files. */
-export const UNITS = "/etc/systemd/system";
+export const SYSTEMD_UNIT_DIR = "/etc/systemd/system";
 /** Directory in which the script that configures a node records its last run. Readable only by root. */
 export const ROLLOUT_STATE = "/var/lib/gvfx-rollout";
 /** Directory in which adoption stores the former Nomad agent's files and the rollback script. Readable only by root. */
@@ -21,7 +21,7 @@ export const PROGRAM_CACHE = "/var/cache/gvfx-rollout";
  * Directory to which a node's configuration bundle is uploaded. It is relative to the SSH user's home, so that other
  * users cannot access it.
  */
-export const STAGING = ".gvfx-rollout";
+export const BUNDLE_UPLOAD_DIR = ".gvfx-rollout";
 
 /**
  * Returns the paths of the Nomad agent's files. Its command line names each configuration file, so other files in the
@@ -36,7 +36,7 @@ export function nomadPaths({ nomad: { configDir, dataDir } }: Pick<Environment, 
     key: `${configDir}/tls/agent-key.pem`,
     /** Nomad's own location for the gossip keyring, which is not configurable. */
     keyring: `${dataDir}/server/serf.keyring`,
-    unit: `${UNITS}/nomad.service`,
+    unit: `${SYSTEMD_UNIT_DIR}/nomad.service`,
   };
 }
 
@@ -57,6 +57,13 @@ export function consulPaths({ consul: { configDir } }: Pick<Environment, "consul
     gossip: `${configDir}/agent-gossip.json`,
     /** Copy of Consul's CA certificate that the agent's user can read. */
     ca: `${configDir}/agent-ca.pem`,
-    unit: `${UNITS}/consul.service`,
+    unit: `${SYSTEMD_UNIT_DIR}/consul.service`,
   };
 }
+
+/** @deprecated Use {@link NODE_BIN_DIR}. */
+export { NODE_BIN_DIR as PROGRAMS };
+/** @deprecated Use {@link SYSTEMD_UNIT_DIR}. */
+export { SYSTEMD_UNIT_DIR as UNITS };
+/** @deprecated Use {@link BUNDLE_UPLOAD_DIR}. */
+export { BUNDLE_UPLOAD_DIR as STAGING };

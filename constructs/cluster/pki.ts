@@ -6,7 +6,7 @@ import { SelfSignedCert } from "@cdktf/provider-tls/lib/self-signed-cert";
 import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
 import { NOMAD_SERVER_SERVICE, nomadApiName } from "../../contracts/identity";
-import { ofGeneration, type Rotation } from "../../contracts/rotation";
+import { addGenerationSuffix, type Rotation } from "../../contracts/rotation";
 import type { Duration } from "../../contracts/units";
 import { certificateAuthority, issueCertificate, type Ca, type IssuedCertificate } from "./certificates";
 import type { ClusterNode } from "./node";
@@ -88,7 +88,7 @@ export class ClusterPki extends Construct {
     const keys = new Map(
       gossipKey.accepted.map((generation) => [
         generation,
-        new Bytes(this, ofGeneration("gossip", generation), { length: 32, lifecycle }).base64,
+        new Bytes(this, addGenerationSuffix("gossip", generation), { length: 32, lifecycle }).base64,
       ]),
     );
     this.gossipKeys = [gossipKey.used, ...gossipKey.accepted.filter((generation) => generation !== gossipKey.used)].map(

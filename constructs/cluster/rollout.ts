@@ -9,11 +9,11 @@ import {
 } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
-import { APPLY_BODY, applyHead, applySettings, type ApplyMode } from "./apply/script";
-import { assertPlain, bundleText, nodeBundle, type NodeSecrets } from "./bundle";
+import { APPLY_BODY, renderApplyScriptHeader, renderApplyScriptVariables, type ApplyMode } from "./apply/script";
+import { assertNoTerraformTemplate, bundleText, nodeBundle, type NodeSecrets } from "./bundle";
 import { TerraformData } from "../state/terraform-data";
 import { rolloutOrder, type ClusterNode } from "./node";
-import { STAGING } from "./paths";
+import { BUNDLE_UPLOAD_DIR } from "./paths";
 import { sshConnection } from "./ssh";
 
 export interface NodeRolloutProps {
@@ -60,7 +60,7 @@ export class NodeRollout extends Construct {
 
   constructor(scope: Construct, id: string, props: NodeRolloutProps) {
     super(scope, id);
-    assertPlain("the apply script", APPLY_BODY);
+    assertNoTerraformTemplate("the apply script", APPLY_BODY);
     const script = new TerraformLocal(this, "script", APPLY_BODY);
     const deliveries = props.nodes.map((node) => this.createDelivery(node, script, props));
 
@@ -84,8 +84,8 @@ export class NodeRollout extends Construct {
     script: TerraformLocal,
     { env, nodes, secrets, sshPrivateKey, machineIds }: NodeRolloutProps,
   ): Delivery {
-    const settings = applySettings(env, node, nodes);
-    assertPlain(`the settings of ${node.name}`, settings);
+    const settings = renderApplyScriptVariables(env, node, nodes);
+    assertNoTerraformTemplate(`the settings of ${node.name}`, settings);
     return {
       node,
       machineId: machineIds?.[node.name],
@@ -102,23 +102,23 @@ export class NodeRollout extends Construct {
     { node, script, settings, bundle, connection, machineId }: Delivery,
     dependsOn: ITerraformDependable[],
   ): TerraformData {
-    const inFolder = connection(`./${STAGING}/apply-%RAND%.sh`);
-    // This script creates the bundle's upload directory (STAGING), so it must itself be uploaded elsewhere. Its path
+    const inFolder = connection(`./${BUNDLE_UPLOAD_DIR}/apply-%RAND%.sh`);
+    // This script creates the bundle's upload directory (BUNDLE_UPLOAD_DIR), so it must itself be uploaded elsewhere. Its path
     // starts with "./", because the shell would look up a bare name on the PATH.
     const folder: RemoteExecProvisioner = {
       type: "remote-exec",
-      inline: [`#!/bin/sh\numask 077; rm -rf ${STAGING}; mkdir ${STAGING}`],
-      connection: connection(`./${STAGING}-folder-%RAND%.sh`),
+      inline: [`#!/bin/sh\numask 077; rm -rf ${BUNDLE_UPLOAD_DIR}; mkdir ${BUNDLE_UPLOAD_DIR}`],
+      connection: connection(`./${BUNDLE_UPLOAD_DIR}-folder-%RAND%.sh`),
     };
     const delivery: FileProvisioner = {
       type: "file",
       content: bundle.asString,
-      destination: `${STAGING}/bundle`,
+      destination: `${BUNDLE_UPLOAD_DIR}/bundle`,
       connection: inFolder,
     };
     const apply: RemoteExecProvisioner = {
       type: "remote-exec",
-      inline: [applyHead(step === "settle" ? "turn" : step), settings.asString, script.asString],
+      inline: [renderApplyScriptHeader(step === "settle" ? "turn" : step), settings.asString, script.asString],
       connection: inFolder,
     };
 

@@ -7,9 +7,9 @@ import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { hasExistingConsul, type Environment } from "../../environments/schema";
 import { needsJwksHostsEntry } from "../consul/jwks";
-import { HOSTS_MARK } from "./adopt/rollback";
+import { JWKS_HOSTS_ENTRY_COMMENT } from "./adopt/rollback";
 import type { ClusterNode } from "./node";
-import { adoptedConfigDir, consulPaths, nomadPaths, PROGRAMS } from "./paths";
+import { adoptedConfigDir, consulPaths, nomadPaths, NODE_BIN_DIR } from "./paths";
 
 /** User that runs the Consul agent. It is not root, because the agent serves DNS to the entire tailnet. */
 export const CONSUL_USER = "consul";
@@ -79,7 +79,7 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
   const existingConsul = hasExistingConsul(env, node.name);
   const configs = [...(env.nomad.adopt ? [adoptedConfigDir(env)] : []), paths.config, paths.secrets];
   // The unit adds this /etc/hosts entry at every start, because cloud-init may rewrite the file at boot.
-  const hostsEntry = `127.0.0.1 ${nomadApiName(env.consul.domain)} ${HOSTS_MARK}`;
+  const hostsEntry = `127.0.0.1 ${nomadApiName(env.consul.domain)} ${JWKS_HOSTS_ENTRY_COMMENT}`;
   return renderAgentUnit({
     description: isClient ? "Nomad agent (server and client)" : "Nomad agent (server)",
     documentation: "https://developer.hashicorp.com/nomad/docs",
@@ -95,7 +95,7 @@ export function nomadUnit(env: Environment, node: ClusterNode): string {
         : []),
       // Pass each configuration file by name. Given a directory, Nomad would load every file in it, including a
       // package's example configuration or the registry credentials.
-      `ExecStart=${PROGRAMS}/nomad agent ${configs.map((path) => `-config=${path}`).join(" ")}`,
+      `ExecStart=${NODE_BIN_DIR}/nomad agent ${configs.map((path) => `-config=${path}`).join(" ")}`,
       "ExecReload=/bin/kill -HUP $MAINPID",
       // SIGINT stops the agent immediately without leaving the cluster (leave_on_interrupt = false). Containers and
       // their log collectors keep running.
@@ -119,7 +119,7 @@ export function consulUnit(env: Environment, node: ClusterNode): string {
     service: [
       `User=${CONSUL_USER}`,
       `Group=${CONSUL_USER}`,
-      `ExecStart=${PROGRAMS}/consul agent -config-file=${paths.config} -config-file=${paths.secrets} -config-file=${paths.gossip}`,
+      `ExecStart=${NODE_BIN_DIR}/consul agent -config-file=${paths.config} -config-file=${paths.secrets} -config-file=${paths.gossip}`,
       "ExecReload=/bin/kill -HUP $MAINPID",
       "KillSignal=SIGINT",
       // Protect the Consul agent from the OOM killer: the worker's lock (lease) and every DNS lookup depend on it.

@@ -7,7 +7,7 @@ import { hasTailnet } from "../tailnet/policy";
 import { WitnessDevice } from "../tailnet/witness-device";
 import { WitnessName } from "../tailnet/witness-name";
 import { ConsulTrust } from "./consul-trust";
-import type { AppClusterNode, ClusterNode, MadeWitness, WitnessClusterNode } from "./node";
+import type { AppClusterNode, ClusterNode, ProvisionedWitness, WitnessClusterNode } from "./node";
 import { Witness } from "./witness";
 
 /**
@@ -19,7 +19,7 @@ export interface WitnessSource {
   readonly key: Pick<TailnetProps, "witnessKeyDescription" | "witnessKeyLife">;
   join(tailnet: Tailnet): {
     /** The witness machine's tailnet address and SSH host key. @default the values in the environment file */
-    readonly made?: MadeWitness;
+    readonly made?: ProvisionedWitness;
     /** Returns the resource that must complete before Nomad and Consul are installed on the witness. */
     prepare(nodes: readonly ClusterNode[]): ITerraformDependable;
   };
@@ -45,7 +45,7 @@ export interface WitnessMachineProps {
   readonly device: Pick<WitnessName, "value">;
 }
 
-export class WitnessMachine extends Construct implements MadeWitness {
+export class WitnessMachine extends Construct implements ProvisionedWitness {
   /** The witness's tailnet IPv4 address, as a Terraform token that resolves once it has joined. */
   readonly address: string;
   readonly hostKey: string;

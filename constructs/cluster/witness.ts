@@ -9,7 +9,7 @@ import { FirewallRule } from "../../bindings/vultr/firewall-rule";
 import { Instance } from "../../bindings/vultr/instance";
 import { ReservedIp } from "../../bindings/vultr/reserved-ip";
 import type { Environment } from "../../environments/schema";
-import { assertPlain } from "./bundle";
+import { assertNoTerraformTemplate } from "./bundle";
 import { witnessMachineTags } from "../tailnet/witness-name";
 import { cloudInit, TAILSCALE_PORT } from "./cloud-init";
 
@@ -102,7 +102,7 @@ export class Witness extends Construct {
       tailnetNameJson: Fn.jsonencode(tailnetName ?? witness.name),
       tailnetAuthKeyJson: Fn.jsonencode(tailnetAuthKey),
     });
-    assertPlain("the witness's user data", userData);
+    assertNoTerraformTemplate("the witness's user data", userData);
 
     // The witness's public IP address may be on the exchange API key's allowlist, so it is reserved and survives
     // replacement of the machine.

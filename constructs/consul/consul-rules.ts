@@ -30,7 +30,7 @@ function grantToEach(names: readonly string[], access: Access): Rules {
 }
 
 /** Returns the jobs that register a Consul service. Other jobs get no Consul ACL role, and cannot log in to Consul. */
-export function jobsOfConsul(): JobName[] {
+export function listJobsUsingConsul(): JobName[] {
   return JOB_KEYS.map((key) => JOBS[key]).filter((job) => servicesOf(job).length > 0);
 }
 
@@ -167,3 +167,6 @@ const LABELLED_BLOCK_TYPES: ReadonlySet<string> = new Set([
 export function consulPolicyText(rules: ConsulRules): string {
   return policyText(rules, LABELLED_BLOCK_TYPES);
 }
+
+/** @deprecated Use {@link listJobsUsingConsul}. */
+export { listJobsUsingConsul as jobsOfConsul };

@@ -7,7 +7,7 @@ import { Fn, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { CONSUL_AUDIENCE, consulAuthMethod, consulRole, nomadJwksUrl } from "../../contracts/identity";
 import type { JobName } from "../../contracts/services";
-import { jobRules, jobsOfConsul } from "./consul-rules";
+import { jobRules, listJobsUsingConsul } from "./consul-rules";
 import { WorkloadRole } from "./workload-role";
 
 export interface ConsulWorkloadsProps {
@@ -70,7 +70,7 @@ export class ConsulWorkloads extends Construct {
       dependsOn: props.dependsOn,
     });
 
-    for (const job of [...jobsOfConsul(), ...(props.declaredJobs ?? [])]) {
+    for (const job of [...listJobsUsingConsul(), ...(props.declaredJobs ?? [])]) {
       new WorkloadRole(this, job, {
         authMethod: this.authMethod.name,
         namespace,

@@ -9,7 +9,7 @@ import { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
 export { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
 
 /** Reads the results of the cutover's checks (gates) from Consul, for use in Terraform preconditions. */
-export class Evidence extends Construct {
+export class CutoverGateResults extends Construct {
   private readonly keys: DataConsulKeys;
 
   constructor(scope: Construct, id: string, props: { readonly namespace: string }) {
@@ -37,3 +37,6 @@ export class Evidence extends Construct {
     ];
   }
 }
+
+/** @deprecated Use {@link CutoverGateResults}. */
+export { CutoverGateResults as Evidence };

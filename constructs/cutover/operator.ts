@@ -10,10 +10,14 @@ import { AclRole as NomadRole } from "@cdktf/provider-nomad/lib/acl-role";
 import { AclToken as NomadToken } from "@cdktf/provider-nomad/lib/acl-token";
 import { Construct } from "constructs";
 import { consulPolicy, nomadRole } from "../../contracts/identity";
-import { cutoverOperatorRules as nomadRules, nomadPolicyText, type MigrationRights } from "../access/nomad-rules";
+import {
+  cutoverOperatorRules as nomadRules,
+  nomadPolicyText,
+  type CutoverOperatorPermissions,
+} from "../access/nomad-rules";
 import { consulPolicyText, cutoverOperatorRules as consulRules } from "../consul/consul-rules";
 
-export interface CutoverOperatorProps extends MigrationRights {
+export interface CutoverOperatorProps extends CutoverOperatorPermissions {
   readonly namespace: string;
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];

@@ -1,6 +1,6 @@
 /** HAProxy rules for a trading halt: reject requests that can open a position, and count those in flight. */
-import { FRONTEND_PROXY_PREFIX, WRITES } from "../../contracts/http";
-import { API_WRITES, type Write } from "../../contracts/http-writes";
+import { FRONTEND_PROXY_PREFIX, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
+import { API_WRITES, type WriteRoute } from "../../contracts/http-writes";
 import { AGENT_CONFIG_PATH, HALTED_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";
 import type { Environment } from "../../environments/schema";
 
@@ -18,14 +18,17 @@ const POSITION_OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opens
 );
 
 /** Returns the HTTP routes that change data (writes) and are served on a service's gateway port. */
-export function listKnownWrites({ lab }: Environment, service: "api" | "frontend"): readonly Write[] {
+export function listKnownWrites({ lab }: Environment, service: "api" | "frontend"): readonly WriteRoute[] {
   // The lab's load tests write to a route that exists only in the API's test double.
-  const api: readonly Write[] = lab ? [...API_WRITES, { method: "POST", path: "/lab/echo" }] : API_WRITES;
+  const api: readonly WriteRoute[] = lab ? [...API_WRITES, { method: "POST", path: "/lab/echo" }] : API_WRITES;
   if (service === "api") return api;
-  return [...WRITES.frontend, ...api.map((route) => ({ ...route, path: FRONTEND_PROXY_PREFIX + route.path }))];
+  return [
+    ...WRITE_ROUTES_BY_SERVICE.frontend,
+    ...api.map((route) => ({ ...route, path: FRONTEND_PROXY_PREFIX + route.path })),
+  ];
 }
 
-function allowRule({ method, path }: Write): string {
+function allowRule({ method, path }: WriteRoute): string {
   return `  acl allowed_write var(txn.route) -m reg ^${method}${path.replaceAll("/", "/+").replaceAll(/:\w+/g, "[^/]+")}/*$`;
 }
 
@@ -41,7 +44,7 @@ function refusalRule(message: string, condition: string): string {
  * @param switchesMap path of the map file that holds the `trading` switch
  * @param writes the routes that are served on the port
  */
-export function haltRules(switchesMap: string, writes: readonly Write[] = API_WRITES): string[] {
+export function haltRules(switchesMap: string, writes: readonly WriteRoute[] = API_WRITES): string[] {
   const state = `{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(${ORDER_COUNTER})]}`;
   return [
     `  http-request set-var(txn.trading) str(trading),map(${switchesMap},halted)`,

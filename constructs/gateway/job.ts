@@ -9,7 +9,7 @@ import {
   PRIORITY,
   RESTART_FOR_EVER,
   SHUTDOWN_DELAY,
-  STAYS_WHERE_IT_IS,
+  KEEP_RUNNING_ON_DISCONNECT,
   updatePolicy,
 } from "../jobs/policies";
 import { TCP_SETTINGS } from "../jobs/tcp-settings";
@@ -51,7 +51,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
       nodes: env.nodes.length,
       // Keep the gateway running through a network partition. A stopping gateway holds its ports until its requests
       // finish, so a restart could cause an outage as long as the longest request.
-      disconnect: STAYS_WHERE_IT_IS,
+      disconnect: KEEP_RUNNING_ON_DISCONNECT,
       restart: RESTART_FOR_EVER,
       update: updatePolicy(env),
       shutdownDelay: SHUTDOWN_DELAY,

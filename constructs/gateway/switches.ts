@@ -25,7 +25,7 @@ export function switchesTemplate(namespace: string): string {
 }
 
 /** Maximum delay until HAProxy applies a change of the map file, which gateway.sh polls five times a second. */
-export const SWITCH_SKEW = Duration.seconds(1);
+export const MAX_MAP_UPDATE_DELAY = Duration.seconds(1);
 
 /**
  * Number of consecutive failed attempts to update HAProxy's map through the admin socket before HAProxy is restarted.
@@ -43,3 +43,6 @@ export const GATEWAY_SCRIPT = loadShellScript("constructs/gateway/gateway.sh", {
 
 /** @deprecated Use {@link MAX_FAILED_POLLS}. */
 export const LOOKS_BEFORE_RESTART = MAX_FAILED_POLLS;
+
+/** @deprecated Use {@link MAX_MAP_UPDATE_DELAY}. */
+export { MAX_MAP_UPDATE_DELAY as SWITCH_SKEW };

@@ -4,7 +4,7 @@
  * allow a field, add it here together with a rule for its values.
  */
 import { EGRESS_NETWORK } from "../../contracts/services";
-import { groups, type JobRule, type ReadJob } from "./rule";
+import { checkEachGroup, type JobRule, type UnvalidatedJob } from "./rule";
 
 type Shape =
   | "text"
@@ -147,15 +147,15 @@ export const JOB_FIELDS: Shape = fields({
 });
 
 /** Thrown when a job field has the wrong type, which prevents the other rules from checking the job. */
-export class Misshapen extends Error {}
+export class JobFieldTypeError extends Error {}
 
 /**
  * Returns a violation for each field or enumerated value that `shape` does not allow.
  * @throws Misshapen if a value has the wrong type
  */
 function findDisallowedFields(shape: Shape, value: unknown, where: string): string[] {
-  const typeError = (expected: string): Misshapen =>
-    new Misshapen(
+  const typeError = (expected: string): JobFieldTypeError =>
+    new JobFieldTypeError(
       `${where} is ${JSON.stringify(value)?.slice(0, 40)}, not ${expected}: the guardrails cannot check it. Fix: create the job with NomadJob`,
     );
   if (typeof shape === "string") {
@@ -208,13 +208,16 @@ export const knownFields: JobRule = {
     "a text where a number belongs",
     "no group",
   ],
-  check: (job: ReadJob) => [
+  check: (job: UnvalidatedJob) => [
     ...findDisallowedFields(JOB_FIELDS, job, ""),
     ...(job.TaskGroups?.length
       ? []
       : ["TaskGroups is empty: there is nothing to run or check. Fix: create the job with NomadJob"]),
-    ...groups(job, (group) => [
+    ...checkEachGroup(job, (group) => [
       !group.Tasks?.length && "has no task: there is nothing to run or check. Fix: create the job with NomadJob",
     ]),
   ],
 };
+
+/** @deprecated Use {@link JobFieldTypeError}. */
+export { JobFieldTypeError as Misshapen };

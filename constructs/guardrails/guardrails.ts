@@ -9,9 +9,9 @@ import { Duration } from "../../contracts/units";
 import { MARKET_VARIABLE } from "../../contracts/variables";
 import { unescapeTemplates } from "../nomad/job";
 import { protectedResource } from "./protected";
-import { isBatch, type ReadJob } from "./rule";
+import { isBatch, type UnvalidatedJob } from "./rule";
 import { jobViolations } from "./rules";
-import { secretStoreViolations, type StoreBlock } from "./secret-store";
+import { secretStoreViolations, type SecretResourceArguments } from "./secret-store";
 import { detectSecrets } from "./secrets";
 
 export interface GuardrailsProps {
@@ -27,7 +27,7 @@ export interface GuardrailsProps {
 }
 
 /** A resource's synthesized arguments, including overrides. */
-interface ResourceArguments extends StoreBlock {
+interface ResourceArguments extends SecretResourceArguments {
   readonly jobspec?: unknown;
   readonly detach?: unknown;
   readonly timeouts?: Readonly<Record<string, string | undefined>>;
@@ -142,16 +142,16 @@ function synthesizedArguments(node: TerraformResource | TerraformDataSource): Re
 }
 
 /** Parses the `jobspec` of a nomad_job resource. Returns undefined if it is not a JSON job. */
-export function parseJob(jobspec: unknown): ReadJob | undefined {
+export function parseJob(jobspec: unknown): UnvalidatedJob | undefined {
   try {
-    const job = JSON.parse(unescapeTemplates(String(jobspec))) as ReadJob;
+    const job = JSON.parse(unescapeTemplates(String(jobspec))) as UnvalidatedJob;
     return Array.isArray(job.TaskGroups) ? job : undefined;
   } catch {
     return undefined;
   }
 }
 
-function healthWaitViolations(job: ReadJob, block: ResourceArguments): string[] {
+function healthWaitViolations(job: UnvalidatedJob, block: ResourceArguments): string[] {
   // A batch job has no deployment to wait for.
   if (isBatch(job)) return [];
   // Use the longer of the two deadlines: a progress deadline of 0 is disabled, and the healthy deadline then ends the
@@ -193,7 +193,7 @@ function marketVariableViolations({ items = {} }: ResourceArguments, overridden:
  * Returns a violation for each kind of secret in a synthesized stack. It scans the final text, so no construct can
  * bypass it.
  */
-export function secretsInSynthesized(stackId: string, text: string): string[] {
+export function findSecretsInStackJson(stackId: string, text: string): string[] {
   return detectSecrets(text).map(
     (what) =>
       `[no-secret-in-synth] ${stackId}: the synthesized stack contains what looks like ${what}: it would leak into plans and logs. Fix: read it from the secret store at run time`,
@@ -274,3 +274,6 @@ export const RESOURCE_RULES: readonly {
     defects: ["a private key in the stack", "a Vault token in the stack", "a Tailscale key in the stack"],
   },
 ];
+
+/** @deprecated Use {@link findSecretsInStackJson}. */
+export { findSecretsInStackJson as secretsInSynthesized };

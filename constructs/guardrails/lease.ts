@@ -2,9 +2,9 @@
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import {
-  KILL_AND_VERIFY,
-  LEAST_MARGIN,
-  LEAST_SESSION_TTL,
+  WORKER_KILL_ALLOWANCE,
+  MIN_TIMING_MARGIN,
+  MIN_CONSUL_SESSION_TTL,
   longestStop,
   LONGEST_LOCK_DELAY,
   MAX_KILL_TIMEOUT,
@@ -12,7 +12,7 @@ import {
 import { Duration } from "../../contracts/units";
 import { LEASE_PROGRAM_PATH, LEASE_SETTINGS_PATH, leasedCommand } from "../jobs/worker-lease";
 import { programText } from "../jobs/program";
-import { tasks, type JobRule, type ReadJob, type ReadTask } from "./rule";
+import { checkEachTask, type JobRule, type UnvalidatedJob, type UnvalidatedTask } from "./rule";
 
 const FIX_HINT = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
 
@@ -27,7 +27,7 @@ interface ParsedLeaseSettings {
 }
 
 /** Parses a task's lease settings. Returns undefined if the file is missing or is not a JSON object. */
-function parseLeaseSettings(task: ReadTask): ParsedLeaseSettings | undefined {
+function parseLeaseSettings(task: UnvalidatedTask): ParsedLeaseSettings | undefined {
   try {
     const read: unknown = JSON.parse(templateTextAt(task, LEASE_SETTINGS_PATH) ?? "");
     return typeof read === "object" && read !== null ? read : undefined;
@@ -40,13 +40,13 @@ function parseLeaseSettings(task: ReadTask): ParsedLeaseSettings | undefined {
  * Returns the text of the template rendered to `path`. Returns undefined if there is none, or if several templates have
  * that file name, because one could overwrite another.
  */
-function templateTextAt(task: ReadTask, path: string): string | undefined {
+function templateTextAt(task: UnvalidatedTask, path: string): string | undefined {
   const name = path.split("/").at(-1)!;
   const [only, ...more] = (task.Templates ?? []).filter((template) => template.DestPath?.split("/").at(-1) === name);
   return only?.DestPath === path && more.length === 0 ? only.EmbeddedTmpl : undefined;
 }
 
-function commandViolations({ Config = {} }: ReadTask): (string | false)[] {
+function commandViolations({ Config = {} }: UnvalidatedTask): (string | false)[] {
   const [command, ...args] = leasedCommand(["bun"]);
   const given = (Config.args ?? []) as readonly string[];
   const leased =
@@ -63,7 +63,10 @@ const parseMilliseconds = (value: unknown): Duration | undefined =>
   typeof value === "number" && Number.isSafeInteger(value) && value >= 0 ? Duration.ms(value) : undefined;
 
 /** Checks that the timeouts of the worker's Consul lock (lease) meet the constraints in environments/singleton. */
-function timingViolations(timing: NonNullable<ParsedLeaseSettings["timing"]>, task: ReadTask): (string | false)[] {
+function timingViolations(
+  timing: NonNullable<ParsedLeaseSettings["timing"]>,
+  task: UnvalidatedTask,
+): (string | false)[] {
   const names = ["ttlMs", "lockDelayMs", "requestTimeoutMs", "terminateAfterMs", "killAfterMs", "stopGraceMs"] as const;
   const [ttl, lockDelay, requestTimeout, terminateAfter, killAfter, stopGrace] = names.map((name) =>
     parseMilliseconds(timing[name]),
@@ -72,21 +75,21 @@ function timingViolations(timing: NonNullable<ParsedLeaseSettings["timing"]>, ta
     return [
       `has lease settings without all of ${names.join(", ")} in milliseconds: the timing constraints cannot be checked. ${FIX_HINT}`,
     ];
-  const stoppedAfter = killAfter.plus(KILL_AND_VERIFY);
-  const needed = longestStop({ stopGrace, requestTimeout }).plus(LEAST_MARGIN);
+  const stoppedAfter = killAfter.plus(WORKER_KILL_ALLOWANCE);
+  const needed = longestStop({ stopGrace, requestTimeout }).plus(MIN_TIMING_MARGIN);
   const given = task.KillTimeout ?? 0;
   return [
     stoppedAfter.isLongerThan(ttl) &&
       `kills ${killAfter} after the last renewal, with a TTL of ${ttl}: ` +
-        `the session could expire while the worker still runs. Fix: kill at least ${KILL_AND_VERIFY} before the TTL expires`,
-    stoppedAfter.plus(LEAST_MARGIN).isLongerThan(lockDelay) &&
+        `the session could expire while the worker still runs. Fix: kill at least ${WORKER_KILL_ALLOWANCE} before the TTL expires`,
+    stoppedAfter.plus(MIN_TIMING_MARGIN).isLongerThan(lockDelay) &&
       `kills ${killAfter} after the last renewal, with a lock-delay of ${lockDelay}: ` +
         `if the session is invalidated early, the next worker could start while this one runs. ` +
-        `Fix: use a lock-delay of at least ${stoppedAfter.plus(LEAST_MARGIN)}`,
+        `Fix: use a lock-delay of at least ${stoppedAfter.plus(MIN_TIMING_MARGIN)}`,
     lockDelay.isLongerThan(LONGEST_LOCK_DELAY) &&
       `has a lock-delay of ${lockDelay}: Consul caps it at ${LONGEST_LOCK_DELAY}. Fix: lower it`,
-    LEAST_SESSION_TTL.isLongerThan(ttl) &&
-      `has a session TTL of ${ttl}: Consul refuses less than ${LEAST_SESSION_TTL}, and no worker would run. Fix: raise it`,
+    MIN_CONSUL_SESSION_TTL.isLongerThan(ttl) &&
+      `has a session TTL of ${ttl}: Consul refuses less than ${MIN_CONSUL_SESSION_TTL}, and no worker would run. Fix: raise it`,
     !killAfter.isLongerThan(terminateAfter) &&
       `gets SIGTERM ${terminateAfter} after the last renewal, and SIGKILL after ${killAfter}: it cannot stop gracefully. Fix: send SIGTERM earlier`,
     given < needed.nanoseconds &&
@@ -98,7 +101,7 @@ function timingViolations(timing: NonNullable<ParsedLeaseSettings["timing"]>, ta
   ];
 }
 
-function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
+function settingsViolations(job: UnvalidatedJob, task: UnvalidatedTask): (string | false)[] {
   const settings = parseLeaseSettings(task);
   if (!settings) return [`needs exactly one readable lease settings file, at ${LEASE_SETTINGS_PATH}. ${FIX_HINT}`];
   const { workerOwner, workerLease } = kvPaths(job.Namespace ?? "");
@@ -160,7 +163,7 @@ export const leasedWorker: JobRule = {
   ],
   check: (job) => {
     if (job.ID !== JOBS.worker) return [];
-    return tasks(job, (task) => [
+    return checkEachTask(job, (task) => [
       ...commandViolations(task),
       templateTextAt(task, LEASE_PROGRAM_PATH) !== programText("worker-lease.mjs") &&
         `needs exactly one copy of this repository's lease program, at ${LEASE_PROGRAM_PATH}: only that program is verified by the model and the drill. ${FIX_HINT}`,

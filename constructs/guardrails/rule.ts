@@ -3,23 +3,23 @@ import type { Secret } from "../../contracts/secrets";
 import type { ApiJob } from "../nomad/api";
 
 /** A deeply optional version of `T`, for parsed job JSON in which any field may be missing. */
-export type Read<T> = T extends readonly (infer E)[]
-  ? readonly Read<E>[]
+export type Unvalidated<T> = T extends readonly (infer E)[]
+  ? readonly Unvalidated<E>[]
   : T extends object
-    ? { readonly [K in keyof T]?: Read<T[K]> }
+    ? { readonly [K in keyof T]?: Unvalidated<T[K]> }
     : T;
 
 /** A job parsed from JSON, in which any field may be missing. */
-export interface ReadJob extends Omit<Read<ApiJob>, "Type"> {
+export interface UnvalidatedJob extends Omit<Unvalidated<ApiJob>, "Type"> {
   /** The job type. Nomad defaults to `service`. */
   readonly Type?: string;
 }
 /** A task group parsed from job JSON, in which any field may be missing. */
-export type ReadGroup = NonNullable<ReadJob["TaskGroups"]>[number];
+export type UnvalidatedGroup = NonNullable<UnvalidatedJob["TaskGroups"]>[number];
 /** A task parsed from job JSON, in which any field may be missing. */
-export type ReadTask = NonNullable<ReadGroup["Tasks"]>[number];
+export type UnvalidatedTask = NonNullable<UnvalidatedGroup["Tasks"]>[number];
 /** A task's template parsed from job JSON, in which any field may be missing. */
-export type ReadTemplate = NonNullable<ReadTask["Templates"]>[number];
+export type UnvalidatedTemplate = NonNullable<UnvalidatedTask["Templates"]>[number];
 
 export interface JobRule {
   /** Identifies the rule in docs, tests and messages. */
@@ -28,18 +28,18 @@ export interface JobRule {
   /** Names of the rule's test cases. Each makes a job invalid in one way, which the rule must detect. */
   readonly defects: readonly string[];
   /** Returns one message per violation, stating what is wrong, why it matters and how to fix it. */
-  check(job: ReadJob, secrets?: readonly Secret[]): string[];
+  check(job: UnvalidatedJob, secrets?: readonly Secret[]): string[];
 }
 
 /**
  * Returns whether a job is of type batch or sysbatch. Such jobs run to completion, and have no deployment or callers.
  */
-export const isBatch = (job: ReadJob): boolean => job.Type === "batch" || job.Type === "sysbatch";
+export const isBatch = (job: UnvalidatedJob): boolean => job.Type === "batch" || job.Type === "sysbatch";
 
 type Messages = readonly (string | false | undefined)[];
 
 /** Runs `check` on each task group, and returns its messages prefixed with the group's name. */
-export function groups(job: ReadJob, check: (group: ReadGroup) => Messages): string[] {
+export function checkEachGroup(job: UnvalidatedJob, check: (group: UnvalidatedGroup) => Messages): string[] {
   return (job.TaskGroups ?? []).flatMap((group) =>
     check(group)
       .filter((message): message is string => Boolean(message))
@@ -48,14 +48,14 @@ export function groups(job: ReadJob, check: (group: ReadGroup) => Messages): str
 }
 
 /** Runs `check` on each task, and returns its messages prefixed with the group and task names. */
-export function tasks(job: ReadJob, check: (task: ReadTask) => Messages): string[] {
-  return groups(job, (group) =>
+export function checkEachTask(job: UnvalidatedJob, check: (task: UnvalidatedTask) => Messages): string[] {
+  return checkEachGroup(job, (group) =>
     (group.Tasks ?? []).flatMap((task) => check(task).map((message) => message && `task ${task.Name}: ${message}`)),
   );
 }
 
 /** Returns all strings nested in a value, including object keys. */
-export function texts(value: unknown): string[] {
+export function collectNestedStrings(value: unknown): string[] {
   const found: string[] = [];
   const visit = (part: unknown): void => {
     if (typeof part === "string") found.push(part);
@@ -67,10 +67,29 @@ export function texts(value: unknown): string[] {
 }
 
 /** Returns all words in a value that look like environment variable names, whether in keys, arguments or scripts. */
-export function keysNamedIn(value: unknown): ReadonlySet<string> {
+export function findEnvVariableNames(value: unknown): ReadonlySet<string> {
   return new Set(
-    texts(value)
+    collectNestedStrings(value)
       .join(" ")
       .match(/[A-Z][A-Z0-9_]{2,}/g),
   );
 }
+
+/** @deprecated Use {@link Unvalidated}. */
+export type { Unvalidated as Read };
+/** @deprecated Use {@link UnvalidatedJob}. */
+export type { UnvalidatedJob as ReadJob };
+/** @deprecated Use {@link UnvalidatedGroup}. */
+export type { UnvalidatedGroup as ReadGroup };
+/** @deprecated Use {@link UnvalidatedTask}. */
+export type { UnvalidatedTask as ReadTask };
+/** @deprecated Use {@link UnvalidatedTemplate}. */
+export type { UnvalidatedTemplate as ReadTemplate };
+/** @deprecated Use {@link checkEachGroup}. */
+export { checkEachGroup as groups };
+/** @deprecated Use {@link checkEachTask}. */
+export { checkEachTask as tasks };
+/** @deprecated Use {@link collectNestedStrings}. */
+export { collectNestedStrings as texts };
+/** @deprecated Use {@link findEnvVariableNames}. */
+export { findEnvVariableNames as keysNamedIn };

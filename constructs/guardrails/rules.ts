@@ -1,14 +1,21 @@
 /** The guardrails that apply to every job. They check the rendered JSON, not the construct that produced it. */
 import type { Secret } from "../../contracts/secrets";
 import { EGRESS_NETWORK, HOST_NETWORK, JOBS, NODE_CLASS } from "../../contracts/services";
-import { knownFields, Misshapen } from "./fields";
+import { knownFields, JobFieldTypeError } from "./fields";
 import { leasedWorker } from "./lease";
-import { groups, isBatch, tasks, type JobRule, type ReadGroup, type ReadJob } from "./rule";
+import {
+  checkEachGroup,
+  isBatch,
+  checkEachTask,
+  type JobRule,
+  type UnvalidatedGroup,
+  type UnvalidatedJob,
+} from "./rule";
 import { secretsFromVault } from "./secrets";
-import { ownVariables, singleWorker, workerOnlyEnv } from "./worker";
+import { readsOnlyOwnVariablesRule, singleWorker, workerOnlyEnv } from "./worker";
 
 /** Returns whether the restart policy omits a field, which Nomad would fill in with its own default. */
-function hasIncompleteRestartPolicy({ RestartPolicy }: ReadGroup): boolean {
+function hasIncompleteRestartPolicy({ RestartPolicy }: UnvalidatedGroup): boolean {
   return (["Attempts", "Interval", "Delay", "Mode"] as const).some((field) => RestartPolicy?.[field] === undefined);
 }
 
@@ -26,7 +33,7 @@ export const JOB_RULES: readonly JobRule[] = [
       "the constraint against another class",
     ],
     check: (job) =>
-      groups(job, (group) => [
+      checkEachGroup(job, (group) => [
         !group.Constraints?.some(
           (c) => c.LTarget === "${node.class}" && c.Operand === "!=" && c.RTarget === NODE_CLASS.witness,
         ) &&
@@ -36,7 +43,7 @@ export const JOB_RULES: readonly JobRule[] = [
   singleWorker,
   leasedWorker,
   workerOnlyEnv,
-  ownVariables,
+  readsOnlyOwnVariablesRule,
   {
     id: "tailnet-ports",
     rule: "Ports are published on host network `tailnet` only",
@@ -49,7 +56,7 @@ export const JOB_RULES: readonly JobRule[] = [
       "a privileged task",
     ],
     check: (job) => [
-      ...groups(job, (group) =>
+      ...checkEachGroup(job, (group) =>
         (group.Networks ?? [])
           .flatMap((network) => [...(network.DynamicPorts ?? []), ...(network.ReservedPorts ?? [])])
           .map(
@@ -60,14 +67,14 @@ export const JOB_RULES: readonly JobRule[] = [
                 `it could be a public address. Fix: use host network "${HOST_NETWORK}"`,
           ),
       ),
-      ...groups(job, (group) =>
+      ...checkEachGroup(job, (group) =>
         (group.Networks ?? []).map(
           (network) =>
             Object.hasOwn(network, "Mode") &&
             "sets a network mode: its tasks could listen on every address of the node. Fix: remove it",
         ),
       ),
-      ...tasks(job, ({ Config = {} }) => [
+      ...checkEachTask(job, ({ Config = {} }) => [
         Config.network_mode !== undefined &&
           // The Docker network for traffic to the exchange (EGRESS_NETWORK) is an allowed `network_mode`: like the
           // default bridge, it publishes only the ports that Nomad specifies.
@@ -84,7 +91,7 @@ export const JOB_RULES: readonly JobRule[] = [
     rule: "Images are pinned by digest. An unpinned image gets a placeholder digest and cannot be deployed",
     defects: ["a mutable tag", "a tag beside a digest", "a tag of an image that is pulled ahead", "no tag at all"],
     check: (job) =>
-      tasks(job, (task) => [
+      checkEachTask(job, (task) => [
         !/^[^@:]+(:\d+\/[^@:]+)?@sha256:[0-9a-f]{64}$/.test(task.Config?.image ?? "") &&
           `image ${task.Config?.image ?? "(none)"} is not pinned by digest: a tag can be moved to another image. Fix: pin it in images.lock.json`,
       ]),
@@ -110,7 +117,7 @@ export const JOB_RULES: readonly JobRule[] = [
     ],
     check: (job) => [
       ...(job.Meta?.rationale?.trim() ? [] : ["has no rationale for its timings. Fix: set rationale"]),
-      ...groups(job, (group) => [
+      ...checkEachGroup(job, (group) => [
         ...(group.Services ?? []).map(
           (service) =>
             !service.Checks?.length &&
@@ -147,7 +154,7 @@ export const JOB_RULES: readonly JobRule[] = [
     rule: "Templates and Vault blocks use change_mode noop",
     defects: ["a template that restarts", "a template that runs a script", "a Vault token that restarts"],
     check: (job) =>
-      tasks(job, (task) => [
+      checkEachTask(job, (task) => [
         task.Vault !== undefined &&
           task.Vault.ChangeMode !== "noop" &&
           `vault change_mode is ${task.Vault.ChangeMode}: a renewed token would restart it unexpectedly. Fix: use noop`,
@@ -164,13 +171,13 @@ export const JOB_RULES: readonly JobRule[] = [
  * Returns a job's violations of all rules, each prefixed with the rule's ID. If a field has the wrong type, only that
  * violation is returned.
  */
-export function jobViolations(job: ReadJob, secrets?: readonly Secret[]): string[] {
+export function jobViolations(job: UnvalidatedJob, secrets?: readonly Secret[]): string[] {
   const violationsOf = (rule: JobRule): string[] =>
     rule.check(job, secrets).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
   try {
     return JOB_RULES.flatMap(violationsOf);
   } catch (error) {
-    if (error instanceof Misshapen) return [`[${knownFields.id}] ${job.ID}: ${error.message}`];
+    if (error instanceof JobFieldTypeError) return [`[${knownFields.id}] ${job.ID}: ${error.message}`];
     throw error;
   }
 }

@@ -2,7 +2,7 @@
 import { type Secret, SECRETS, secretVariable } from "../../contracts/secrets";
 
 /** The arguments of a Terraform resource or data source that the secret store guardrails read. */
-export interface StoreBlock {
+export interface SecretResourceArguments {
   readonly path?: unknown;
   readonly name?: string;
   readonly rules_hcl?: string;
@@ -25,7 +25,7 @@ const SECRET_FOLDERS = /^\/?secret(s|-history)\//;
 export function secretStoreViolations(
   type: string,
   where: string,
-  block: () => StoreBlock | undefined,
+  block: () => SecretResourceArguments | undefined,
   catalog: readonly Secret[] = SECRETS,
 ): string[] {
   if (VAULT_VALUE_TYPES.has(type) || (type === "nomad_variable" && SECRET_FOLDERS.test(String(block()?.path))))
@@ -37,7 +37,7 @@ export function secretStoreViolations(
 }
 
 function policyViolations(
-  { name = "", rules_hcl: rules = "", job_acl: workload }: StoreBlock,
+  { name = "", rules_hcl: rules = "", job_acl: workload }: SecretResourceArguments,
   catalog: readonly Secret[],
 ): string[] {
   if (!workload && !name.endsWith("-reader")) return [];
@@ -62,3 +62,6 @@ function matchesSecretPaths(pattern: string, catalog: readonly Secret[]): boolea
     catalog.some(({ path }) => glob.test(secretVariable(path)) || glob.test(`secret-history/${path}/1`))
   );
 }
+
+/** @deprecated Use {@link SecretResourceArguments}. */
+export type { SecretResourceArguments as StoreBlock };

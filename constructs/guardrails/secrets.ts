@@ -2,8 +2,15 @@
 import { ENV_CONTRACT, FORBIDDEN_KEYS } from "../../contracts/env";
 import { jobsWithSecrets, type Secret, SECRET_NAME, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
-import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadTask } from "./rule";
-import { plainlyAssigned } from "./templates";
+import {
+  checkEachGroup,
+  findEnvVariableNames,
+  checkEachTask,
+  collectNestedStrings,
+  type JobRule,
+  type UnvalidatedTask,
+} from "./rule";
+import { findHardcodedSecretKeys } from "./templates";
 
 /** Names of all environment variables that hold a secret, from the app's contract and the platform's secret catalog. */
 export const SECRET_KEYS: ReadonlySet<string> = new Set([
@@ -47,7 +54,7 @@ function findAssignedSecretKeys(text: string): string[] {
 function findSecretKeysInMap(map: unknown): string[] {
   return [
     ...Object.keys(map ?? {}).filter(isSecret),
-    ...texts(Object.values(map ?? {})).flatMap(findAssignedSecretKeys),
+    ...collectNestedStrings(Object.values(map ?? {})).flatMap(findAssignedSecretKeys),
   ];
 }
 
@@ -77,16 +84,20 @@ const NOMAD_API_TASKS: ReadonlySet<string> = new Set([
   `${JOBS.backupRehearsal}/report`,
 ]);
 
-function taskViolations(job: string | undefined, task: ReadTask, catalog: readonly Secret[]): (string | false)[] {
+function taskViolations(
+  job: string | undefined,
+  task: UnvalidatedTask,
+  catalog: readonly Secret[],
+): (string | false)[] {
   const callsVault = job === VAULT_API_TASK.job && task.Name === VAULT_API_TASK.task;
   return [
     ...exposedSecretMessages("plain environment", findSecretKeysInMap(task.Env)),
-    ...exposedSecretMessages("command line", texts(task.Config).flatMap(findAssignedSecretKeys)),
+    ...exposedSecretMessages("command line", collectNestedStrings(task.Config).flatMap(findAssignedSecretKeys)),
     ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(task))),
     ...(task.Templates ?? []).flatMap((template) =>
       exposedSecretMessages(
         `template ${template.DestPath}, not as a field inside {{ with secret … }} or {{ with nomadVar "secrets/…" }}`,
-        plainlyAssigned(template.EmbeddedTmpl ?? "", SECRET_KEYS, template.Envvars === true),
+        findHardcodedSecretKeys(template.EmbeddedTmpl ?? "", SECRET_KEYS, template.Envvars === true),
       ),
     ),
     task.Vault !== undefined &&
@@ -152,7 +163,7 @@ export const secretsFromVault: JobRule = {
     "a password in a URL",
   ],
   check: (job, catalog = SECRETS) => {
-    const named = keysNamedIn(job);
+    const named = findEnvVariableNames(job);
     const text = JSON.stringify(job);
     return [
       ...Object.keys(FORBIDDEN_KEYS)
@@ -162,7 +173,7 @@ export const secretsFromVault: JobRule = {
         (what) => `contains what looks like ${what}. Fix: move it to the secret store and read it in a template`,
       ),
       ...exposedSecretMessages("meta", findSecretKeysInMap(job.Meta)),
-      ...groups(job, (group) => [
+      ...checkEachGroup(job, (group) => [
         ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(group))),
         ...(group.Services ?? []).flatMap((service) => [
           ...exposedSecretMessages(`meta of service ${service.Name}`, findSecretKeysInMap(metaOf(service))),
@@ -172,7 +183,7 @@ export const secretsFromVault: JobRule = {
           ),
         ]),
       ]),
-      ...tasks(job, (task) => taskViolations(job.ID, task, catalog)),
+      ...checkEachTask(job, (task) => taskViolations(job.ID, task, catalog)),
     ];
   },
 };

@@ -60,7 +60,7 @@ function findSecretBlockRanges(template: string, opens: RegExp): (readonly [from
  * @param asEnv whether each line defines an environment variable. Otherwise the template is a script or a configuration
  * file, in which assigning the value of a shell or program variable is allowed
  */
-export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asEnv: boolean): string[] {
+export function findHardcodedSecretKeys(template: string, keys: ReadonlySet<string>, asEnv: boolean): string[] {
   const stores = STORE_SYNTAXES.map((store) => ({ ...store, inside: findSecretBlockRanges(template, store.opens) }));
   return [...template.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})(["']?)([ \t]*)([:=])[ \t]*([^\n]*)/g)].flatMap(
     (match) => {
@@ -83,10 +83,15 @@ export function plainlyAssigned(template: string, keys: ReadonlySet<string>, asE
 /**
  * Returns the paths of the Nomad variables that a template reads, with undefined for each path that is not a literal.
  */
-export function variablesRead(template: string): (string | undefined)[] {
+export function listNomadVariableReads(template: string): (string | undefined)[] {
   return [...template.matchAll(TEMPLATE_ACTION)].flatMap(([, action]) =>
     [...action.matchAll(/\bnomadVar(?:Exists)?\b(?:\s+"([^"]*)")?|\bnomadVarList\w*/g)].map(
       ([, path]) => path as string | undefined,
     ),
   );
 }
+
+/** @deprecated Use {@link findHardcodedSecretKeys}. */
+export { findHardcodedSecretKeys as plainlyAssigned };
+/** @deprecated Use {@link listNomadVariableReads}. */
+export { listNomadVariableReads as variablesRead };

@@ -1,17 +1,26 @@
 /** Guardrails that keep the worker a singleton, and prevent other jobs from starting the worker's background tasks. */
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
 import { SECRETS, secretVariable } from "../../contracts/secrets";
-import { APP_SERVICE_JOB, APP_SERVICES, JOBS, jobsOf } from "../../contracts/services";
+import { APP_SERVICE_JOB, APP_SERVICES, JOBS, listDeployedJobNames } from "../../contracts/services";
 import { variablesFor } from "../../contracts/variables";
-import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadGroup, type ReadJob, type ReadTask } from "./rule";
-import { variablesRead } from "./templates";
+import {
+  checkEachGroup,
+  findEnvVariableNames,
+  checkEachTask,
+  collectNestedStrings,
+  type JobRule,
+  type UnvalidatedGroup,
+  type UnvalidatedJob,
+  type UnvalidatedTask,
+} from "./rule";
+import { listNomadVariableReads } from "./templates";
 
 /**
  * Matches any reference in a command or script to the worker's entry point, src/jobs/worker.ts in the backend image.
  */
 const ENTRY_POINT = /(?<![\w-])jobs\/worker(?![\w-])/;
-const runsWorker = (task: ReadTask): boolean =>
-  texts([task.Config, task.Env, task.Templates]).some((text) => ENTRY_POINT.test(text));
+const runsWorker = (task: UnvalidatedTask): boolean =>
+  collectNestedStrings([task.Config, task.Env, task.Templates]).some((text) => ENTRY_POINT.test(text));
 
 /** Job blocks that make Nomad run a job more than once. */
 const MULTI_RUN_BLOCKS = ["Periodic", "ParameterizedJob", "Multiregion"];
@@ -20,7 +29,7 @@ const MULTI_RUN_BLOCKS = ["Periodic", "ParameterizedJob", "Multiregion"];
  * Checks the worker's disconnect policy. LostAfter and StopOnClientAfter are forbidden: in measurements, replacement
  * took 5 to 20 s longer with them, and losing the Nomad leader stopped a healthy worker.
  */
-function disconnectViolation({ Disconnect }: ReadGroup): string | false {
+function disconnectViolation({ Disconnect }: UnvalidatedGroup): string | false {
   if (!Disconnect)
     return "has no disconnect policy: Nomad's default would decide what happens when its node is unreachable. Fix: use a singleton group";
   const extra = Object.keys(Disconnect).filter((key) => key !== "Replace" && key !== "Reconcile");
@@ -33,7 +42,7 @@ function disconnectViolation({ Disconnect }: ReadGroup): string | false {
   );
 }
 
-function workerJobViolations(job: ReadJob): string[] {
+function workerJobViolations(job: UnvalidatedJob): string[] {
   const count = job.TaskGroups?.length ?? 0;
   return [
     ...(job.Type === "service"
@@ -43,7 +52,7 @@ function workerJobViolations(job: ReadJob): string[] {
       (key) => `has ${key}: it would start more workers. Fix: remove it`,
     ),
     ...(count === 1 ? [] : [`has ${count} groups: each would run a worker. Fix: keep one`]),
-    ...groups(job, (group) => [
+    ...checkEachGroup(job, (group) => [
       group.Count !== 1 &&
         `count is ${group.Count}: two workers ingest and reconcile twice. Fix: use a singleton group`,
       (group.Scaling?.Min !== 1 || group.Scaling.Max !== 1) &&
@@ -63,9 +72,9 @@ function workerJobViolations(job: ReadJob): string[] {
 }
 
 /** Checks that only one task runs the worker's entry point, and only in the worker job. */
-function entryPointViolations(job: ReadJob): string[] {
+function entryPointViolations(job: UnvalidatedJob): string[] {
   if (job.ID !== JOBS.worker)
-    return tasks(job, (task) => [
+    return checkEachTask(job, (task) => [
       runsWorker(task) &&
         `runs the worker's program (src/jobs/worker.ts): it would run alongside ${JOBS.worker}. Fix: run it in ${JOBS.worker} only`,
     ]);
@@ -111,7 +120,10 @@ export const singleWorker: JobRule = {
  * The only jobs that may set the BINANCE_ environment variables, which start Binance ingestion. The worker's program
  * reads none of these variables.
  */
-const BINANCE_JOBS: readonly (string | undefined)[] = jobsOf({ binance: {} }, ({ onlyWith }) => onlyWith === "binance");
+const BINANCE_JOBS: readonly (string | undefined)[] = listDeployedJobNames(
+  { binance: {} },
+  ({ onlyWith }) => onlyWith === "binance",
+);
 
 /** Guardrail: only the worker sets the environment variables that start schedulers and market data sockets. */
 export const workerOnlyEnv: JobRule = {
@@ -132,8 +144,8 @@ export const workerOnlyEnv: JobRule = {
   ],
   check: (job) => {
     if (job.ID === JOBS.worker) return [];
-    return tasks(job, (task) => {
-      const named = keysNamedIn([task.Env, task.Config, task.Templates]);
+    return checkEachTask(job, (task) => {
+      const named = findEnvVariableNames([task.Env, task.Config, task.Templates]);
       return [...WORKER_ONLY_KEYS]
         .filter((key) => named.has(key) && !(BINANCE_JOBS.includes(job.ID) && key.startsWith("BINANCE_")))
         .map(
@@ -144,7 +156,7 @@ export const workerOnlyEnv: JobRule = {
 };
 
 /** Guardrail: a job's templates read only that job's Nomad variables and secrets, each by its literal path. */
-export const ownVariables: JobRule = {
+export const readsOnlyOwnVariablesRule: JobRule = {
   id: "own-variables",
   rule: "A job's templates read only its own Nomad variables and secrets, each by its literal path",
   defects: [
@@ -163,9 +175,9 @@ export const ownVariables: JobRule = {
       ...(service ? variablesFor(service) : []),
       ...new Set(secrets.map(({ path }) => secretVariable(path))),
     ];
-    return tasks(job, (task) =>
+    return checkEachTask(job, (task) =>
       (task.Templates ?? []).flatMap((template) =>
-        variablesRead(template.EmbeddedTmpl ?? "")
+        listNomadVariableReads(template.EmbeddedTmpl ?? "")
           .filter((path) => path === undefined || !own.includes(path))
           .map(
             (path) =>
@@ -178,3 +190,6 @@ export const ownVariables: JobRule = {
     );
   },
 };
+
+/** @deprecated Use {@link readsOnlyOwnVariablesRule}. */
+export { readsOnlyOwnVariablesRule as ownVariables };

@@ -2,9 +2,9 @@
  * Builds each app service's environment variables from platform values, the market catalog, tuning and secret
  * references.
  */
-import { STORE_SWITCHES } from "../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import {
-  contractOf,
+  buildEnvContract,
   entriesFor,
   type EnvSource,
   type EnvSpec,
@@ -60,7 +60,7 @@ export function appEnvironment(env: Environment, service: AppService): EnvSpec {
         `tuning.${TUNING_SECTION[service]}.${key} is not supported: ${reason}.\nFix: remove it`,
       );
   }
-  const errors = validateEnv(service, spec, contractOf(env));
+  const errors = validateEnv(service, spec, buildEnvContract(env));
   if (errors.length > 0)
     throw new Error(
       `the environment variables of ${service} do not meet the app's requirements:\n${errors.map((e) => `  ${e}`).join("\n")}`,
@@ -103,7 +103,7 @@ function backendValues(env: Environment): Record<string, string> {
     CONVEX_URL: serviceUrl(env, "convex"),
     RL_SERVICE_URL: serviceUrl(env, "rl-service"),
     TIMESCALE_POOL_MAX: String(env.dataPlane.postgres.appPool),
-    ...Object.fromEntries(Object.values(STORE_SWITCHES).map((key) => [key, "true"])),
+    ...Object.fromEntries(Object.values(POSTGRES_STORAGE_FLAGS).map((key) => [key, "true"])),
   };
 }
 

@@ -18,7 +18,7 @@ import { DRAIN_SCRIPT, DRAIN_SCRIPT_PATH } from "./drain";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
-  HANGS_AFTER,
+  RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
   RESTART_THEN_MOVE,
@@ -26,7 +26,7 @@ import {
   updatePolicy,
 } from "./policies";
 import { secretAccess } from "./secret-syntax";
-import { statefulDeadline } from "./stateful";
+import { statefulHealthyDeadline } from "./stateful";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
 import { requestTimeouts } from "../../environments/request-timeouts";
 import { backendTask } from "./backend-task";
@@ -80,7 +80,7 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
     // Delay the restart of an unhealthy replica, because it may fail its health checks throughout a training run.
     hangsAfter: long,
     // Allow extra time to become healthy, because importing PyTorch takes over a minute on a busy node.
-    healthyDeadline: statefulDeadline(env),
+    healthyDeadline: statefulHealthyDeadline(env),
     rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: a training run takes up to that; health is 503 until the ML parts are loaded, within the deadline of 5 min`,
   });
 }
@@ -98,7 +98,7 @@ interface ReplicatedService {
   readonly killTimeout: Duration;
   /** Whether to delay the stop signal until in-flight requests finish. @default false: the command drains by itself */
   readonly drains?: boolean;
-  /** How long the health check may fail before the task is restarted. @default HANGS_AFTER */
+  /** How long the health check may fail before the task is restarted. @default RESTART_UNHEALTHY_AFTER */
   readonly hangsAfter?: Duration;
   /** How long an allocation may take to become healthy. @default rollout.healthyDeadline */
   readonly healthyDeadline?: Duration;
@@ -112,8 +112,8 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
     name: s.service,
     image: imageReference(env.images[s.image], lock[s.image]),
     ...(s.drains && s.command
-      ? { entrypoint: ["/bin/sh", `/${DRAIN_SCRIPT_PATH}`, String(s.to)], ...commandOf(s.command) }
-      : commandOf(s.command)),
+      ? { entrypoint: ["/bin/sh", `/${DRAIN_SCRIPT_PATH}`, String(s.to)], ...splitCommandAndArgs(s.command) }
+      : splitCommandAndArgs(s.command)),
     ports: ["http"],
     ...appEnv(env, job, variables),
     ...(s.drains
@@ -127,7 +127,7 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
     resources: s.resources,
     killSignal: "SIGTERM",
     killTimeout: s.killTimeout,
-    ...(s.service === "api" ? toExchange(env) : {}),
+    ...(s.service === "api" ? selectEgressNetwork(env) : {}),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,
   };
@@ -151,7 +151,7 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
           name: allocationServiceName(s.service),
           port: "http",
           check: Probe.fromHttpGet(s.healthPath, { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
-          restartAfter: s.hangsAfter ?? HANGS_AFTER,
+          restartAfter: s.hangsAfter ?? RESTART_UNHEALTHY_AFTER,
         },
       ],
       restart: RESTART_THEN_MOVE,
@@ -170,12 +170,14 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
  * Returns the Docker network setting for a task that calls the exchange: the egress network, if exit nodes are
  * configured.
  */
-export function toExchange({ egress }: Environment): Pick<TaskSpec, "network"> {
+export function selectEgressNetwork({ egress }: Environment): Pick<TaskSpec, "network"> {
   return egress?.exitNodes ? { network: EGRESS_NETWORK } : {};
 }
 
 /** Splits a command line into the Docker driver's `command` and `args`. */
-export function commandOf(command: readonly [string, ...string[]] | undefined): Pick<TaskSpec, "command" | "args"> {
+export function splitCommandAndArgs(
+  command: readonly [string, ...string[]] | undefined,
+): Pick<TaskSpec, "command" | "args"> {
   return command ? { command: command[0], args: command.slice(1) } : {};
 }
 
@@ -196,3 +198,8 @@ export function appEnv(
     ...(secretPathsFor(job, secretsOf(env)).length ? secretAccess(env, job) : {}),
   };
 }
+
+/** @deprecated Use {@link selectEgressNetwork}. */
+export { selectEgressNetwork as toExchange };
+/** @deprecated Use {@link splitCommandAndArgs}. */
+export { splitCommandAndArgs as commandOf };

@@ -6,7 +6,7 @@ import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, PeriodicGroup, SingletonGroup, TaskSpec } from "../nomad/spec";
-import { toExchange } from "./app";
+import { selectEgressNetwork } from "./app";
 import { inheritedSettings } from "./app-environment";
 import { literalTask } from "./literal-task";
 import { PRIORITY } from "./policies";
@@ -40,7 +40,7 @@ export function backendJob(
     ...secretAccess(env, id),
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(10),
-    ...toExchange(env),
+    ...selectEgressNetwork(env),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,
   }));

@@ -4,7 +4,7 @@ import { secretFor, secretsFor, secretsOf } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../../environments/schema";
-import { MARKET_REPAIR_ENV_VARIABLE, WORK_REPORT_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
+import { MARKET_REPAIR_ENV_VARIABLE, APP_STATUS_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import type { TaskSpec, TemplateSpec } from "../nomad/spec";
 import { COOKIES_PATH } from "./app-environment";
 import { programText } from "./program";
@@ -29,7 +29,7 @@ export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "s
     env: {
       ...task.env,
       BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`,
-      [WORK_REPORT_DIR_ENV_VARIABLE]: WORK_FOLDER,
+      [APP_STATUS_DIR_ENV_VARIABLE]: WORK_FOLDER,
       ...(marketDataCorrections === false && { [CORRECTIONS_VARIABLE]: "off" }),
       ...(marketDataRepair === false && { [MARKET_REPAIR_ENV_VARIABLE]: "off" }),
     },
@@ -45,7 +45,7 @@ export function backendTask(env: Environment, job: JobName, task: TaskSpec): Tas
 }
 
 /** Adds TradingView's cookies file, and the variable with its path, if the job lists that secret in `app.jobs`. */
-export function withNamedCookies<Task extends Pick<TaskSpec, "env" | "templates">>(
+export function withCookiesIfDeclared<Task extends Pick<TaskSpec, "env" | "templates">>(
   env: Environment,
   job: JobName,
   task: Task,
@@ -72,3 +72,6 @@ function cookiesTemplate(env: Environment, job: JobName): TemplateSpec {
     perms: "0644",
   };
 }
+
+/** @deprecated Use {@link withCookiesIfDeclared}. */
+export { withCookiesIfDeclared as withNamedCookies };

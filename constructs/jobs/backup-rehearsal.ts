@@ -13,13 +13,13 @@ import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
-import type { RehearsalSettings } from "../../runtime/backup/rehearsal-report";
+import type { RestoreRehearsalSettings } from "../../runtime/backup/rehearsal-report";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { loadShellScript } from "../shell-script";
 import { backupKeyTemplate, cleanupTask, REPORT_LIFECYCLE, scriptTemplate } from "./backup";
-import { TABLE_PROGRAM } from "./backup-retention";
+import { SNAPSHOT_TABLE_AWK } from "./backup-retention";
 import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 import { convexDatabase } from "./postgres";
 import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "./postgres-integrity";
@@ -91,7 +91,7 @@ function scriptPrelude(task: string): string {
 function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
   const { s3, baseEvery, rehearseS3Every } = env.dataPlane.backup;
   const script = loadShellScript("constructs/jobs/rehearsal/fetch.sh", {
-    TABLE_PROGRAM,
+    TABLE_PROGRAM: SNAPSHOT_TABLE_AWK,
     REHEARSAL_DUE_FILE,
     REHEARSED_FILE_PREFIX,
     VERIFIED_FILE_PREFIX,
@@ -148,7 +148,7 @@ function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
 
 function reportTask(env: Environment, lock: ImageLock): TaskSpec {
   const { destination, format } = env.alerts;
-  const settings: RehearsalSettings = {
+  const settings: RestoreRehearsalSettings = {
     environment: env.name,
     namespace: env.nomad.namespace,
     volume: BACKUP_MOUNT,

@@ -2,11 +2,15 @@ import { RECOPIED_TAG, SNAPSHOT_TAG } from "../../contracts/backup";
 import { VERIFIED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
 import { STREAM_SNAPSHOT_TAG } from "../../contracts/backup-stream";
 import { loadShellScript } from "../shell-script";
-import { RETENTION_PROGRAM, TABLE_PROGRAM } from "./backup-retention";
+import { RETENTION_PROGRAM, SNAPSHOT_TABLE_AWK } from "./backup-retention";
 
 /** Shell functions of the backup job's `restic` task that open, list, prune, check and copy the repositories. */
 export const REPOSITORY_FUNCTIONS: string = [
-  loadShellScript("constructs/jobs/backup/repository.sh", { SNAPSHOT_TAG, STREAM_SNAPSHOT_TAG, TABLE_PROGRAM }),
+  loadShellScript("constructs/jobs/backup/repository.sh", {
+    SNAPSHOT_TAG,
+    STREAM_SNAPSHOT_TAG,
+    TABLE_PROGRAM: SNAPSHOT_TABLE_AWK,
+  }),
   loadShellScript("constructs/jobs/backup/locks.sh"),
   loadShellScript("constructs/jobs/backup/off-site.sh"),
   loadShellScript("constructs/jobs/backup/retention.sh", { VERIFIED_FILE_PREFIX, RETENTION_PROGRAM }),

@@ -39,7 +39,7 @@ export const TAG_PLACEHOLDERS: Readonly<Record<string, string>> = {
 };
 
 /** An awk program that converts `restic snapshots --json` into a table with one row per snapshot. */
-export const TABLE_PROGRAM: string =
+export const SNAPSHOT_TABLE_AWK: string =
   AWK_EPOCH_FUNCTION +
   loadShellScript("constructs/jobs/backup/table.awk", {
     ...TAG_PLACEHOLDERS,
@@ -48,3 +48,6 @@ export const TABLE_PROGRAM: string =
 
 /** An awk program that reads the snapshot table, newest first, and prints the rows that the retention policy keeps. */
 export const RETENTION_PROGRAM: string = AWK_EPOCH_FUNCTION + loadShellScript("constructs/jobs/backup/retention.awk");
+
+/** @deprecated Use {@link SNAPSHOT_TABLE_AWK}. */
+export { SNAPSHOT_TABLE_AWK as TABLE_PROGRAM };

@@ -1,4 +1,9 @@
-import { CURRENT_STREAM_FILE, IMPORT_UNTIL_FILE, STREAM_FILES, STREAMS_FOLDER } from "../../contracts/backup-stream";
+import {
+  CURRENT_STREAM_FILE,
+  IMPORT_LAG_DEADLINE_FILE,
+  STREAM_FILES,
+  STREAMS_FOLDER,
+} from "../../contracts/backup-stream";
 import { loadShellScript } from "../shell-script";
 import { TAG_PLACEHOLDERS } from "./backup-retention";
 
@@ -7,7 +12,7 @@ import { TAG_PLACEHOLDERS } from "./backup-retention";
  * link them with tags.
  */
 export const SNAPSHOT_FUNCTIONS: string = loadShellScript("constructs/jobs/backup/snapshots.sh", {
-  IMPORT_UNTIL_FILE,
+  IMPORT_UNTIL_FILE: IMPORT_LAG_DEADLINE_FILE,
   STREAMS_FOLDER,
   CURRENT_STREAM_FILE,
   IDENTITY_FILE: STREAM_FILES.identity,

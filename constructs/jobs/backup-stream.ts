@@ -23,7 +23,7 @@ import { PRIORITY, RESTART_FOR_EVER, updatePolicy } from "./policies";
 import { BACKUP_ROLE, STREAM_SLOT_PREFIX, WAL_SLOT } from "./postgres";
 import { programText } from "./program";
 import { secretAccess } from "./secret-syntax";
-import { statefulDeadline } from "./stateful";
+import { statefulHealthyDeadline } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
 const STREAMS_PATH = `${BACKUP_MOUNT}/${STREAMS_FOLDER}`;
@@ -53,7 +53,7 @@ export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
       restart: RESTART_FOR_EVER,
       // Extend the healthy deadline to cover image pulls, because gvfx-backup-stream is the first job deployed to the
       // backup node.
-      update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
+      update: { ...updatePolicy(env), healthyDeadline: statefulHealthyDeadline(env) },
       shutdownDelay: Duration.seconds(0),
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
       tasks: [walReceiverTask(env, lock), objectMirrorTask(env, lock)],

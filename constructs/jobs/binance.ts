@@ -12,7 +12,7 @@ import { backendJob, type BackendJobTask } from "./backend-job";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
-  HANGS_AFTER,
+  RESTART_UNHEALTHY_AFTER,
   RESCHEDULE_WITHOUT_LIMIT,
   RESTART_BEFORE_NEXT_RUN,
   RESTART_THEN_MOVE,
@@ -41,7 +41,7 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
           name: serviceName("binance"),
           port: "health",
           check: Probe.fromHttpGet("/", { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
-          restartAfter: HANGS_AFTER,
+          restartAfter: RESTART_UNHEALTHY_AFTER,
         },
       ],
       restart: RESTART_THEN_MOVE,

@@ -3,7 +3,7 @@
  * job is generated from its record in contracts/services.ts.
  */
 import type { ImageLock } from "../../contracts/images";
-import { byContainer, ESSENTIAL_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
+import { mapContainerServices, ESSENTIAL_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { gatewayJob } from "../gateway/job";
 import { metricsJob } from "../metrics/job";
@@ -18,7 +18,7 @@ import { convexJob } from "./convex";
 import { guardianJob } from "./guardian";
 import { objectstoreJob } from "./objectstore";
 import { postgresJob } from "./postgres";
-import { imagesJob } from "./prepull";
+import { imagePrepullJob } from "./prepull";
 import { trimJob } from "./trim";
 import { workerJob } from "./worker";
 
@@ -35,12 +35,12 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   backup: backupJob,
   backupStream: backupStreamJob,
   backupRehearsal: backupRehearsalJob,
-  images: imagesJob,
+  images: imagePrepullJob,
   trim: trimJob,
   binance: binanceJob,
   binanceBackfill: binanceBackfillJob,
   metrics: metricsJob,
-  ...byContainer((_, key) => (env: Environment, lock: ImageLock) => containerJob(key, env, lock)),
+  ...mapContainerServices((_, key) => (env: Environment, lock: ImageLock) => containerJob(key, env, lock)),
 };
 
 /** Jobs that hold data or must be singletons. If the environment sets `protect`, Terraform refuses to destroy them. */

@@ -1,15 +1,15 @@
 /** Builds the Nomad job of a single-container service from its record in contracts/services.ts. */
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { CONTAINER_KEYS, jobsOf, containerOf, JOBS, type ContainerKey } from "../../contracts/services";
+import { CONTAINER_KEYS, listDeployedJobNames, containerOf, JOBS, type ContainerKey } from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
-import { commandOf } from "./app";
+import { splitCommandAndArgs } from "./app";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
-  HANGS_AFTER,
+  RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
   RESTART_THEN_MOVE,
@@ -39,7 +39,7 @@ export function containerJob(key: ContainerKey, env: Environment, lock: ImageLoc
           name: job,
           port: "http",
           check: Probe.fromHttpGet(container.health, { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
-          restartAfter: HANGS_AFTER,
+          restartAfter: RESTART_UNHEALTHY_AFTER,
         },
       ],
       restart: RESTART_THEN_MOVE,
@@ -51,7 +51,7 @@ export function containerJob(key: ContainerKey, env: Environment, lock: ImageLoc
         {
           name,
           image: imageReference(env.images[key], lock[key]),
-          ...commandOf(container.command),
+          ...splitCommandAndArgs(container.command),
           env: container.env ?? {},
           ports: ["http"],
           resources: env.resources[key],
@@ -67,5 +67,7 @@ export function containerJob(key: ContainerKey, env: Environment, lock: ImageLoc
 
 /** Returns the jobs of the single-container services that an environment deploys. */
 export function containerJobs(env: Environment, lock: ImageLock): JobSpec[] {
-  return CONTAINER_KEYS.filter((key) => jobsOf(env).includes(JOBS[key])).map((key) => containerJob(key, env, lock));
+  return CONTAINER_KEYS.filter((key) => listDeployedJobNames(env).includes(JOBS[key])).map((key) =>
+    containerJob(key, env, lock),
+  );
 }

@@ -12,13 +12,13 @@ import { Probe, type JobSpec, type TemplateSpec } from "../nomad/spec";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { CONVEX_ROLE } from "./postgres";
 import { secretAccess, secretSyntax } from "./secret-syntax";
-import { pinnedToData } from "./stateful";
+import { buildDataNodeJob } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
 export function convexJob(env: Environment, lock: ImageLock): JobSpec {
   const name = (service: "convex" | "convex-site" | "objectstore") =>
     `${serviceName(service)}.service.${env.consul.domain}`;
-  return pinnedToData(env, {
+  return buildDataNodeJob(env, {
     id: JOBS.convex,
     name: "convex",
     rationale:

@@ -9,7 +9,7 @@ import type { Environment } from "../../environments/schema";
 import type { DeclaredJob } from "../../environments/schema/app";
 import type { JobSpec, TemplateSpec } from "../nomad/spec";
 import { backendJob, type BackendJobTask } from "./backend-job";
-import { withNamedCookies, withPreload } from "./backend-task";
+import { withCookiesIfDeclared, withPreload } from "./backend-task";
 import { RESTART_BEFORE_NEXT_RUN } from "./policies";
 import { programText } from "./program";
 import { secretEnvTemplate } from "./templates";
@@ -38,7 +38,7 @@ export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {
         services: [],
         restart: { ...RESTART_BEFORE_NEXT_RUN, attempts: 0 },
       },
-      tasks: [withPreload(withNamedCookies(env, declaredJobId(name), runnerTask(env, name, job)), env)],
+      tasks: [withPreload(withCookiesIfDeclared(env, declaredJobId(name), runnerTask(env, name, job)), env)],
     }),
   );
 }

@@ -7,7 +7,7 @@ import { Duration } from "../../contracts/units";
 import { INCIDENTS_VARIABLE } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
 import type { OutageDetectionSettings } from "../../runtime/guardian/config";
-import { SIDE_HEADER } from "../gateway/haproxy";
+import { SERVED_BY_HEADER } from "../gateway/haproxy";
 import { serviceUrl } from "./app-environment";
 
 /**
@@ -56,7 +56,7 @@ export function outageSettings(env: Environment): OutageDetectionSettings {
       { id: "rl-service", title: "The RL service", gateway: true, url: `${serviceUrl(env, "rl-service")}/health` },
     ],
     workerJob: JOBS.worker,
-    sideHeader: SIDE_HEADER,
+    sideHeader: SERVED_BY_HEADER,
     variable: INCIDENTS_VARIABLE,
     checkIntervalMs: CHECK_INTERVAL.milliseconds,
     pageAfterMs: PAGE_AFTER.milliseconds,

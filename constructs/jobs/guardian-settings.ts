@@ -2,16 +2,23 @@
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import { kvPaths } from "../../contracts/kv";
-import { declaredJobId, JOBS, jobsOf, listDeclaredJobs, listJobRecords, SYSTEM_JOBS } from "../../contracts/services";
+import {
+  declaredJobId,
+  JOBS,
+  listDeployedJobNames,
+  listDeclaredJobs,
+  listJobRecords,
+  SYSTEM_JOBS,
+} from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { GuardianConfig } from "../../runtime/guardian/config";
 import type { RollbackTriggerRule } from "../../runtime/guardian/verdict";
-import { numericWorkerSetting } from "../../environments/worker-tuning";
+import { readNumericWorkerSetting } from "../../environments/worker-tuning";
 import { alertRules } from "../metrics/rules";
 import { outageSettings } from "./guardian-outages";
 import { selectMonitoredJobs, storageSettings } from "./guardian-storage";
-import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { serviceUrl } from "./app-environment";
 
 export type GuardianSettings = GuardianConfig;
@@ -20,7 +27,7 @@ export type GuardianSettings = GuardianConfig;
  * Addresses that the guardian (monitoring service) uses: its port, the services' URLs, its Consul keys, and the path of
  * its audit log.
  */
-export interface GuardianPlaces {
+export interface GuardianAddresses {
   readonly port: Port;
   /** Base URL of the API. Like `rlService`, it points at the gateway, so probes take the same route as users. */
   readonly api: string;
@@ -118,7 +125,7 @@ const SAMPLES_PER_ROUND = {
  * Builds the guardian's settings from the environment.
  * @throws Error if a rollback trigger's time window is too short for its minimum number of samples
  */
-export function guardianSettings(env: Environment, places: GuardianPlaces): GuardianSettings {
+export function guardianSettings(env: Environment, places: GuardianAddresses): GuardianSettings {
   const { rollback, watch, guardianMode } = env.cutover;
   const { retired, host, ports } = env.legacy;
   const interval = (
@@ -138,7 +145,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       convex: serviceUrl(env, "convex"),
       frontend: serviceUrl(env, "frontend"),
       jobs: [JOBS.api, JOBS.worker, ...listDeclaredJobs(env).map(({ job }) => job)],
-      hasAgent: inPostgres(env.tuning.api, STORE_SWITCHES.trading),
+      hasAgent: inPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading),
       intervalMs: READ_INTERVAL.longest.milliseconds,
     },
     ...positionSettings(env),
@@ -148,8 +155,9 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       rlService: places.rlService,
       probeTimeoutMs: PROBE_TIMEOUT.milliseconds,
       readTimeoutMs: READ_TIMEOUT.milliseconds,
-      runTimeoutMs: runTimeout(env).milliseconds,
-      monitorIntervalMs: Duration.minutes(numericWorkerSetting(env, "DATA_SOURCE_MONITOR_INTERVAL_MIN")).milliseconds,
+      runTimeoutMs: getIngestionRunTimeout(env).milliseconds,
+      monitorIntervalMs: Duration.minutes(readNumericWorkerSetting(env, "DATA_SOURCE_MONITOR_INTERVAL_MIN"))
+        .milliseconds,
       lookBackMs: watch.milliseconds,
     },
     triggers: {
@@ -197,7 +205,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       alertAfter: ALERT_AFTER_EVALUATIONS,
     },
     givenUpJobs: {
-      ids: jobsOf(env).filter((job) => !SYSTEM_JOBS.includes(job)),
+      ids: listDeployedJobNames(env).filter((job) => !SYSTEM_JOBS.includes(job)),
       checkIntervalMs: FAILED_JOB_POLL_INTERVAL.milliseconds,
       firstPauseMs: REVERT_BACKOFF.first.milliseconds,
       longestPauseMs: REVERT_BACKOFF.longest.milliseconds,
@@ -232,7 +240,7 @@ function prometheusRuleSettings(env: Environment): GuardianSettings["prometheusR
 }
 
 function positionSettings({ positions, tuning, legacy, nomad }: Environment): Pick<GuardianSettings, "positions"> {
-  if (positions?.compare === false || !inPostgres(tuning.api, STORE_SWITCHES.trading)) return {};
+  if (positions?.compare === false || !inPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading)) return {};
   const dataMoveKey = kvPaths(nomad.namespace).dataMove;
   return { positions: { job: JOBS.api, exclude: positions?.exclude ?? [], ...(!legacy.retired && { dataMoveKey }) } };
 }
@@ -286,7 +294,12 @@ function clamp(
  * Returns the time after which the app abandons an unfinished ingestion run. If the app's timeout is disabled (0),
  * returns the monitoring period after a cutover (`cutover.watch`), so that no run counts as abandoned.
  */
-export function runTimeout(env: Environment): Duration {
-  const minutes = numericWorkerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");
+export function getIngestionRunTimeout(env: Environment): Duration {
+  const minutes = readNumericWorkerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");
   return minutes > 0 ? Duration.minutes(minutes) : env.cutover.watch;
 }
+
+/** @deprecated Use {@link GuardianAddresses}. */
+export type { GuardianAddresses as GuardianPlaces };
+/** @deprecated Use {@link getIngestionRunTimeout}. */
+export { getIngestionRunTimeout as runTimeout };

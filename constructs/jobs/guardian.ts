@@ -18,7 +18,7 @@ import { programModules } from "./program";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
-  HANGS_AFTER,
+  RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
   RESTART_THEN_MOVE,
@@ -64,7 +64,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
           name: serviceName("guardian"),
           port: "metrics",
           check: Probe.fromHttpGet("/healthz", { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
-          restartAfter: HANGS_AFTER,
+          restartAfter: RESTART_UNHEALTHY_AFTER,
         },
       ],
       restart: RESTART_THEN_MOVE,

@@ -4,7 +4,7 @@
  * its database rows reference. Exports and import uploads expire instead.
  */
 import { MAX_IMPORT_AGE } from "../../contracts/convex-settings";
-import { imageReference, OBJECT_SERVER, type ImageLock } from "../../contracts/images";
+import { imageReference, OBJECT_STORE_EXECUTABLE, type ImageLock } from "../../contracts/images";
 import {
   BACKED_UP_BUCKETS,
   CONVEX_BUCKETS,
@@ -21,7 +21,7 @@ import { loadShellScript } from "../shell-script";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { OBJECTSTORE_VOLUME_GUARD } from "./first-boot";
 import { secretAccess } from "./secret-syntax";
-import { pinnedToData } from "./stateful";
+import { buildDataNodeJob } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
 export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
@@ -63,7 +63,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
         "BACKUP_STORE_KEY_ID",
         "BACKUP_STORE_SECRET",
       ]),
-      { data: BUCKETS, destination: "local/buckets.sh", perms: "0755" },
+      { data: BUCKET_SETUP_SCRIPT, destination: "local/buckets.sh", perms: "0755" },
       ...bucketSetupTemplates(env.dataPlane.backup.objectRetention),
     ],
     ...secretAccess(env, JOBS.objectstore),
@@ -75,7 +75,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
     hook: "poststart",
     dnsServer: NODE_TAILNET_ADDRESS,
   };
-  return pinnedToData(env, {
+  return buildDataNodeJob(env, {
     id: JOBS.objectstore,
     name: "objectstore",
     rationale: `kill timeout ${env.dataPlane.killTimeout}: uploads in flight can finish; no canary: two servers on one data folder corrupt it`,
@@ -92,12 +92,12 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
   });
 }
 
-/** Returns the templates for the S3 policies and lifecycle rules that the bucket setup script (BUCKETS) reads. */
+/** Returns the templates for the S3 policies and lifecycle rules that the bucket setup script (BUCKET_SETUP_SCRIPT) reads. */
 export function bucketSetupTemplates(objectRetention: Duration): TemplateSpec[] {
   return [
     jsonTemplate("convex-policy", CONVEX_POLICY),
     jsonTemplate("backup-policy", BACKUP_POLICY),
-    jsonTemplate("lifecycle", lifecycle(objectRetention)),
+    jsonTemplate("lifecycle", buildBucketLifecycle(objectRetention)),
     jsonTemplate("expiry", EXPIRY_LIFECYCLE),
   ];
 }
@@ -170,7 +170,7 @@ export const BACKUP_POLICY = {
  * Returns the bucket lifecycle configuration. It removes a version `retention` after it was replaced or deleted, and
  * then the orphaned delete marker.
  */
-export function lifecycle(retention: Duration) {
+export function buildBucketLifecycle(retention: Duration) {
   return {
     Rules: [
       {
@@ -197,7 +197,7 @@ const EXPIRY_LIFECYCLE = {
       Filter: { Prefix: "" },
       Expiration: { Days: MAX_IMPORT_AGE.hours / 24 + 1 },
     },
-    ...lifecycle(Duration.days(1)).Rules,
+    ...buildBucketLifecycle(Duration.days(1)).Rules,
   ],
 };
 
@@ -205,12 +205,17 @@ const EXPIRY_LIFECYCLE = {
 const START_SCRIPT = `#!/bin/sh
 set -eu
 ${OBJECTSTORE_VOLUME_GUARD}
-exec ${OBJECT_SERVER} server /data
+exec ${OBJECT_STORE_EXECUTABLE} server /data
 `;
 
 /** The poststart script that creates or updates MinIO's buckets, users and policies. */
-export const BUCKETS = loadShellScript("constructs/jobs/objectstore/buckets.sh", {
+export const BUCKET_SETUP_SCRIPT = loadShellScript("constructs/jobs/objectstore/buckets.sh", {
   BACKED_UP_BUCKETS: BACKED_UP_BUCKETS.join(" "),
   EXPIRING_BUCKETS: EXPIRING_BUCKETS.join(" "),
   MARKER_BUCKET,
 });
+
+/** @deprecated Use {@link buildBucketLifecycle}. */
+export { buildBucketLifecycle as lifecycle };
+/** @deprecated Use {@link BUCKET_SETUP_SCRIPT}. */
+export { BUCKET_SETUP_SCRIPT as BUCKETS };

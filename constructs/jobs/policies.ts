@@ -46,7 +46,7 @@ export const RESTART_BEFORE_NEXT_RUN: RestartPolicy = {
  * running, and it continues when the node reconnects. Without this policy, a ten-second network partition would restart
  * the job. After a day the allocation is marked lost, and the operator decides what to do.
  */
-export const STAYS_WHERE_IT_IS: DisconnectPolicy = {
+export const KEEP_RUNNING_ON_DISCONNECT: DisconnectPolicy = {
   replace: false,
   reconcile: "keep_original",
   lostAfter: Duration.hours(24),
@@ -88,7 +88,12 @@ export const CHECK_TIMEOUT = Duration.seconds(3);
  * How long a health check may fail before the task is considered hung and restarted. Until then, it is only removed
  * from service discovery.
  */
-export const HANGS_AFTER = Duration.minutes(2);
+export const RESTART_UNHEALTHY_AFTER = Duration.minutes(2);
 
 /** Nomad job priorities, up to 100. Jobs with a higher priority are placed first when capacity is short. */
 export const PRIORITY = { worker: 90, dataPlane: 80, gateway: 75, app: 60, backup: 50, images: 20 } as const;
+
+/** @deprecated Use {@link KEEP_RUNNING_ON_DISCONNECT}. */
+export { KEEP_RUNNING_ON_DISCONNECT as STAYS_WHERE_IT_IS };
+/** @deprecated Use {@link RESTART_UNHEALTHY_AFTER}. */
+export { RESTART_UNHEALTHY_AFTER as HANGS_AFTER };

@@ -19,7 +19,7 @@ import { loadShellScript } from "../shell-script";
 import { POSTGRES_VOLUME_GUARD } from "./first-boot";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { secretAccess, secretSyntax } from "./secret-syntax";
-import { pinnedToData } from "./stateful";
+import { buildDataNodeJob } from "./stateful";
 import { TCP_SETTINGS } from "./tcp-settings";
 import { secretEnvTemplate } from "./templates";
 
@@ -148,7 +148,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
         "APP_DB_PASSWORD",
         "BACKUP_DB_PASSWORD",
       ]),
-      { data: ROLES, destination: "local/roles.sh", perms: "0755" },
+      { data: ROLE_SETUP_SCRIPT, destination: "local/roles.sh", perms: "0755" },
     ],
     ...secretAccess(env, JOBS.postgres),
     resources: { cpuMhz: 100, memory: Size.mebibytes(64) },
@@ -157,7 +157,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
     hook: "poststart",
     dnsServer: NODE_TAILNET_ADDRESS,
   };
-  return pinnedToData(env, {
+  return buildDataNodeJob(env, {
     id: JOBS.postgres,
     name: "postgres",
     rationale: `kill timeout ${env.dataPlane.killTimeout}: the shutdown checkpoint of a busy database; no canary: two servers on one data folder destroy it`,
@@ -216,7 +216,7 @@ SELECT 'CREATE EVENT TRIGGER gvfx_serialize_ddl ON ddl_command_start WHEN TAG IN
   WHERE NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'gvfx_serialize_ddl') \\gexec`;
 
 /** The poststart script that creates the roles and databases, and sets the roles' passwords to the stored ones. */
-export const ROLES = loadShellScript("constructs/jobs/postgres/roles.sh", {
+export const ROLE_SETUP_SCRIPT = loadShellScript("constructs/jobs/postgres/roles.sh", {
   CONVEX_ROLE,
   APP_ROLE,
   BACKUP_ROLE,
@@ -224,3 +224,6 @@ export const ROLES = loadShellScript("constructs/jobs/postgres/roles.sh", {
   STREAM_SLOT_PREFIX,
   SERIALIZE_DDL,
 });
+
+/** @deprecated Use {@link ROLE_SETUP_SCRIPT}. */
+export { ROLE_SETUP_SCRIPT as ROLES };

@@ -37,7 +37,7 @@ const LAB_PREPULL_INTERVAL = Duration.days(1);
 const PULL_TIMEOUT = Duration.minutes(30);
 
 /** Builds the periodic job that pre-pulls every platform image onto every app node. */
-export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
+export function imagePrepullJob(env: Environment, lock: ImageLock): JobSpec {
   const [first, ...others] = distinctImages(env, lock);
   const interval = env.lab ? LAB_PREPULL_INTERVAL : PREPULL_INTERVAL;
   return {
@@ -68,7 +68,7 @@ const RELEASE_PULL_TIMEOUT = Duration.hours(5);
 
 /** Builds the job that pulls a release's images onto every app node once. */
 export function releasePullJob(env: Environment, id: string, images: readonly ImageToPull[]): ApiJob {
-  const job = imagesJob(env, UNPINNED_IMAGES);
+  const job = imagePrepullJob(env, UNPINNED_IMAGES);
   const [first, ...others] = images.map((image) => ({ ...pullTask(image), imagePullTimeout: RELEASE_PULL_TIMEOUT }));
   const { Periodic: _, ...once } = renderJob({
     ...job,
@@ -112,3 +112,6 @@ function pullTask({ role, image }: ImageToPull): TaskSpec {
     dnsServer: NODE_TAILNET_ADDRESS,
   };
 }
+
+/** @deprecated Use {@link imagePrepullJob}. */
+export { imagePrepullJob as imagesJob };

@@ -2,7 +2,7 @@
 import { vaultRole } from "../../contracts/identity";
 import {
   DECLARED_SECRETS_FOLDER,
-  mayHaveNoPath,
+  isOptionalAppSecret,
   type Secret,
   secretsOf,
   secretVariable,
@@ -46,7 +46,7 @@ export function vaultSyntax(mount: string, catalog: readonly Secret[] = []): Sec
     open,
     block(path, body) {
       const block = `${open(path)}${body}{{ end }}`;
-      const optional = catalog.find((secret) => secret.path === path && mayHaveNoPath(secret));
+      const optional = catalog.find((secret) => secret.path === path && isOptionalAppSecret(secret));
       if (!optional) return block;
       // `secret` blocks forever on a missing path, whereas `secrets` lists a missing folder as empty.
       return `{{ if secrets "${mount}/metadata/${DECLARED_SECRETS_FOLDER}" | contains "${optional.field}" }}${block}{{ end }}`;

@@ -4,7 +4,13 @@ import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { notOnWitness, onNode } from "../nomad/placement";
 import type { JobSpec, PortSpec, ServiceSpec, SingletonGroup, TaskSpec } from "../nomad/spec";
-import { PRIORITY, RESCHEDULE_WITHOUT_LIMIT, RESTART_FOR_EVER, STAYS_WHERE_IT_IS, updatePolicy } from "./policies";
+import {
+  PRIORITY,
+  RESCHEDULE_WITHOUT_LIMIT,
+  RESTART_FOR_EVER,
+  KEEP_RUNNING_ON_DISCONNECT,
+  updatePolicy,
+} from "./policies";
 
 /**
  * Minimum healthy deadline of a stateful job. A database may have to replay its write-ahead log at startup. A short
@@ -13,7 +19,7 @@ import { PRIORITY, RESCHEDULE_WITHOUT_LIMIT, RESTART_FOR_EVER, STAYS_WHERE_IT_IS
 const MIN_HEALTHY_DEADLINE = Duration.minutes(5);
 
 /** Returns how long a stateful or otherwise slow-starting job may take to become healthy. */
-export function statefulDeadline({ rollout }: Pick<Environment, "rollout">): Duration {
+export function statefulHealthyDeadline({ rollout }: Pick<Environment, "rollout">): Duration {
   return MIN_HEALTHY_DEADLINE.isLongerThan(rollout.healthyDeadline) ? MIN_HEALTHY_DEADLINE : rollout.healthyDeadline;
 }
 
@@ -28,7 +34,7 @@ interface StatefulJob {
 }
 
 /** Builds a singleton job that is pinned to the data node. */
-export function pinnedToData(env: Environment, job: StatefulJob): JobSpec {
+export function buildDataNodeJob(env: Environment, job: StatefulJob): JobSpec {
   return {
     id: job.id,
     region: env.nomad.region,
@@ -44,8 +50,8 @@ export function pinnedToData(env: Environment, job: StatefulJob): JobSpec {
       services: job.services,
       restart: RESTART_FOR_EVER,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
-      disconnect: STAYS_WHERE_IT_IS,
-      update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
+      disconnect: KEEP_RUNNING_ON_DISCONNECT,
+      update: { ...updatePolicy(env), healthyDeadline: statefulHealthyDeadline(env) },
       // A singleton has no other replica to take its traffic, so a longer shutdown delay gains nothing. One second is
       // enough to deregister the service.
       shutdownDelay: Duration.seconds(1),
@@ -54,3 +60,8 @@ export function pinnedToData(env: Environment, job: StatefulJob): JobSpec {
     },
   };
 }
+
+/** @deprecated Use {@link buildDataNodeJob}. */
+export { buildDataNodeJob as pinnedToData };
+/** @deprecated Use {@link statefulHealthyDeadline}. */
+export { statefulHealthyDeadline as statefulDeadline };

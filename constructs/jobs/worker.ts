@@ -1,16 +1,16 @@
 /** The worker job: the single process that ingests market data and reconciles trades. It places no orders. */
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { FLUSH_VARIABLE } from "../../contracts/market-data-report";
+import { FLUSH_INTERVAL_ENV_VARIABLE } from "../../contracts/market-data-report";
 import { JOBS, serviceName } from "../../contracts/services";
 import { workerKillTimeout } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { numericWorkerSetting } from "../../environments/worker-tuning";
+import { readNumericWorkerSetting } from "../../environments/worker-tuning";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
-import { appEnv, commandOf, toExchange } from "./app";
+import { appEnv, splitCommandAndArgs, selectEgressNetwork } from "./app";
 import { appEnvironment } from "./app-environment";
-import { CHECK_INTERVAL, CHECK_TIMEOUT, HANGS_AFTER, PRIORITY, updatePolicy } from "./policies";
+import { CHECK_INTERVAL, CHECK_TIMEOUT, RESTART_UNHEALTHY_AFTER, PRIORITY, updatePolicy } from "./policies";
 import { variablesHash } from "./templates";
 import { LEASE_PORT, leasedCommand, leaseTemplates } from "./worker-lease";
 import { backendTask } from "./backend-task";
@@ -62,7 +62,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
           name: serviceName("worker"),
           port: "metrics",
           check: Probe.fromHttpGet("/healthz", { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
-          restartAfter: HANGS_AFTER,
+          restartAfter: RESTART_UNHEALTHY_AFTER,
         },
       ],
       restart: { attempts: MAX_FAILURES_PER_MINUTE, interval: Duration.minutes(1), delay: RESTART_DELAY, mode: "fail" },
@@ -80,13 +80,13 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
         backendTask(env, JOBS.worker, {
           name: "worker",
           image: imageReference(env.images.backend, lock.backend),
-          ...commandOf(leasedCommand(["bun", "run", ENTRY_POINT])),
+          ...splitCommandAndArgs(leasedCommand(["bun", "run", ENTRY_POINT])),
           ports: ["metrics"],
           ...app,
           env: {
             ...app.env,
             [WORKER_ENTRY_POINT_ENV_VARIABLE]: ENTRY_POINT,
-            [FLUSH_VARIABLE]: String(numericWorkerSetting(env, "BINGX_WS_FLUSH_INTERVAL_MS")),
+            [FLUSH_INTERVAL_ENV_VARIABLE]: String(readNumericWorkerSetting(env, "BINGX_WS_FLUSH_INTERVAL_MS")),
           },
           templates: [...app.templates, ...leaseTemplates(env)],
           // The worker's wrapper (runtime/worker-lease) needs the job's Consul token to create a session, acquire the
@@ -95,7 +95,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
           resources: env.resources.worker,
           killSignal: "SIGTERM",
           killTimeout,
-          ...toExchange(env),
+          ...selectEgressNetwork(env),
           dnsServer: NODE_TAILNET_ADDRESS,
           // The init process reaps the worker's orphans, so that its wrapper sees no zombie processes.
           init: true,

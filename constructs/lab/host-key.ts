@@ -3,7 +3,7 @@ import { PrivateKey } from "@cdktf/provider-tls/lib/private-key";
 import { Fn } from "cdktf";
 import { Construct } from "constructs";
 import { TerraformData } from "../state/terraform-data";
-import { inside } from "./witness-join";
+import { buildDockerExecProvisioner } from "./witness-join";
 
 export interface HostKeyProps {
   /** Name of the machine. */
@@ -29,7 +29,7 @@ export class HostKey extends Construct {
     this.publicKey = Fn.trimspace(key.publicKeyOpenssh);
     new TerraformData(this, "install", {
       triggersReplace: { containerId, key: this.publicKey },
-      provisioners: [inside(name, INSTALL_HOST_KEY_SCRIPT, { KEY: key.privateKeyOpenssh })],
+      provisioners: [buildDockerExecProvisioner(name, INSTALL_HOST_KEY_SCRIPT, { KEY: key.privateKeyOpenssh })],
     });
   }
 }

@@ -29,7 +29,7 @@ const HEALTHY_TIMEOUT = Duration.minutes(2);
  * Container attributes for Terraform's `ignore_changes`, because a difference in them would replace the container.
  * Docker adds default `log-opts` and ulimits, and containers created by an earlier release have a Docker health check.
  */
-export const KEPT_BY_ENGINE = ["healthcheck", "log_opts", "ulimit"] as const;
+export const IGNORED_CONTAINER_ATTRIBUTES = ["healthcheck", "log_opts", "ulimit"] as const;
 
 /**
  * Environment variables that limit a Go program to one thread. For a program that mostly handles small packets, each
@@ -131,7 +131,7 @@ export class LabMachine extends Construct {
       restart: "unless-stopped",
       mustRun: true,
       ...(props.healthy && healthCheckSettings(name, props.healthy)),
-      lifecycle: { ignoreChanges: [...KEPT_BY_ENGINE] },
+      lifecycle: { ignoreChanges: [...IGNORED_CONTAINER_ATTRIBUTES] },
       ...props.container,
       volumes: [...volumes, ...((props.container?.volumes as ContainerConfig["volumes"] & object[]) ?? [])],
     });
@@ -181,7 +181,7 @@ export class LabMachine extends Construct {
       devices: [TUN],
       restart: "unless-stopped",
       mustRun: true,
-      lifecycle: { ignoreChanges: [...KEPT_BY_ENGINE] },
+      lifecycle: { ignoreChanges: [...IGNORED_CONTAINER_ATTRIBUTES] },
     });
   }
 }
@@ -224,3 +224,6 @@ function entrypointAndCommand(
   const wait = `until grep -qwF ${address} /proc/net/fib_trie; do sleep 0.2; done; exec "$0" "$@"`;
   return { entrypoint: ["/bin/sh", "-c", wait, ...entrypoint], ...(command ? { command } : {}) };
 }
+
+/** @deprecated Use {@link IGNORED_CONTAINER_ATTRIBUTES}. */
+export { IGNORED_CONTAINER_ATTRIBUTES as KEPT_BY_ENGINE };

@@ -4,15 +4,15 @@ import { tailnetTags, witnessTags } from "../tailnet/policy";
 import type { TailnetEnvironment } from "../tailnet/policy-types";
 
 /** Tailscale tag of the machines that simulate external services: the registry, the exchange and the alert receiver. */
-export const OUTSIDE = "tag:outside";
+export const EXTERNAL_SERVICE_TAG = "tag:outside";
 
 /** Tailscale tag of an exit node that already exists when the platform is first deployed. */
-export const EXIT = "tag:exit";
+export const EXIT_NODE_TAG = "tag:exit";
 
 /** Name of the additional Nomad client's machine. It exists only in a lab that simulates an existing Nomad cluster. */
-export const CLIENT = "client-1";
+export const EXTRA_CLIENT_MACHINE = "client-1";
 /** Name of the machine that serves Nomad and Consul downloads, in a lab that simulates an existing Nomad cluster. */
-export const RELEASES = "releases";
+export const DOWNLOAD_SERVER_MACHINE = "releases";
 
 /** A tailnet user who is in none of the platform's groups. */
 const GUEST_LOGIN = "guest@lab.internal";
@@ -42,13 +42,13 @@ export function labMembers(environment: TailnetEnvironment, lab: Lab): readonly 
     },
     ...(existing
       ? [
-          { name: CLIENT, address: existing.client, owner: operator },
-          { name: RELEASES, address: existing.releases, owner: OUTSIDE },
+          { name: EXTRA_CLIENT_MACHINE, address: existing.client, owner: operator },
+          { name: DOWNLOAD_SERVER_MACHINE, address: existing.releases, owner: EXTERNAL_SERVICE_TAG },
         ]
       : consul.servers.map((address, index) => ({ name: `consul-${index + 1}`, address, owner: tailnet.consulTag! }))),
     ...(vault ? [{ name: "openbao", address: vault.servers[0], owner: tailnet.vaultTag! }] : []),
-    { name: "registry", address: images.registry.host.split(":")[0], owner: OUTSIDE },
-    { name: "exchange", address: lab.exchange.tailnetAddress, owner: OUTSIDE },
+    { name: "registry", address: images.registry.host.split(":")[0], owner: EXTERNAL_SERVICE_TAG },
+    { name: "exchange", address: lab.exchange.tailnetAddress, owner: EXTERNAL_SERVICE_TAG },
     {
       name: "legacy",
       address: legacy.host.tailnetAddress,
@@ -56,7 +56,16 @@ export function labMembers(environment: TailnetEnvironment, lab: Lab): readonly 
     },
     { name: "device", address: lab.device.tailnetAddress, owner: user },
     { name: "operator", address: lab.tailnet!.operator, owner: operator },
-    { name: "exit", address: lab.tailnet!.exit, owner: EXIT },
+    { name: "exit", address: lab.tailnet!.exit, owner: EXIT_NODE_TAG },
     { name: "guest", address: lab.tailnet!.guest, owner: GUEST_LOGIN },
   ];
 }
+
+/** @deprecated Use {@link EXTERNAL_SERVICE_TAG}. */
+export { EXTERNAL_SERVICE_TAG as OUTSIDE };
+/** @deprecated Use {@link EXIT_NODE_TAG}. */
+export { EXIT_NODE_TAG as EXIT };
+/** @deprecated Use {@link EXTRA_CLIENT_MACHINE}. */
+export { EXTRA_CLIENT_MACHINE as CLIENT };
+/** @deprecated Use {@link DOWNLOAD_SERVER_MACHINE}. */
+export { DOWNLOAD_SERVER_MACHINE as RELEASES };

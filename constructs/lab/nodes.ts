@@ -74,7 +74,7 @@ const BOOTED_CHECK = "systemctl is-system-running";
 const SSH_ACTIVE_CHECK = "systemctl is-active ssh";
 
 /** Adds a lab machine with systemd and tailscaled. It runs Docker only if `props.docker` is set. */
-export type SystemMachine = (
+export type SystemdMachineFactory = (
   name: string,
   address: string,
   props?: Pick<LabMachineProps, "files" | "published"> & { readonly docker?: boolean },
@@ -84,7 +84,7 @@ export class LabNodes extends Construct {
   /** App nodes by name. */
   readonly machines: Record<string, LabMachine> = {};
   readonly witness: LabMachine;
-  readonly addMachine: SystemMachine;
+  readonly addMachine: SystemdMachineFactory;
 
   constructor(
     scope: Construct,
@@ -205,3 +205,6 @@ export class LabSsh extends Construct {
     ];
   }
 }
+
+/** @deprecated Use {@link SystemdMachineFactory}. */
+export type { SystemdMachineFactory as SystemMachine };

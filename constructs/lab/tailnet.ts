@@ -10,9 +10,9 @@ import { tailnetTags } from "../tailnet/policy";
 import type { TailnetEnvironment } from "../tailnet/policy-types";
 import type { LabCa } from "./ca";
 import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
-import { EXIT, labMembers, OUTSIDE } from "./members";
+import { EXIT_NODE_TAG, labMembers, EXTERNAL_SERVICE_TAG } from "./members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "./names";
-import type { SystemMachine } from "./nodes";
+import type { SystemdMachineFactory } from "./nodes";
 import type { Membership } from "./membership";
 
 /** @deprecated Import from membership.ts. */
@@ -137,7 +137,7 @@ function existingPolicy(environment: TailnetEnvironment): object {
   const { consulTag, vaultTag } = tailnet;
   if (!consulTag || !vaultTag) return personalPolicy(operator);
   const peers = [...new Set([consulTag, vaultTag])];
-  const joined = [...peers, OUTSIDE, EXIT, tailnetTags(environment).legacy];
+  const joined = [...peers, EXTERNAL_SERVICE_TAG, EXIT_NODE_TAG, tailnetTags(environment).legacy];
   return {
     tagOwners: Object.fromEntries(joined.map((tag) => [tag, [operator]])),
     grants: [
@@ -155,9 +155,9 @@ function existingPolicy(environment: TailnetEnvironment): object {
       { src: [operator], dst: [vaultTag], ip: [`tcp:${CLUSTER_PORTS.vault}`] },
       // Let every member reach the simulated external services and the exit node, because headscale hides a machine
       // from members that may not reach it.
-      { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },
+      { src: ["*"], dst: [EXTERNAL_SERVICE_TAG, EXIT_NODE_TAG], ip: ["*"] },
     ],
-    autoApprovers: { exitNode: [EXIT] },
+    autoApprovers: { exitNode: [EXIT_NODE_TAG] },
     // Enable Tailscale's network map cache, so that a machine keeps its address and peers if it boots while the control
     // server is down.
     nodeAttrs: [{ target: ["*"], attr: ["cache-network-maps"] }],
@@ -170,19 +170,19 @@ function existingPolicy(environment: TailnetEnvironment): object {
  */
 function personalPolicy(operator: string): object {
   return {
-    tagOwners: { [OUTSIDE]: [operator], [EXIT]: [operator] },
+    tagOwners: { [EXTERNAL_SERVICE_TAG]: [operator], [EXIT_NODE_TAG]: [operator] },
     grants: [
       { src: [operator], dst: [operator], ip: ["*"] },
       { src: ["*"], dst: ["*"], ip: [`tcp:${UNRELATED_PORT}`] },
-      { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },
+      { src: ["*"], dst: [EXTERNAL_SERVICE_TAG, EXIT_NODE_TAG], ip: ["*"] },
     ],
-    autoApprovers: { exitNode: [EXIT] },
+    autoApprovers: { exitNode: [EXIT_NODE_TAG] },
     nodeAttrs: [{ target: ["*"], attr: ["cache-network-maps"] }],
   };
 }
 
 /** Creates an exit node that predates the platform. The platform may use it, but does not manage it. */
-export function exitMachine(scope: Construct, network: LabNetworkProps): void {
+export function createExitNodeMachine(scope: Construct, network: LabNetworkProps): void {
   new LabMachine(scope, "exit", {
     ...network,
     name: "exit",
@@ -204,7 +204,7 @@ export function operatorMachine(
   scope: Construct,
   network: LabNetworkProps,
   environment: TailnetEnvironment,
-  system?: SystemMachine,
+  system?: SystemdMachineFactory,
 ): void {
   const { lab } = network;
   const members = labMembers(environment, lab);
@@ -250,3 +250,6 @@ ${all.map(({ to, on }) => `listen on-${on}\n  bind :${on}\n  server there ${to}\
     ],
   });
 }
+
+/** @deprecated Use {@link createExitNodeMachine}. */
+export { createExitNodeMachine as exitMachine };

@@ -9,7 +9,7 @@ import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { WitnessSource } from "../cluster/witness-machine";
 import type { Tailnet, TailnetProps } from "../tailnet";
-import { lastingKeyDescription } from "../tailnet/witness-name";
+import { fixedAuthKeyDescription } from "../tailnet/witness-name";
 import { TerraformData } from "../state/terraform-data";
 import type { LabLogin } from "./login";
 import { containerName } from "./names";
@@ -51,8 +51,8 @@ export class WitnessJoin extends Construct {
       // Wait for the witness to join in a second command, so that its output is visible. Terraform suppresses the
       // output of the command that receives the auth key.
       provisioners: [
-        inside(name, WRITE_AUTH_KEY_SCRIPT, { KEY: tailnet.witnessAuthKey }),
-        inside(name, `address=${tailnetAddress}\n${WAIT_FOR_JOIN_SCRIPT}`),
+        buildDockerExecProvisioner(name, WRITE_AUTH_KEY_SCRIPT, { KEY: tailnet.witnessAuthKey }),
+        buildDockerExecProvisioner(name, `address=${tailnetAddress}\n${WAIT_FOR_JOIN_SCRIPT}`),
       ],
       // Wait until the nodes have their Tailscale tags. The headscale server restarts to assign the witness's address,
       // which would interrupt the tagging requests.
@@ -71,7 +71,7 @@ export function labWitnessKey(
 ): Pick<TailnetProps, "witnessKeyDescription" | "witnessKeyLife"> {
   const id = 12;
   return {
-    witnessKeyDescription: `${lastingKeyDescription(environment).slice(0, 49 - id)} ${Fn.substr(machineId, 0, id)}`,
+    witnessKeyDescription: `${fixedAuthKeyDescription(environment).slice(0, 49 - id)} ${Fn.substr(machineId, 0, id)}`,
     witnessKeyLife: Duration.days(90),
   };
 }
@@ -80,7 +80,7 @@ export function labWitnessKey(
  * Returns a provisioner that runs a script inside a lab machine, and passes the environment variable KEY to the
  * script's standard input.
  */
-export function inside(
+export function buildDockerExecProvisioner(
   machine: string,
   script: string,
   environment: Readonly<Record<string, string>> = {},
@@ -101,3 +101,6 @@ const WAIT_FOR_JOIN_SCRIPT = `for try in $(seq 300); do
 done
 echo "The witness has not joined the lab's tailnet within a minute. See its log: npm run gvfx -- lab logs witness"
 exit 1`;
+
+/** @deprecated Use {@link buildDockerExecProvisioner}. */
+export { buildDockerExecProvisioner as inside };

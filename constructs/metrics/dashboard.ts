@@ -2,8 +2,8 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import type { Environment } from "../../environments/schema";
 import type { Dashboard } from "../../contracts/dashboard";
-import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES, questions, WORKER_RUNS } from "./queries";
-import { RENEW_WITHIN } from "./rules";
+import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES, listExporterSqlQueries, ACTIVE_WORKER_QUERY } from "./queries";
+import { CERT_EXPIRY_ALERT_THRESHOLD } from "./rules";
 
 export type * from "../../contracts/dashboard";
 
@@ -15,7 +15,7 @@ const recentSamples = (selector: string): string => `${selector} and time() - ti
 
 /** Returns the metrics page's definition for an environment. */
 export function defineDashboard(env: Environment): Dashboard {
-  const queryNames = questions(env).map(({ name }) => name);
+  const queryNames = listExporterSqlQueries(env).map(({ name }) => name);
   const { lateAfter, maxLag } = env.dataPlane.backup;
   return {
     environment: env.name,
@@ -81,14 +81,14 @@ export function defineDashboard(env: Environment): Dashboard {
         by: "exported_job",
         when: "changes",
       },
-      { what: "Worker active on", expr: `${WORKER_RUNS} == 1`, by: "node", when: "appears" },
+      { what: "Worker active on", expr: `${ACTIVE_WORKER_QUERY} == 1`, by: "node", when: "appears" },
       { what: "Procedure:", expr: "max by (kind) (gvfx_guardian_procedure)", by: "kind", when: "lasts" },
     ],
     sections: [
       {
         title: "Worker and orders",
         panels: [
-          { title: "Active on", expr: WORKER_RUNS, by: "node", unit: "yes" },
+          { title: "Active on", expr: ACTIVE_WORKER_QUERY, by: "node", unit: "yes" },
           {
             title: "Time since lease renewal",
             expr: "max by (node) (gvfx_worker_lease_since_renewal_seconds)",
@@ -203,7 +203,7 @@ export function defineDashboard(env: Environment): Dashboard {
             expr: "min by (node) (nomad_agent_tls_cert_expiration_seconds) / 86400",
             by: "node",
             unit: "days",
-            limit: RENEW_WITHIN.hours / 24,
+            limit: CERT_EXPIRY_ALERT_THRESHOLD.hours / 24,
           },
         ],
       },

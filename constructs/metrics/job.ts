@@ -6,16 +6,16 @@ import type { Environment } from "../../environments/schema";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
-  HANGS_AFTER,
+  RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
   RESTART_FOR_EVER,
-  STAYS_WHERE_IT_IS,
+  KEEP_RUNNING_ON_DISCONNECT,
   updatePolicy,
 } from "../jobs/policies";
 import { appDatabaseTemplate } from "../jobs/postgres";
 import { secretAccess } from "../jobs/secret-syntax";
-import { statefulDeadline } from "../jobs/stateful";
+import { statefulHealthyDeadline } from "../jobs/stateful";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
@@ -58,7 +58,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
           name: serviceName("metrics"),
           port: "screen",
           check: Probe.fromHttpGet("/-/healthy", { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
-          restartAfter: HANGS_AFTER,
+          restartAfter: RESTART_UNHEALTHY_AFTER,
         },
         {
           name: `${serviceName("metrics")}-postgres`,
@@ -69,9 +69,9 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       keptDisk: DISK_SIZE,
       restart: RESTART_FOR_EVER,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
-      disconnect: STAYS_WHERE_IT_IS,
+      disconnect: KEEP_RUNNING_ON_DISCONNECT,
       // Allow time to migrate Prometheus' data to a new allocation, or to pull the images onto a replaced node.
-      update: { ...updatePolicy(env), healthyDeadline: statefulDeadline(env) },
+      update: { ...updatePolicy(env), healthyDeadline: statefulHealthyDeadline(env) },
       // No shutdown delay is needed, but Nomad prints a warning if it is 0.
       shutdownDelay: Duration.seconds(1),
       tasks: [prometheusTask(env, lock), exporterTask(env, lock)],

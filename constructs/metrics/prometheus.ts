@@ -2,7 +2,7 @@
  * Prometheus' configuration. Prometheus uses Consul DNS to discover its scrape targets and the guardian (monitoring
  * service), which receives its alerts.
  */
-import { CLUSTER_PORTS, MEASURED, serviceName } from "../../contracts/services";
+import { CLUSTER_PORTS, METRICS_SCRAPE_TARGETS, serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 
 /**
@@ -39,7 +39,7 @@ export function prometheusConfig(env: Environment, agent: string): object {
     rule_files: ["/local/rules.json"],
     alerting: { alertmanagers: [{ api_version: "v2", dns_sd_configs: dnsDiscovery(serviceName("guardian")) }] },
     scrape_configs: [
-      ...MEASURED.map(({ name, service, path }) => ({
+      ...METRICS_SCRAPE_TARGETS.map(({ name, service, path }) => ({
         job_name: name,
         metrics_path: path,
         // Omit HAProxy's metrics for individual backend servers, which would make each scrape six times as large.

@@ -1,6 +1,6 @@
 /** PromQL expressions shared by the metrics page and the alerts, and the SQL queries of the Postgres exporter. */
-import { ingestedPairs, FEED_NAMES, FEED_RECORDS, mayBeEmpty } from "../../contracts/markets";
-import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import { ingestedPairs, FEED_NAMES, FEED_RECORDS, isUnstreamedPair } from "../../contracts/markets";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";
 
 /** PromQL for the fraction of gateway requests that returned a 5xx status in the last five minutes. */
@@ -8,13 +8,13 @@ export const ERROR_RATIO = `sum(rate(haproxy_frontend_http_responses_total{code=
 /** PromQL for the outages that the guardian reports, with one series per kind of outage (the `finding` label). */
 export const OUTAGES = "max by (finding) (gvfx_guardian_outage)";
 /** PromQL that is 1 for the node whose worker is active, meaning that it holds the Consul lock (lease). */
-export const WORKER_RUNS = `max by (node) (gvfx_worker_lease_phase{phase="active"})`;
+export const ACTIVE_WORKER_QUERY = `max by (node) (gvfx_worker_lease_phase{phase="active"})`;
 
 /**
  * A SQL query that the exporter runs on the app's database. Each result column is either a label or a gauge
  * (`numbers`).
  */
-export interface Question {
+export interface ExporterSqlQuery {
   readonly name: string;
   readonly sql: string;
   readonly labels: readonly string[];
@@ -44,8 +44,8 @@ const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
  * Returns the exporter's queries for database, feed and order metrics, which the app does not expose itself. Each query
  * uses an index.
  */
-export function questions({ markets, coverage, tuning }: Environment): Question[] {
-  const pairs = ingestedPairs(markets).filter((pair) => !mayBeEmpty(pair));
+export function listExporterSqlQueries({ markets, coverage, tuning }: Environment): ExporterSqlQuery[] {
+  const pairs = ingestedPairs(markets).filter((pair) => !isUnstreamedPair(pair));
   const candles = shortestInterval(coverage.intervals);
   const newest = FEED_NAMES.map((feed) => {
     const { table, time } = FEED_RECORDS[feed];
@@ -63,7 +63,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
       labels: [],
       numbers: ["connections", "bytes"],
     },
-    ...(inPostgres(tuning.worker, STORE_SWITCHES.marketData)
+    ...(inPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)
       ? [
           {
             name: "gvfx_feed",
@@ -75,7 +75,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
           },
         ]
       : []),
-    ...(inPostgres(tuning.api, STORE_SWITCHES.trading)
+    ...(inPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading)
       ? [
           {
             name: "gvfx_orders",
@@ -94,7 +94,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
 export function exporterQueries(env: Environment): object {
   const column = (usage: "LABEL" | "GAUGE") => (name: string) => ({ [name]: { usage, description: name } });
   return Object.fromEntries(
-    questions(env).map(({ name, sql, labels, numbers }) => [
+    listExporterSqlQueries(env).map(({ name, sql, labels, numbers }) => [
       name,
       { query: sql, metrics: [...labels.map(column("LABEL")), ...numbers.map(column("GAUGE"))] },
     ]),

@@ -5,7 +5,7 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { RECONCILE_RUNBOOK } from "../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK_PATH } from "../../runtime/shared/position-comparison";
 import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES } from "./queries";
 
 export interface AlertRule {
@@ -39,7 +39,7 @@ export interface AlertRule {
  * How long before a certificate expires the alert fires, leaving time to renew it. `gvfx status` uses the same
  * threshold.
  */
-export const RENEW_WITHIN = Duration.days(30);
+export const CERT_EXPIRY_ALERT_THRESHOLD = Duration.days(30);
 /**
  * Disk usage that raises an alert. Postgres stops when its disk is full, and stays down until an operator frees space.
  */
@@ -102,7 +102,7 @@ export function alertRules(env: Environment): AlertRule[] {
       summary: 'Failed orders in the last 10 minutes: {{ $value | printf "%.0f" }}',
       // Suggest the API's logs, because the API places the orders. The API also records an order as failed if the
       // exchange's reply is lost.
-      help: `gvfx logs api; a failed order may have been filled, so see ${RECONCILE_RUNBOOK}`,
+      help: `gvfx logs api; a failed order may have been filled, so see ${RECONCILE_RUNBOOK_PATH}`,
     },
     {
       alert: "ErrorsForUsers",
@@ -134,7 +134,7 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "CertificateEnds",
-      expr: `min by (node) (nomad_agent_tls_cert_expiration_seconds) < ${RENEW_WITHIN.seconds}`,
+      expr: `min by (node) (nomad_agent_tls_cert_expiration_seconds) < ${CERT_EXPIRY_ALERT_THRESHOLD.seconds}`,
       for: Duration.minutes(10),
       severity: "warning",
       worseAt: [7, 1].map((days) => Duration.days(days).seconds),
@@ -160,3 +160,6 @@ export function ruleFile(env: Environment): object {
   }));
   return { groups: [{ name: "platform", rules }] };
 }
+
+/** @deprecated Use {@link CERT_EXPIRY_ALERT_THRESHOLD}. */
+export { CERT_EXPIRY_ALERT_THRESHOLD as RENEW_WITHIN };

@@ -6,7 +6,7 @@ import { escapeJsonDocument } from "../../contracts/escaping";
 import { UNPINNED_DIGEST } from "../../contracts/images";
 import { Duration } from "../../contracts/units";
 import { renderJobJson } from "./render";
-import { runsAtTimes, type GroupSpec, type JobSpec, type PeriodicGroup, type SysbatchGroup } from "./spec";
+import { isScheduledGroup, type GroupSpec, type JobSpec, type PeriodicGroup, type SysbatchGroup } from "./spec";
 
 /** @deprecated Import from contracts/escaping.ts. */
 export { escapeTemplates, unescapeTemplates } from "../../contracts/escaping";
@@ -67,7 +67,7 @@ const DEPLOY_TIMEOUT_MARGIN = Duration.minutes(5);
  */
 export function deployTimeout({ group }: JobSpec): Duration {
   // A periodic job has no deployment. It is only registered, and its next run uses the new version.
-  if (runsAtTimes(group)) return DEPLOY_TIMEOUT_MARGIN;
+  if (isScheduledGroup(group)) return DEPLOY_TIMEOUT_MARGIN;
   const drain = Duration.ms(
     Math.max(...group.tasks.map((task) => task.killTimeout.milliseconds)) + group.shutdownDelay.milliseconds,
   );

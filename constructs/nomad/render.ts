@@ -9,7 +9,7 @@ import {
   type JobSpec,
   type PeriodicGroup,
   type PortSpec,
-  runsAtTimes,
+  isScheduledGroup,
   type ServiceSpec,
   type SysbatchGroup,
   type TaskSpec,
@@ -65,7 +65,7 @@ function renderPeriodic(group: PeriodicGroup | SysbatchGroup): NonNullable<ApiJo
  * group's tasks together.
  */
 function expandParallelGroup(group: GroupSpec): readonly GroupSpec[] {
-  return runsAtTimes(group) && group.parallel
+  return isScheduledGroup(group) && group.parallel
     ? group.tasks.map((task) => ({ ...group, name: task.name, tasks: [task] as const }))
     : [group];
 }
@@ -100,7 +100,7 @@ function renderGroup(group: GroupSpec): ApiGroup {
     Networks: [
       { ...(dynamic.length ? { DynamicPorts: dynamic } : {}), ...(reserved.length ? { ReservedPorts: reserved } : {}) },
     ],
-    Services: runsAtTimes(group)
+    Services: isScheduledGroup(group)
       ? []
       : group.services.map((service) => renderService(service, group.update.healthyDeadline)),
     RestartPolicy: {
@@ -133,7 +133,7 @@ function renderGroup(group: GroupSpec): ApiGroup {
  * version.
  */
 function renderUpdatePolicy(group: GroupSpec): Pick<ApiGroup, "Update" | "ShutdownDelay"> {
-  if (runsAtTimes(group)) return {};
+  if (isScheduledGroup(group)) return {};
   return {
     Update: {
       MaxParallel: 1,

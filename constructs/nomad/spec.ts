@@ -113,7 +113,7 @@ export type GroupSpec = ReplicatedGroup | SingletonGroup | SystemGroup | Periodi
 /**
  * Returns whether a group is periodic or sysbatch. Such groups run to completion, and have no deployment or callers.
  */
-export function runsAtTimes(group: GroupSpec): group is PeriodicGroup | SysbatchGroup {
+export function isScheduledGroup(group: GroupSpec): group is PeriodicGroup | SysbatchGroup {
   return group.kind === "periodic" || group.kind === "sysbatch";
 }
 
@@ -268,3 +268,6 @@ export interface TemplateSpec {
   /** Renders changes immediately. @default Nomad waits five seconds for further changes */
   readonly atOnce?: true;
 }
+
+/** @deprecated Use {@link isScheduledGroup}. */
+export { isScheduledGroup as runsAtTimes };

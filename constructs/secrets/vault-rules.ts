@@ -1,7 +1,7 @@
 /** Vault policies for the jobs and the operator. They use exact paths, without wildcards. */
 import {
   DECLARED_SECRETS_FOLDER,
-  mayHaveNoPath,
+  isOptionalAppSecret,
   type Secret,
   secretPathsFor,
   SECRETS,
@@ -42,7 +42,7 @@ export function jobRules(
   return {
     path: {
       ...Object.fromEntries(paths.map((path) => [path, { capabilities: ["read"] as const }])),
-      ...(secretsFor(job, secrets).some(mayHaveNoPath) && {
+      ...(secretsFor(job, secrets).some(isOptionalAppSecret) && {
         [`${mount}/metadata/${DECLARED_SECRETS_FOLDER}`]: { capabilities: ["list"] as const },
       }),
     },

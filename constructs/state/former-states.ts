@@ -10,7 +10,7 @@ import { STACK_IDS } from "../../contracts/stacks";
 import { gvfxInvocation } from "../../environments/invocation";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
-import { rememberedBackend } from "./initialization";
+import { readCachedBackend } from "./initialization";
 
 type StackId = (typeof STACK_IDS)[number];
 
@@ -34,7 +34,7 @@ const emptyStateSchema = z.object({
  */
 function formerStateFolders(env: Environment, stack: string): string[] {
   const outdir = outputFolder(env.name);
-  const { data } = localBackendSchema.safeParse(rememberedBackend(outdir, stack));
+  const { data } = localBackendSchema.safeParse(readCachedBackend(outdir, stack));
   const remembered = data && relative("", dirname(resolve(outdir, "stacks", stack, data.config.path)));
   return [...new Set([...(remembered === undefined ? [] : [remembered]), join(".gvfx", "state", env.name)])];
 }

@@ -27,9 +27,9 @@ const backendSchema = z.discriminatedUnion("type", [
  * @param outdir the environment's output directory, after a synth
  * @param others backends of the other environments
  */
-export function forgetOtherStates(outdir: string, stacks: readonly string[], others: readonly Backend[]): void {
+export function clearForeignBackendCache(outdir: string, stacks: readonly string[], others: readonly Backend[]): void {
   for (const stack of stacks) {
-    if (isStateOfAny(rememberedBackend(outdir, stack), stack, others)) rmSync(backendRecordPath(outdir, stack));
+    if (matchesAnyBackend(readCachedBackend(outdir, stack), stack, others)) rmSync(backendRecordPath(outdir, stack));
   }
 }
 
@@ -37,7 +37,7 @@ export function forgetOtherStates(outdir: string, stacks: readonly string[], oth
  * Returns the backend type and configuration that `terraform init` recorded for a stack, or undefined if it is not
  * initialized.
  */
-export function rememberedBackend(outdir: string, stack: string): unknown {
+export function readCachedBackend(outdir: string, stack: string): unknown {
   const file = backendRecordPath(outdir, stack);
   return existsSync(file) ? (JSON.parse(readFileSync(file, "utf8")) as { backend?: unknown }).backend : undefined;
 }
@@ -49,7 +49,7 @@ const backendRecordPath = (outdir: string, stack: string): string =>
  * Returns whether a recorded backend points to the stack's state in any of the `others` backends.
  * @param backend type and configuration, as Terraform recorded them. An unrecognized backend matches nothing
  */
-export function isStateOfAny(backend: unknown, stack: string, others: readonly Backend[]): boolean {
+export function matchesAnyBackend(backend: unknown, stack: string, others: readonly Backend[]): boolean {
   const { data } = backendSchema.safeParse(backend);
   return data !== undefined && others.some((other) => isStateOf(data, other, stack));
 }
@@ -67,3 +67,10 @@ function isStateOf({ type, config }: z.output<typeof backendSchema>, other: Back
     config.workspaces.name === `${other.workspacePrefix}-${stack}`
   );
 }
+
+/** @deprecated Use {@link clearForeignBackendCache}. */
+export { clearForeignBackendCache as forgetOtherStates };
+/** @deprecated Use {@link readCachedBackend}. */
+export { readCachedBackend as rememberedBackend };
+/** @deprecated Use {@link matchesAnyBackend}. */
+export { matchesAnyBackend as isStateOfAny };

@@ -22,7 +22,11 @@ import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
  * @returns the directory that contains the stacks
  * @throws the synth's error, after removing all stack files from the directory
  */
-export function writeInPlace(environment: string, synthesize: (outdir: string) => void, cdktfOutdir?: string): string {
+export function synthesizeToOutputFolder(
+  environment: string,
+  synthesize: (outdir: string) => void,
+  cdktfOutdir?: string,
+): string {
   const own =
     cdktfOutdir === undefined
       ? outputFolder(environment)
@@ -84,3 +88,6 @@ function writeRedirectManifest(own: string, cdktfOutdir: string): void {
   mkdirSync(cdktfOutdir, { recursive: true });
   writeFileSync(join(cdktfOutdir, MANIFEST), `${JSON.stringify(manifest, null, 2)}\n`);
 }
+
+/** @deprecated Use {@link synthesizeToOutputFolder}. */
+export { synthesizeToOutputFolder as writeInPlace };

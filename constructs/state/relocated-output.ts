@@ -16,7 +16,7 @@ interface StateReferences {
 }
 
 /** Writes state_override.tf.json into a stack's folder, or removes it if the relative state paths already work. */
-export function anchorStatePaths({ name, backend }: Environment, folder: string): void {
+export function writeStatePathOverride({ name, backend }: Environment, folder: string): void {
   const file = join(folder, "state_override.tf.json");
   rmSync(file, { force: true });
   if (backend.kind !== "local" || isAbsolute(backend.folder)) return;

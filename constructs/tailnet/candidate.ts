@@ -3,7 +3,7 @@
  * before a deploy. The deploy itself merges in Terraform (merge.ts); a test checks that both produce the same entries.
  */
 import { isDeepStrictEqual } from "node:util";
-import { mergeSubject } from "./merge";
+import { buildPlatformPolicyEntries } from "./merge";
 import type { TailnetEnvironment } from "./policy-types";
 import { overlaps, portRanges } from "./ports";
 import { unique } from "./selectors";
@@ -35,7 +35,7 @@ export function allowsAllImplicitly(live: LivePolicy): boolean {
 
 /** Returns the live tailnet policy with the platform's entries merged in. */
 export function candidatePolicy(environment: TailnetEnvironment, live: LivePolicy): LivePolicy {
-  const ours = mergeSubject(environment);
+  const ours = buildPlatformPolicyEntries(environment);
   const isOurGrant = (grant: unknown): boolean => {
     const dst = asStrings(getFieldIgnoringCase(grant, "dst"));
     const ranges = asStrings(getFieldIgnoringCase(grant, "ip")).flatMap(portRanges);

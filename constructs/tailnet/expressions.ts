@@ -4,7 +4,7 @@
  */
 
 /** Names of the Terraform locals for the tailnet policy merge. They are the same in every stack. */
-export const LOCAL = {
+export const MERGE_LOCAL_NAMES = {
   ours: "tailnet_ours",
   live: "tailnet_live",
   sections: "tailnet_sections",
@@ -34,15 +34,15 @@ export const LOCAL = {
   lapsingRules: "tailnet_lapsing_rules",
 } as const;
 
-/** Values of Terraform locals, by their key in {@link LOCAL}. */
-export type Locals = Partial<Record<keyof typeof LOCAL, unknown>>;
+/** Values of Terraform locals, by their key in {@link MERGE_LOCAL_NAMES}. */
+export type Locals = Partial<Record<keyof typeof MERGE_LOCAL_NAMES, unknown>>;
 
 /** Wraps HCL in a single-line Terraform interpolation. */
 export const expression = (text: string): string => "${" + text.replaceAll(/\s*\n\s*/g, " ").trim() + "}";
-/** Returns the HCL reference to one of the locals in {@link LOCAL}. */
-export const local = (name: keyof typeof LOCAL): string => `local.${LOCAL[name]}`;
+/** Returns the HCL reference to one of the locals in {@link MERGE_LOCAL_NAMES}. */
+export const local = (name: keyof typeof MERGE_LOCAL_NAMES): string => `local.${MERGE_LOCAL_NAMES[name]}`;
 /** Returns the HCL reference to a field of the Terraform local that holds the platform's tailnet policy entries. */
-export const ours = (field: string): string => `${local("ours")}.${field}`;
+export const platformPolicyRef = (field: string): string => `${local("ours")}.${field}`;
 
 /**
  * Returns HCL that converts an object's keys to lower case. Tailscale ignores the case of keys, and older policies
@@ -57,7 +57,8 @@ export const mapSection = (section: string): string =>
   `try({for key, value in ${local("sections")}.${section} : key => value}, {})`;
 
 /** Returns HCL that evaluates `body` with `name` bound to `value`, since HCL has no `let`. */
-export const bind = (name: string, value: string, body: string): string => `[for ${name} in [${value}] : ${body}][0]`;
+export const bindHclVariable = (name: string, value: string, body: string): string =>
+  `[for ${name} in [${value}] : ${body}][0]`;
 
 /** Returns HCL that extracts the host from "host:ports", removing the brackets of an IPv6 address. */
 export const hostOf = (target: string): string => `trim(try(regex("^(.*):[^:]*$", ${target})[0], ${target}), "[] ")`;
@@ -81,3 +82,10 @@ export const portRanges = (entries: string): string => `flatten([
 /** Returns HCL that tests whether two port ranges overlap. */
 export const overlaps = (a: string, b: string): string =>
   `(${a}.proto == ${b}.proto && ${a}.low <= ${b}.high && ${b}.low <= ${a}.high)`;
+
+/** @deprecated Use {@link MERGE_LOCAL_NAMES}. */
+export { MERGE_LOCAL_NAMES as LOCAL };
+/** @deprecated Use {@link platformPolicyRef}. */
+export { platformPolicyRef as ours };
+/** @deprecated Use {@link bindHclVariable}. */
+export { bindHclVariable as bind };

@@ -20,14 +20,14 @@ import { DnsSplitNameservers } from "../../bindings/tailscale/dns-split-nameserv
 import { TailnetKey } from "../../bindings/tailscale/tailnet-key";
 import { Duration } from "../../contracts/units";
 import type { AppNode } from "../../environments/schema";
-import { expression, local, LOCAL } from "./expressions";
-import { mergeSubject, policyLocals } from "./merge";
-import { lapsingRulesWarning, operatorRuleLocals, policyPreconditions, tagsOf } from "./operator-rules";
+import { expression, local, MERGE_LOCAL_NAMES } from "./expressions";
+import { buildPlatformPolicyEntries, policyLocals } from "./merge";
+import { buildOwnerRulesWarning, operatorRuleLocals, policyPreconditions, tagsOf } from "./operator-rules";
 import { appNodeTags, deviceName, tailnetPolicy, witnessTags } from "./policy";
 import type { TailnetEnvironment, TailnetPolicy } from "./policy-types";
 import { policyErrors } from "./policy-errors";
 import { createsWitnessKey } from "./requirements";
-import { lastingKeyDescription } from "./witness-name";
+import { fixedAuthKeyDescription } from "./witness-name";
 import { TerraformData } from "../state/terraform-data";
 
 /**
@@ -94,7 +94,7 @@ export class Tailnet extends Construct {
 
     if (!createsWitnessKey(environment)) return;
     this.key = new TailnetKey(this, "witness-key", {
-      description: witnessKeyDescription ?? lastingKeyDescription(environment),
+      description: witnessKeyDescription ?? fixedAuthKeyDescription(environment),
       reusable: false,
       // The auth key is not ephemeral: the witness is a Raft voter, so its device must stay registered while it is
       // offline.
@@ -157,14 +157,17 @@ export class Tailnet extends Construct {
     const devices = new DataTailscaleDevices(this, "all-devices");
     const source = `data.tailscale_acl.${live.friendlyUniqueId}`;
     const locals = {
-      ...policyLocals(mergeSubject(environment), { json: `${source}.json`, hujson: `${source}.hujson` }),
+      ...policyLocals(buildPlatformPolicyEntries(environment), { json: `${source}.json`, hujson: `${source}.hujson` }),
       ...operatorRuleLocals(environment, `data.tailscale_devices.${devices.friendlyUniqueId}.devices`),
     };
     for (const [name, value] of Object.entries(locals)) {
-      const logicalId = LOCAL[name as keyof typeof LOCAL];
+      const logicalId = MERGE_LOCAL_NAMES[name as keyof typeof MERGE_LOCAL_NAMES];
       new TerraformLocal(this, logicalId, value).overrideLogicalId(logicalId);
     }
-    TerraformStack.of(this).addOverride("check.tailnet-rules-after-tagging.assert", lapsingRulesWarning(environment));
+    TerraformStack.of(this).addOverride(
+      "check.tailnet-rules-after-tagging.assert",
+      buildOwnerRulesWarning(environment),
+    );
 
     // Stores the policy from before the first deploy in the state, so that the operator can restore it.
     const originalPolicy = new TerraformData(this, "policy-as-found", {

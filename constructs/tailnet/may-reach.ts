@@ -2,9 +2,9 @@
 import type { TailnetPolicy } from "./policy-types";
 
 /** Matches an entry of a grant's `ip`, such as "tcp:4647" or "udp:8301-8302". */
-export const CONNECTION = /^(tcp|udp):(\d{1,5})(?:-(\d{1,5}))?$/;
+export const PROTOCOL_PORT_PATTERN = /^(tcp|udp):(\d{1,5})(?:-(\d{1,5}))?$/;
 /** Matches the `host:port` target of a policy test. */
-export const TARGET = /^(?<host>[^\s/*]+):(?<port>\d{1,5})$/;
+export const HOST_PORT_PATTERN = /^(?<host>[^\s/*]+):(?<port>\d{1,5})$/;
 
 /** Returns whether any tailnet grant lets `src` connect to the given protocol and port of the tag `dst`. */
 export function mayReach(
@@ -16,31 +16,33 @@ export function mayReach(
 ): boolean {
   return policy.grants.some(
     (grant) =>
-      grant.src.includes(src) && grant.dst.includes(dst) && grant.ip.some((entry) => admits(entry, proto, port)),
+      grant.src.includes(src) &&
+      grant.dst.includes(dst) &&
+      grant.ip.some((entry) => coversProtocolAndPort(entry, proto, port)),
   );
 }
 
 /** Returns whether an entry of a grant's `ip` covers the protocol and port. */
-export function admits(entry: string, proto: string, port: number): boolean {
-  const match = CONNECTION.exec(entry);
+export function coversProtocolAndPort(entry: string, proto: string, port: number): boolean {
+  const match = PROTOCOL_PORT_PATTERN.exec(entry);
   return match !== null && match[1] === proto && Number(match[2]) <= port && port <= Number(match[3] ?? match[2]);
 }
 
 /** Returns the host of a policy test's `host:port` target. */
 export function hostOf(target: string): string {
-  return TARGET.exec(target)?.groups?.host ?? target;
+  return HOST_PORT_PATTERN.exec(target)?.groups?.host ?? target;
 }
 
 /** Returns the port of a policy test's `host:port` target. */
 export function portOf(target: string): number {
-  return Number(TARGET.exec(target)?.groups?.port);
+  return Number(HOST_PORT_PATTERN.exec(target)?.groups?.port);
 }
 
 /**
  * Lists every selector by which a tailnet grant can match a device that has `tag`. In each entry, `way` is one of the
  * device's tags or its address, and `name` is the device's name.
  */
-export function namesOfDevices(
+export function listDeviceSelectors(
   { devices }: Pick<TailnetPolicy, "devices">,
   tag: string,
 ): { way: string; name: string }[] {
@@ -51,3 +53,12 @@ export function namesOfDevices(
       )
     : [{ way: tag, name: tag }];
 }
+
+/** @deprecated Use {@link PROTOCOL_PORT_PATTERN}. */
+export { PROTOCOL_PORT_PATTERN as CONNECTION };
+/** @deprecated Use {@link HOST_PORT_PATTERN}. */
+export { HOST_PORT_PATTERN as TARGET };
+/** @deprecated Use {@link coversProtocolAndPort}. */
+export { coversProtocolAndPort as admits };
+/** @deprecated Use {@link listDeviceSelectors}. */
+export { listDeviceSelectors as namesOfDevices };

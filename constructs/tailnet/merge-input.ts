@@ -1,8 +1,8 @@
 /** The input of `mergeLocals`, for stacks that add entries to the tailnet policy without the `Tailnet` construct. */
-import { expression, hostOf, listSection, local, LOCAL, ours } from "./expressions";
+import { expression, hostOf, listSection, local, MERGE_LOCAL_NAMES, platformPolicyRef } from "./expressions";
 import type { MergeSubject } from "./merge-subject";
 import type { RenderedPolicy } from "./policy";
-import { holds, nodesOfSets, type Reach } from "./reach";
+import { renderContainsAddress, renderNodeAddressesByIpSet, type DestinationMatchInputs } from "./reach";
 
 /** Terraform expressions that read the tailnet's current policy file. */
 export interface LivePolicy {
@@ -26,7 +26,13 @@ export interface MergeInput extends LivePolicy {
   readonly nodeAddresses: readonly string[];
 }
 
-const { nodes: _nodes, carriers: _carriers, operatorRules: _rules, lapsingRules: _lapsing, ...names } = LOCAL;
+const {
+  nodes: _nodes,
+  carriers: _carriers,
+  operatorRules: _rules,
+  lapsingRules: _lapsing,
+  ...names
+} = MERGE_LOCAL_NAMES;
 /** Names of the locals that `mergeLocals` returns. */
 export const MERGE = names;
 
@@ -40,7 +46,7 @@ const TAILNET_IPV6 = "fd7a:115c:a1e0::";
  * Converts a `MergeInput` to a `MergeSubject`, the platform's input to the tailnet policy merge. All ports of the
  * devices with the platform's tags count as used by the platform.
  */
-export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: MergeInput): MergeSubject {
+export function toPlatformPolicyEntries({ policy, ownedTags, exitNodes = [], peerTags }: MergeInput): MergeSubject {
   return {
     ...policy,
     tags: ownedTags,
@@ -59,17 +65,25 @@ export function subjectOf({ policy, ownedTags, exitNodes = [], peerTags }: Merge
  * Returns two Terraform locals: `ipSets`, the node addresses in each of the tailnet policy's IP sets, and `wideRules`,
  * the operator's rules that open any port of a node, as JSON strings.
  */
-export function anyPortLocals({ nodeAddresses }: MergeInput): Pick<MergeLocals, "ipSets" | "wideRules"> {
-  const reach: Reach = { sections: local("sections"), addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]) };
+export function buildOpenPortCheckLocals({ nodeAddresses }: MergeInput): Pick<MergeLocals, "ipSets" | "wideRules"> {
+  const reach: DestinationMatchInputs = {
+    sections: local("sections"),
+    addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]),
+  };
   return {
-    ipSets: expression(nodesOfSets(reach)),
+    ipSets: expression(renderNodeAddressesByIpSet(reach)),
     wideRules: expression(`[for rule in concat(
       [for entry in ${listSection("acls")} : { text = jsonencode(entry), hosts = [for target in try(entry.dst, entry.ports, []) : ${hostOf("target")}] }],
       [for entry in ${local("liveGrants")} : { text = entry.text, hosts = try(jsondecode(entry.text).dst, []) }
         if !entry.ours && length(try(jsondecode(entry.text).ip, [])) > 0]
     ) : rule.text if anytrue([for target in rule.hosts :
-      contains(concat(["*", "autogroup:tagged"], ${ours("tags")}), target)
-      || anytrue([for address in ${reach.addresses} : ${holds("target", "address", local("ipSets"), reach)}])
+      contains(concat(["*", "autogroup:tagged"], ${platformPolicyRef("tags")}), target)
+      || anytrue([for address in ${reach.addresses} : ${renderContainsAddress("target", "address", local("ipSets"), reach)}])
     ])]`),
   };
 }
+
+/** @deprecated Use {@link toPlatformPolicyEntries}. */
+export { toPlatformPolicyEntries as subjectOf };
+/** @deprecated Use {@link buildOpenPortCheckLocals}. */
+export { buildOpenPortCheckLocals as anyPortLocals };

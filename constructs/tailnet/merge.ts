@@ -19,19 +19,25 @@
  * A policy that needs no change is passed through verbatim, including comments.
  */
 import {
-  bind,
+  bindHclVariable,
   expression,
   hostOf,
   listSection,
   local,
   lowerKeys,
   mapSection,
-  ours,
+  platformPolicyRef,
   overlaps,
   portRanges,
   type Locals,
 } from "./expressions";
-import { anyPortLocals, subjectOf, type LivePolicy, type MergeInput, type MergeLocals } from "./merge-input";
+import {
+  buildOpenPortCheckLocals,
+  toPlatformPolicyEntries,
+  type LivePolicy,
+  type MergeInput,
+  type MergeLocals,
+} from "./merge-input";
 import { renderedPolicy, tailnetPolicy, tailnetTags } from "./policy";
 import type { TailnetEnvironment } from "./policy-types";
 import { platformPorts } from "./ports";
@@ -47,7 +53,7 @@ export { MERGE, type MergeInput, type MergeLocals } from "./merge-input";
  * Returns an environment's entries for the tailnet policy merge, with the tags and ports that identify them as the
  * platform's.
  */
-export function mergeSubject(environment: TailnetEnvironment): MergeSubject {
+export function buildPlatformPolicyEntries(environment: TailnetEnvironment): MergeSubject {
   const { consulTag, vaultTag, oauthClientTag, controlServer, userGroup } = environment.tailnet;
   const policy = tailnetPolicy(environment);
   const { legacy, db } = tailnetTags(environment);
@@ -76,9 +82,9 @@ const MERGED_SECTIONS = `["tagowners", "groups", "grants", "tests"]`;
  * are strings because Terraform compares and concatenates only lists of one type.
  */
 const classifyEntries = (section: string, isOurs: string): string =>
-  bind(
+  bindHclVariable(
     "own",
-    `[for entry in ${ours(section)} : jsonencode(entry)]`,
+    `[for entry in ${platformPolicyRef(section)} : jsonencode(entry)]`,
     `[for written in ${listSection(section)} : {
       text = jsonencode(written),
       ours = alltrue([for entry in [${lowerKeys("written")}] : ${isOurs} if !contains(own, jsonencode(written))])
@@ -103,21 +109,21 @@ const allHostsIn = (tags: string): string =>
  * HCL condition: the platform owns the tailnet grant `entry`. A `for` filter restricts the port comparison to grants
  * whose destinations are all the platform's tags, because HCL's `&&` does not short-circuit.
  */
-const IS_OUR_GRANT = bind(
+const IS_OUR_GRANT = bindHclVariable(
   "hosts",
   "try([for host in entry.dst : host], [])",
-  `contains(hosts, ${ours("marker")}) || anytrue(flatten([for grant in [entry] : [
-    try(concat(grant.src, hosts) == ${ours("postgresPath")}, false),
-    [for opened in ${portRanges("try([for item in grant.ip : item], [])")} : [for port in ${ours("ports")} : ${overlaps("opened", "port")}]]
-  ] if ${allHostsIn(ours("tags"))}]))`,
+  `contains(hosts, ${platformPolicyRef("marker")}) || anytrue(flatten([for grant in [entry] : [
+    try(concat(grant.src, hosts) == ${platformPolicyRef("postgresPath")}, false),
+    [for opened in ${portRanges("try([for item in grant.ip : item], [])")} : [for port in ${platformPolicyRef("ports")} : ${overlaps("opened", "port")}]]
+  ] if ${allHostsIn(platformPolicyRef("tags"))}]))`,
 );
 
-const IS_OUR_TEST = bind(
+const IS_OUR_TEST = bindHclVariable(
   "hosts",
   `flatten([for key in ["accept", "allow", "deny"] : try([for target in entry[key] : ${hostOf("target")}], [])])`,
-  `contains(hosts, ${ours("marker")}) || ${allHostsIn(ours("tags"))} || (
-    contains(concat(${ours("tags")}, keys(${ours("groups")})), try(entry.src, entry.user, ""))
-    && ${allHostsIn(`concat(${ours("tags")}, ${ours("peers")})`)}
+  `contains(hosts, ${platformPolicyRef("marker")}) || ${allHostsIn(platformPolicyRef("tags"))} || (
+    contains(concat(${platformPolicyRef("tags")}, keys(${platformPolicyRef("groups")})), try(entry.src, entry.user, ""))
+    && ${allHostsIn(`concat(${platformPolicyRef("tags")}, ${platformPolicyRef("peers")})`)}
   )`,
 );
 
@@ -125,14 +131,14 @@ const IS_OUR_TEST = bind(
  * HCL for the platform's tailnet policy tests, except those whose source is an empty group, which has no member to
  * test.
  */
-const OUR_TESTS = `[for test in ${ours("tests")} : test
-  if !contains(${ours("unlistedGroups")}, test.src) || try(length(${local("sections")}.groups[test.src]), 0) > 0]`;
+const OUR_TESTS = `[for test in ${platformPolicyRef("tests")} : test
+  if !contains(${platformPolicyRef("unlistedGroups")}, test.src) || try(length(${local("sections")}.groups[test.src]), 0) > 0]`;
 
 const APPROVED_EXIT_NODES = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exitnode"] : tag], [])`;
 /**
  * HCL condition: the live or the merged policy approves an exit node. Otherwise no `autoApprovers` section is added.
  */
-const HAS_EXIT_NODE_APPROVERS = `length(concat(${APPROVED_EXIT_NODES}, ${ours("exitNodes")})) > 0`;
+const HAS_EXIT_NODE_APPROVERS = `length(concat(${APPROVED_EXIT_NODES}, ${platformPolicyRef("exitNodes")})) > 0`;
 
 /**
  * Returns the locals that read the live policy and merge the platform's entries into it. `operatorRuleLocals` checks
@@ -145,10 +151,10 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
     sections: expression(lowerKeys(local("live"))),
     liveGrants: expression(classifyEntries("grants", IS_OUR_GRANT)),
     liveTests: expression(classifyEntries("tests", IS_OUR_TEST)),
-    grants: expression(mergedSection(local("liveGrants"), ours("grants"))),
+    grants: expression(mergedSection(local("liveGrants"), platformPolicyRef("grants"))),
     tests: expression(mergedSection(local("liveTests"), OUR_TESTS)),
     exitNodes: expression(
-      `concat([for tag in ${APPROVED_EXIT_NODES} : tag if !contains(${ours("tags")}, tag)], ${ours("exitNodes")})`,
+      `concat([for tag in ${APPROVED_EXIT_NODES} : tag if !contains(${platformPolicyRef("tags")}, tag)], ${platformPolicyRef("exitNodes")})`,
     ),
     merged: expression(`merge(
       {for key, value in ${local("live")} : key => value if !contains(${MERGED_SECTIONS}, lower(key))
@@ -159,12 +165,12 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
       ) } : key => value if ${HAS_EXIT_NODE_APPROVERS}},
       {
         tagOwners = merge(
-          {for tag, owners in ${mapSection("tagowners")} : tag => owners if !contains(concat(${ours("tags")}, [${ours("marker")}]), tag)},
-          ${ours("tagOwners")},
+          {for tag, owners in ${mapSection("tagowners")} : tag => owners if !contains(concat(${platformPolicyRef("tags")}, [${platformPolicyRef("marker")}]), tag)},
+          ${platformPolicyRef("tagOwners")},
           {for tag, owners in ${mapSection("tagowners")} :
-            tag => distinct(concat(try([for owner in owners : owner], []), ${ours("clientTags")})) if contains(${ours("sharedTags")}, tag)}
+            tag => distinct(concat(try([for owner in owners : owner], []), ${platformPolicyRef("clientTags")})) if contains(${platformPolicyRef("sharedTags")}, tag)}
         ),
-        groups = merge({for group in ${ours("unlistedGroups")} : group => []}, ${mapSection("groups")}, ${ours("groups")}),
+        groups = merge({for group in ${platformPolicyRef("unlistedGroups")} : group => []}, ${mapSection("groups")}, ${platformPolicyRef("groups")}),
         grants = [for text in ${local("grants")} : jsondecode(text)],
         tests = [for text in ${local("tests")} : jsondecode(text)]
       }
@@ -181,5 +187,8 @@ export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy
  * @deprecated Kept only for backward compatibility.
  */
 export function mergeLocals(input: MergeInput): MergeLocals {
-  return { ...policyLocals(subjectOf(input), input), ...anyPortLocals(input) } as MergeLocals;
+  return { ...policyLocals(toPlatformPolicyEntries(input), input), ...buildOpenPortCheckLocals(input) } as MergeLocals;
 }
+
+/** @deprecated Use {@link buildPlatformPolicyEntries}. */
+export { buildPlatformPolicyEntries as mergeSubject };

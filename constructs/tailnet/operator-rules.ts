@@ -3,13 +3,13 @@
  * plan fails if one opens a platform port to a source that the platform does not allow. All other rules are preserved.
  */
 import {
-  bind,
+  bindHclVariable,
   expression,
   hostOf,
   listSection,
   local,
   lowerKeys,
-  ours,
+  platformPolicyRef,
   overlaps,
   portRanges,
   type Locals,
@@ -17,19 +17,22 @@ import {
 import { tailnetPolicy, tailnetTags } from "./policy";
 import type { TailnetEnvironment } from "./policy-types";
 import { guardedNodes, interimGrants } from "./ports";
-import { holds, nodesOfSets, type Reach } from "./reach";
+import { renderContainsAddress, renderNodeAddressesByIpSet, type DestinationMatchInputs } from "./reach";
 
 /** Prefix of every tailnet's IPv6 range, used in place of the IPv6 address of a node that has not joined yet. */
 const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
-const reach: Reach = { sections: local("sections"), addresses: `distinct(flatten(${local("nodes")}[*].addresses))` };
+const reach: DestinationMatchInputs = {
+  sections: local("sections"),
+  addresses: `distinct(flatten(${local("nodes")}[*].addresses))`,
+};
 
 const entryFieldValues = (...fields: readonly string[]): string =>
   `flatten([for key in ${JSON.stringify(fields)} : try([for item in entry[key] : trimspace(item)], [])])`;
 
 /** HCL that normalizes the operator's ACLs and grants to `{text, sources, targets: [{host, ports}]}`. */
 const OPERATOR_RULES = `concat(
-  [for written in ${listSection("acls")} : ${bind(
+  [for written in ${listSection("acls")} : ${bindHclVariable(
     "entry",
     lowerKeys("written"),
     `{
@@ -41,7 +44,7 @@ const OPERATOR_RULES = `concat(
       }]
     }`,
   )}],
-  [for grant in ${local("liveGrants")} : ${bind(
+  [for grant in ${local("liveGrants")} : ${bindHclVariable(
     "entry",
     lowerKeys("jsondecode(grant.text)"),
     `{
@@ -63,7 +66,7 @@ const expandSelector = (name: string): string => `try(
 )`;
 
 const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), target.host)
-  || anytrue([for address in node.addresses : ${holds("target.host", "address", local("ipSets"), reach)}])`;
+  || anytrue([for address in node.addresses : ${renderContainsAddress("target.host", "address", local("ipSets"), reach)}])`;
 
 /**
  * HCL condition: every source in the operator's `rule` is one that the platform allows on `port`. A group without
@@ -71,7 +74,7 @@ const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), tar
  * identity provider.
  */
 const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allowed, source)
-  || ${bind("names", expandSelector("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
+  || ${bindHclVariable("names", expandSelector("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
 
 const WRONGLY_OPENED_PORTS = `flatten([for node in ${local("nodes")} : [for target in rule.targets : [
   for port in [for port in node.ports : port if anytrue([for opened in target.ports : ${overlaps("opened", "port")}])] : {
@@ -92,7 +95,7 @@ const NODE_OWNER_LOGINS = `flatten(${local("nodes")}[*].owners)`;
 
 const RULES_AFFECTED_BY_TAGGING = `[for rule in concat(
   [for rule in ${local("operatorRules")} : { text = rule.text, names = concat(rule.sources, [for target in rule.targets : target.host]) }],
-  [for written in ${listSection("ssh")} : { text = jsonencode(written), names = ${bind("entry", lowerKeys("written"), entryFieldValues("dst"))} }]
+  [for written in ${listSection("ssh")} : { text = jsonencode(written), names = ${bindHclVariable("entry", lowerKeys("written"), entryFieldValues("dst"))} }]
 ) : rule.text if length(${NODE_OWNER_LOGINS}) > 0 && anytrue([for selector in rule.names :
   contains(["autogroup:member", "autogroup:members", "autogroup:self", "autogroup:admin", "autogroup:owner"], selector)
   || anytrue([for name in ${expandSelector("selector")} : contains(${NODE_OWNER_LOGINS}, trimsuffix(name, "@"))])
@@ -131,8 +134,8 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
     carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${tagsOf("device")}])) :
       tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
         if contains(${tagsOf("device")}, tag)]
-      if !contains(concat(${ours("tags")}, ${ours("sharedTags")}, ${ours("peers")}), tag)}`),
-    ipSets: expression(nodesOfSets(reach)),
+      if !contains(concat(${platformPolicyRef("tags")}, ${platformPolicyRef("sharedTags")}, ${platformPolicyRef("peers")}), tag)}`),
+    ipSets: expression(renderNodeAddressesByIpSet(reach)),
     operatorRules: expression(OPERATOR_RULES),
     wideRules: expression(OVERLY_PERMISSIVE_RULES),
     lapsingRules: expression(RULES_AFFECTED_BY_TAGGING),
@@ -195,7 +198,7 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
  * Returns a `check` assertion that warns of the operator's rules which stop matching a node once it is tagged. It is
  * only a warning, because the platform does not depend on those rules.
  */
-export function lapsingRulesWarning(environment: TailnetEnvironment): { condition: string; error_message: string } {
+export function buildOwnerRulesWarning(environment: TailnetEnvironment): { condition: string; error_message: string } {
   const { tailnet, nodes } = environment;
   return {
     condition: expression(`length(${local("lapsingRules")}) == 0`),
@@ -210,3 +213,6 @@ export function lapsingRulesWarning(environment: TailnetEnvironment): { conditio
     ].join("\n"),
   };
 }
+
+/** @deprecated Use {@link buildOwnerRulesWarning}. */
+export { buildOwnerRulesWarning as lapsingRulesWarning };

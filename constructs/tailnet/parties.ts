@@ -4,7 +4,7 @@ import type { TailnetEnvironment } from "./policy-types";
 import { adoptedClients, legacyHost, unique } from "./selectors";
 
 /** A device on the tailnet, as a source or destination of policy rules. */
-export interface Party {
+export interface TailnetMachineIdentity {
   readonly name: string;
   readonly address: string;
   /**
@@ -23,12 +23,12 @@ export interface Party {
  * Returns the environment's machines, without duplicates. The witness (the third Nomad server) is included only if its
  * address is known before the deploy.
  */
-export function tailnetMachines(environment: TailnetEnvironment): Party[] {
+export function tailnetMachines(environment: TailnetEnvironment): TailnetMachineIdentity[] {
   const { consul, legacy, nodes, tailnet, vault, witness } = environment;
-  const server = (name: string, address: string, tag: string | undefined): Party =>
+  const server = (name: string, address: string, tag: string | undefined): TailnetMachineIdentity =>
     tag ? { name, address, known: [tag] } : { name, address, known: [], keepsIdentity: true };
   const legacyTag = legacyIsTagged(environment) ? legacyHost(environment)[0] : undefined;
-  const roles: Party[] = [
+  const roles: TailnetMachineIdentity[] = [
     ...nodes.map((node) => ({ name: node.name, address: node.tailnetAddress, known: appNodeTags(environment, node) })),
     ...(witness.tailnetAddress
       ? [{ name: witness.name, address: witness.tailnetAddress, known: witnessTags(environment) }]
@@ -47,3 +47,6 @@ export function tailnetMachines(environment: TailnetEnvironment): Party[] {
     return { ...same[0], known: unique(same.flatMap(({ known }) => known)) };
   });
 }
+
+/** @deprecated Use {@link TailnetMachineIdentity}. */
+export type { TailnetMachineIdentity as Party };

@@ -2,7 +2,15 @@
  * Validates the platform's tailnet policy before it is deployed. Tailscale evaluates policy tests per tag. This module
  * also evaluates them per device, because access to any one of a device's tags is access to the device.
  */
-import { admits, CONNECTION, hostOf, mayReach, namesOfDevices, portOf, TARGET } from "./may-reach";
+import {
+  coversProtocolAndPort,
+  PROTOCOL_PORT_PATTERN,
+  hostOf,
+  mayReach,
+  listDeviceSelectors,
+  portOf,
+  HOST_PORT_PATTERN,
+} from "./may-reach";
 import { needsMarker } from "./policy";
 import type { AccessGrant, AccessTest, TailnetPolicy } from "./policy-types";
 
@@ -49,7 +57,7 @@ function grantErrors(grant: AccessGrant, policy: TailnetPolicy): string[] {
           `${name} has destination ${dst}: it would open more than the platform's nodes; name a tag (autogroup:internet only through an exit node)`,
       ),
     ...grant.ip
-      .filter((entry) => !CONNECTION.test(entry) && !(usesExitNode && entry === "*"))
+      .filter((entry) => !PROTOCOL_PORT_PATTERN.test(entry) && !(usesExitNode && entry === "*"))
       .map(
         (entry) =>
           `${name} admits "${entry}": more than the path needs; write protocol and port, for example "tcp:4647"`,
@@ -80,7 +88,7 @@ function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, policy: 
       : []),
     ...(targets.length === 0 ? [`${name} asserts nothing; give it accept or deny`] : []),
     ...targets
-      .filter((target) => !TARGET.test(target) || target.startsWith("autogroup:"))
+      .filter((target) => !HOST_PORT_PATTERN.test(target) || target.startsWith("autogroup:"))
       .map(
         (target) =>
           `${name} has target "${target}": Tailscale's tests take one host and one port; write for example "tag:gvfx-app:3000"`,
@@ -103,7 +111,9 @@ function expectationErrors(test: AccessTest, policy: TailnetPolicy): string[] {
   });
   const open = (test.deny ?? []).flatMap((target) => {
     const { tag, port } = parseTarget(target);
-    const through = namesOfDevices(policy, tag).find(({ way }) => mayReach(policy, test.src, way, test.proto, port));
+    const through = listDeviceSelectors(policy, tag).find(({ way }) =>
+      mayReach(policy, test.src, way, test.proto, port),
+    );
     return through ? [{ target, through }] : [];
   });
   return [
@@ -138,7 +148,9 @@ function untestedGrants({ grants, tests }: TailnetPolicy): string[] {
         !tests.some(
           (test) =>
             test.src === src &&
-            (test.accept ?? []).some((target) => hostOf(target) === dst && admits(entry, test.proto, portOf(target))),
+            (test.accept ?? []).some(
+              (target) => hostOf(target) === dst && coversProtocolAndPort(entry, test.proto, portOf(target)),
+            ),
         ),
     )
     .map(

@@ -3,7 +3,7 @@
  * one source.
  */
 import type { AppNode, Environment } from "../../environments/schema";
-import { hostOf, mayReach, namesOfDevices, portOf } from "./may-reach";
+import { hostOf, mayReach, listDeviceSelectors, portOf } from "./may-reach";
 import { accessGrants, witnessIsExit } from "./access-grants";
 import { accessTests } from "./access-tests";
 import { isAddress, unique } from "./selectors";
@@ -30,7 +30,7 @@ export interface RenderedPolicy extends Pick<TailnetPolicy, "tagOwners" | "group
  * Returns the environment, narrowed to one that has a tailnet.
  * @throws Error if its network is not a tailnet
  */
-export function onTailnet(environment: Environment): TailnetEnvironment {
+export function requireTailnetEnvironment(environment: Environment): TailnetEnvironment {
   if (hasTailnet(environment)) return environment;
   const { reason } = environment.tailnet as Extract<Environment["tailnet"], { enabled: false }>;
   throw new Error(`"${environment.name}" has no tailnet, and therefore no access policy: ${reason}`);
@@ -125,10 +125,13 @@ function dropOwnerDependentDenials(policy: TailnetPolicy, test: AccessTest): Acc
   const deny = test.deny.filter(
     (target) =>
       !addresses.some((src) =>
-        namesOfDevices(policy, hostOf(target)).some(({ way }) =>
+        listDeviceSelectors(policy, hostOf(target)).some(({ way }) =>
           mayReach(policy, src, way, test.proto, portOf(target)),
         ),
       ),
   );
   return deny.length > 0 ? [{ ...test, deny }] : [];
 }
+
+/** @deprecated Use {@link requireTailnetEnvironment}. */
+export { requireTailnetEnvironment as onTailnet };

@@ -3,7 +3,7 @@
  * address, a CIDR, a range "a-b", a host alias, or an IP set, which may contain any of these and other sets.
  */
 /** Inputs for matching a rule's destination against the nodes. */
-export interface Reach {
+export interface DestinationMatchInputs {
   /** HCL expression of the live policy's sections, keyed by lower-case name. */
   readonly sections: string;
   /** HCL expression of the nodes' addresses. */
@@ -17,8 +17,13 @@ const MAX_IP_SET_DEPTH = 5;
 const ipv4ToNumber = (address: string): string =>
   `sum([for i, octet in split(".", ${address}) : octet * pow(256, 3 - i)])`;
 
-/** Returns HCL that tests whether a destination contains an address. `sets` is the result of {@link nodesOfSets}. */
-export function holds(target: string, address: string, sets: string, { sections }: Reach): string {
+/** Returns HCL that tests whether a destination contains an address. `sets` is the result of {@link renderNodeAddressesByIpSet}. */
+export function renderContainsAddress(
+  target: string,
+  address: string,
+  sets: string,
+  { sections }: DestinationMatchInputs,
+): string {
   return `anytrue([for range in [try(${sections}.hosts[trimprefix(${target}, "host:")], ${target})] : try(
     contains(${sets}[range], ${address}),
     cidrhost(format("%s/%s", ${address}, split("/", range)[1]), 0) == cidrhost(range, 0),
@@ -31,11 +36,11 @@ export function holds(target: string, address: string, sets: string, { sections 
  * Returns HCL that maps each IP set to the node addresses in it. Members are evaluated in order: the last one that
  * contains an address adds or removes it.
  */
-export function nodesOfSets(reach: Reach): string {
+export function renderNodeAddressesByIpSet(reach: DestinationMatchInputs): string {
   const target = `trimprefix(trimprefix(member, "add "), "remove ")`;
   const next = (sets: string): string => `{for name, members in try(${reach.sections}.ipsets, {}) : name => [
     for address in ${reach.addresses} : address
-    if !try(reverse([for member in members : startswith(member, "remove ") if ${holds(target, "address", sets, reach)}])[0], true)
+    if !try(reverse([for member in members : startswith(member, "remove ") if ${renderContainsAddress(target, "address", sets, reach)}])[0], true)
   ]}`;
   // If the result still changes at MAX_IP_SET_DEPTH, the IP sets are nested too deeply to resolve, so assume that every
   // set contains all nodes.
@@ -49,3 +54,10 @@ export function nodesOfSets(reach: Reach): string {
   );
   return `flatten([for sets0 in [{}] : ${nested}])[0]`;
 }
+
+/** @deprecated Use {@link DestinationMatchInputs}. */
+export type { DestinationMatchInputs as Reach };
+/** @deprecated Use {@link renderContainsAddress}. */
+export { renderContainsAddress as holds };
+/** @deprecated Use {@link renderNodeAddressesByIpSet}. */
+export { renderNodeAddressesByIpSet as nodesOfSets };

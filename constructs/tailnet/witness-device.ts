@@ -64,7 +64,7 @@ export class WitnessDevice extends Construct {
         ],
       },
     });
-    // Expose the address as a cdktf token instead of a literal `${…}`, which `assertPlain` would reject in a node's
+    // Expose the address as a cdktf token instead of a literal `${…}`, which `assertNoTerraformTemplate` would reject in a node's
     // script.
     this.address = Token.asString(ref(`terraform_data.${record.friendlyUniqueId}.output.address`));
   }

@@ -45,7 +45,7 @@ export class WitnessName extends Construct {
     );
     this.value = name.asString;
     const own = `local.${name.friendlyUniqueId}`;
-    this.keyDescription = `\${${own} == "${witness.name}" ? "${lastingKeyDescription(environment)}" : ${own}}`;
+    this.keyDescription = `\${${own} == "${witness.name}" ? "${fixedAuthKeyDescription(environment)}" : ${own}}`;
   }
 }
 
@@ -53,7 +53,7 @@ export class WitnessName extends Construct {
  * Returns the constant description of the witness machine's Tailscale auth key, used when its hostname is
  * `witness.name` instead of a generated one.
  */
-export function lastingKeyDescription({ name }: Pick<Environment, "name">): string {
+export function fixedAuthKeyDescription({ name }: Pick<Environment, "name">): string {
   return `${name} witness`.slice(0, 50);
 }
 
@@ -61,3 +61,6 @@ export function lastingKeyDescription({ name }: Pick<Environment, "name">): stri
 export function witnessMachineTags(environment: string): string[] {
   return [environment, "gvfx", "nomad-witness"];
 }
+
+/** @deprecated Use {@link fixedAuthKeyDescription}. */
+export { fixedAuthKeyDescription as lastingKeyDescription };

@@ -1,6 +1,6 @@
 /** Validates the settings, secrets and jobs of the `app` section. */
 import {
-  contractOf,
+  buildEnvContract,
   entriesFor,
   ENV_CONTRACT,
   findUnsupportedReason,
@@ -58,7 +58,7 @@ export function validateAppDeclarations({ app = {} }: Pick<Environment, "app">):
       ),
     ),
     ...Object.entries(app.jobs ?? {}).flatMap(([name, job]) =>
-      checkJob(job, contractOf({ app })).flatMap(([field, message]) => report(`jobs.${name}.${field}`, message)),
+      checkJob(job, buildEnvContract({ app })).flatMap(([field, message]) => report(`jobs.${name}.${field}`, message)),
     ),
   ];
 }

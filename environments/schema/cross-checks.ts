@@ -2,7 +2,7 @@
  * Validation rules that span several sections of an environment. Each rule lists the sections that it needs, so an
  * error in one section does not hide errors in the others.
  */
-import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { catalogErrors } from "../../contracts/markets";
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
 import { BACKEND_JOB_POOL } from "../../contracts/postgres";
@@ -262,8 +262,8 @@ const CHECKS: readonly CrossCheck[] = [
             retention.hours < 24 && `${retention} is less than a day, and would delete almost all history permanently`,
             !legacy.retired &&
               "is set before legacy is retired (legacy.retired): it deletes rows that a data move compares; remove it until then",
-            !inPostgres(tuning.worker, STORE_SWITCHES.marketData) &&
-              `trims only Postgres, but tuning turns ${STORE_SWITCHES.marketData} off; remove it`,
+            !inPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData) &&
+              `trims only Postgres, but tuning turns ${POSTGRES_STORAGE_FLAGS.marketData} off; remove it`,
           ].flatMap((message) => (message ? [{ path: "marketDataRetention", message }] : [])),
   },
   {

@@ -1,7 +1,7 @@
 /** Schema of the lab, whose machines are containers on a single Docker network. */
 import * as z from "zod";
 import { IMAGE_ROLES, METRICS_IMAGES, RUNTIME_IMAGE, type ImageRole } from "../../contracts/images";
-import { byContainer } from "../../contracts/services";
+import { mapContainerServices } from "../../contracts/services";
 import { dnsLabel, portNumber, tailnetAddress, withExample } from "./fields";
 
 /** The only public host name that resolves in a lab. It points to the exchange double. */
@@ -28,7 +28,7 @@ const imageSourcesSchema = (example: string) =>
     >),
     runtime: officialImage(RUNTIME_IMAGE),
     ...metricsImages,
-    ...byContainer((container) => officialImage(container)),
+    ...mapContainerServices((container) => officialImage(container)),
   });
 
 export const labSchema = z.strictObject({

@@ -1,8 +1,8 @@
 /** Schemas of the workloads: images, ports, resources, markets, tuning and the data plane. */
 import * as z from "zod";
 import { METRICS_IMAGES, RUNTIME_IMAGE } from "../../contracts/images";
-import { spelled } from "../../contracts/markets";
-import { byContainer, DEFAULT_PORTS } from "../../contracts/services";
+import { toExchangePairName } from "../../contracts/markets";
+import { mapContainerServices, DEFAULT_PORTS } from "../../contracts/services";
 import { backupSchema } from "./backup";
 import { count, duration, dnsLabel, machineName, nonEmpty, portNumber, size, withExample } from "./fields";
 
@@ -62,7 +62,7 @@ export const imagesSchema = z.strictObject({
   runtime: repository(RUNTIME_IMAGE.image).prefault(RUNTIME_IMAGE.image),
   prometheus: repository(METRICS_IMAGES.prometheus.image).prefault(METRICS_IMAGES.prometheus.image),
   postgresExporter: repository(METRICS_IMAGES.postgresExporter.image).prefault(METRICS_IMAGES.postgresExporter.image),
-  ...byContainer(({ image }) => repository(image).prefault(image)),
+  ...mapContainerServices(({ image }) => repository(image).prefault(image)),
 });
 
 /** Tailnet ports. The app fixes `frontend`, `api` and `rlService`. */
@@ -97,7 +97,7 @@ export const resourcesSchema = z.strictObject({
   postgres: resources(1000, "2GiB"),
   objectstore: resources(500, "1GiB"),
   convex: resources(1000, "3GiB"),
-  ...byContainer(({ cpuMhz, memory }) => resources(cpuMhz, memory).prefault({ cpuMhz, memory })),
+  ...mapContainerServices(({ cpuMhz, memory }) => resources(cpuMhz, memory).prefault({ cpuMhz, memory })),
 });
 
 /** Settings for deploying a new version of a job. */
@@ -125,7 +125,7 @@ const pairListSchema = (example: string[]) =>
           z
             .string()
             .regex(/^[A-Za-z0-9]+(-[A-Za-z0-9]+)?$/, "must be a trading pair")
-            .transform(spelled),
+            .transform(toExchangePairName),
           example[0],
         ),
       )

@@ -1,7 +1,7 @@
 /** Validates `tuning`. Rejects variables that would keep a service from starting, or would run a scheduler twice. */
-import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import {
-  contractOf,
+  buildEnvContract,
   entriesFor,
   ENV_CONTRACT,
   FORBIDDEN_KEYS,
@@ -100,7 +100,7 @@ export function validateOnlineLearningPair({
 export function validateDatabaseSwitches({
   tuning: { api, worker },
 }: Pick<Environment, "tuning">): ValidationFinding[] {
-  return Object.values(STORE_SWITCHES).flatMap((key) =>
+  return Object.values(POSTGRES_STORAGE_FLAGS).flatMap((key) =>
     inPostgres(api, key) === inPostgres(worker, key)
       ? []
       : [
@@ -118,7 +118,7 @@ export function validateDatabaseSwitches({
 export function validateTuning({ tuning, app }: Pick<Environment, "tuning" | "app">): ValidationFinding[] {
   return Object.entries(SERVICE_BY_TUNING_SECTION).flatMap(([section, service]) =>
     Object.entries(tuning[section as keyof typeof SERVICE_BY_TUNING_SECTION]).flatMap(([key, value]) => {
-      const message = findTuningError(service, key, value, contractOf({ app }));
+      const message = findTuningError(service, key, value, buildEnvContract({ app }));
       const example = entriesFor(service).find((e) => e.key === key)?.default ?? undefined;
       return message ? [{ path: `tuning.${section}.${key}`, message, example }] : [];
     }),

@@ -33,7 +33,7 @@ export interface TimingInequality {
 }
 
 /** An inequality without its `kind`, which is implied by the list that contains it. */
-export type UnclassifiedTimingInequality = Omit<TimingInequality, "kind">;
+export type TimingInequalityWithoutKind = Omit<TimingInequality, "kind">;
 
 /** Source file of the program that holds the lease, cited as the `source` of inequalities. */
 export const LEASE_PROTOCOL_SOURCE_PATH = "runtime/worker-lease/protocol.ts";

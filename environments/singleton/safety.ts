@@ -1,15 +1,15 @@
 /** Timing inequalities that guarantee that two workers never run at once. */
 import {
-  KILL_AND_VERIFY,
-  LEAST_MARGIN,
+  WORKER_KILL_ALLOWANCE,
+  MIN_TIMING_MARGIN,
   LONGEST_LOCK_DELAY,
   SESSION_TTL_MULTIPLE,
   STALE_CONSUL_LEADER,
 } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
-import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type UnclassifiedTimingInequality } from "./inequality";
+import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type TimingInequalityWithoutKind } from "./inequality";
 
-export const SAFETY_INEQUALITIES: readonly UnclassifiedTimingInequality[] = [
+export const SAFETY_INEQUALITIES: readonly TimingInequalityWithoutKind[] = [
   {
     id: "dead-after",
     statement: "lease.killAfter ≤ lease.deadAfter",
@@ -20,7 +20,7 @@ export const SAFETY_INEQUALITIES: readonly UnclassifiedTimingInequality[] = [
     fix: "decrease it",
     left: ({ lease }) => lease.killAfter,
     right: ({ lease }) => lease.deadAfter,
-    atLeast: KILL_AND_VERIFY,
+    atLeast: WORKER_KILL_ALLOWANCE,
   },
   {
     id: "ttl-contract",
@@ -32,7 +32,7 @@ export const SAFETY_INEQUALITIES: readonly UnclassifiedTimingInequality[] = [
     fix: "decrease it, or increase lease.ttl",
     left: ({ lease }) => lease.killAfter,
     right: ({ lease }) => lease.ttl,
-    atLeast: KILL_AND_VERIFY,
+    atLeast: WORKER_KILL_ALLOWANCE,
   },
   {
     id: "session-expiry",
@@ -44,7 +44,7 @@ export const SAFETY_INEQUALITIES: readonly UnclassifiedTimingInequality[] = [
     fix: "decrease it, or increase lease.ttl",
     left: ({ lease }) => lease.deadAfter.plus(STALE_CONSUL_LEADER),
     right: maxSessionExpiryDelay,
-    atLeast: LEAST_MARGIN,
+    atLeast: MIN_TIMING_MARGIN,
   },
   {
     id: "lock-delay",
@@ -56,7 +56,7 @@ export const SAFETY_INEQUALITIES: readonly UnclassifiedTimingInequality[] = [
     fix: "increase it",
     left: ({ lease }) => lease.deadAfter,
     right: ({ lease }) => lease.lockDelay,
-    atLeast: LEAST_MARGIN,
+    atLeast: MIN_TIMING_MARGIN,
   },
   {
     id: "longest-lock-delay",

@@ -5,13 +5,13 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LONG_ROUTES, ORDINARY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
-import { readWorkReport, WORK_REPORT_PATH } from "../shared/work-report";
+import { readAppStatusReport, APP_STATUS_REPORT_HTTP_PATH } from "../shared/work-report";
 
 export type RequestHandler = (request: Request, server: unknown) => Response | Promise<Response>;
 
 /**
  * Wraps the API's request handler, so that the file `busy` exists in `folder` during any state-changing request. Also
- * serves the task's ingest locks and problems at WORK_REPORT_PATH.
+ * serves the task's ingest locks and problems at APP_STATUS_REPORT_HTTP_PATH.
  */
 export function wrapApiHandler(handle: RequestHandler, folder: string): RequestHandler {
   const marker = join(folder, "busy");
@@ -20,7 +20,7 @@ export function wrapApiHandler(handle: RequestHandler, folder: string): RequestH
   rmSync(marker, { force: true });
 
   return async (request, server) => {
-    if (request.url.endsWith(WORK_REPORT_PATH)) return Response.json(readWorkReport(folder));
+    if (request.url.endsWith(APP_STATUS_REPORT_HTTP_PATH)) return Response.json(readAppStatusReport(folder));
     if (SAFE_METHODS.some((method) => method === request.method)) return handle(request, server);
     if (writes.size === 0) writeFileSync(marker, "");
     writes.add(request);

@@ -6,7 +6,7 @@ import { toIso } from "./time";
 
 const VALUES = ["open", "high", "low", "close", "volume"] as const;
 /** Candles per repair batch ("page"). It is below the exchange's limit of 500 per request, to allow some overlap. */
-export const CANDLES_PER_PAGE = 480;
+export const CANDLES_PER_REPAIR_BATCH = 480;
 const WRITE_TIMES_SQL = `SELECT open_time, updated_at FROM bingx_candles
   WHERE pair = $1 AND interval = $2 AND open_time BETWEEN $3 AND $4`;
 
@@ -26,7 +26,7 @@ export const matchesStoredCandle = (served: ExchangeCandle, stored: StoredCandle
   formatCandle(served) === formatCandle(stored.get(served.time));
 
 /** Whether the WebSocket stream last wrote the row, which may then be incomplete or hold another candle's prices. */
-export const wasWrittenByStream = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
+export const wasWrittenFromWebSocket = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
 
 export async function readCandles(
   app: AppFunctions,

@@ -62,7 +62,7 @@ export async function fillFundingGaps(app: AppFunctions, exchange: ExchangeClien
 }
 
 /** Stores each pair's new funding rates when a settlement is due, and hourly in case the period has become shorter. */
-export async function refreshFunding(
+export async function keepFundingRatesCurrent(
   app: AppFunctions,
   exchange: ExchangeClient,
   pairs: readonly string[],

@@ -5,7 +5,7 @@
 import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan } from "../../contracts/market-data-report";
 import type { AppFunctions } from "./app-functions";
-import { CANDLES_PER_PAGE, findCandleGaps, readCandles } from "./candle-rows";
+import { CANDLES_PER_REPAIR_BATCH, findCandleGaps, readCandles } from "./candle-rows";
 
 /**
  * Marks the app's data gap events as resolved if their missing candles are now stored.
@@ -33,7 +33,7 @@ export async function resolveFilledGapEvents(
 }
 
 async function isFilled(app: AppFunctions, { pair, interval, ...gap }: CandleSpan): Promise<boolean> {
-  const pageMs = CANDLES_PER_PAGE * intervalMs(interval);
+  const pageMs = CANDLES_PER_REPAIR_BATCH * intervalMs(interval);
   for (let from = gap.from; from < gap.to; from += pageMs) {
     const page = { from, to: Math.min(from + pageMs, gap.to) };
     if (findCandleGaps((await readCandles(app, { pair, interval }, page)).keys(), interval, page).length > 0)

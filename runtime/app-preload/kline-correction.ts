@@ -21,7 +21,7 @@ type FrameParser = (text: string, intervalMs: Map<string, number>) => { open_tim
  */
 const MAX_CLOCK_ERROR_MS = 2 * MINUTE_MS;
 
-export class KlineCorrection {
+export class CandleTimestampCorrector {
   /**
    * Whether the times in candle frames are corrected. "undecided": frames are dropped, which loses nothing, because
    * each holds its whole candle. "trial": only corrected frames of `trialInterval` reach the app, to see how it stores

@@ -1,10 +1,10 @@
 /** Records which ingest locks this process holds, from its requests to Convex. The app's locks name no holder. */
 import { tryParseJson } from "../shared/http";
 import type { IngestLock } from "../shared/ingest-locks";
-import { formatIngestId, type WorkReport } from "../shared/work-report";
+import { formatIngestId, type AppStatusReport } from "../shared/work-report";
 
 export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
-type Locks = Omit<WorkReport, "problems">;
+type Locks = Omit<AppStatusReport, "problems">;
 
 /** The body of a Convex mutation. Convex's own client wraps the arguments in an array. */
 interface Mutation {

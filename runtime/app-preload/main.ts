@@ -6,16 +6,16 @@ import { resolve } from "node:path";
 import { isMainThread } from "node:worker_threads";
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import {
-  WORK_REPORT_DIR_ENV_VARIABLE,
+  APP_STATUS_DIR_ENV_VARIABLE,
   WORKER_ENTRY_POINT_ENV_VARIABLE,
-  writeProcessWorkReport,
-  type WorkReport,
+  writeAppProcessStatus,
+  type AppStatusReport,
 } from "../shared/work-report";
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
 import { readAppPositionsAndOrders } from "./app-books";
 import { wrapFetchWithCircuitBreaker } from "./app-requests";
 import { ExchangeCircuitBreaker } from "./exchange-gate";
-import { startKeepaliveSweep } from "./keepalive";
+import { startShorteningTcpKeepalive } from "./keepalive";
 import { IngestLockTracker } from "./lock-tracker";
 import { findSettingsWithMissingFiles } from "./missing-files";
 import { createPositionsReader, servePositions } from "./positions";
@@ -27,8 +27,8 @@ declare const Bun: { main: string; serve: (options: { fetch?: RequestHandler }) 
 function install(folder: string): void {
   const isApi = Bun.main.endsWith("/src/api/server.ts");
   const isWorker = Bun.main === resolve(process.env[WORKER_ENTRY_POINT_ENV_VARIABLE] ?? "");
-  const record: WorkReport = { held: [], dropped: [], acquiring: [], problems: {} };
-  const save = (change: Partial<WorkReport>): void => writeProcessWorkReport(folder, Object.assign(record, change));
+  const record: AppStatusReport = { held: [], dropped: [], acquiring: [], problems: {} };
+  const save = (change: Partial<AppStatusReport>): void => writeAppProcessStatus(folder, Object.assign(record, change));
 
   const isCorrecting = process.env[CORRECTIONS_VARIABLE] !== "off";
   const send = new IngestLockTracker(isWorker, save).wrap(fetch);
@@ -37,7 +37,7 @@ function install(folder: string): void {
     isApi || isWorker ? wrapFetchWithCircuitBreaker(send, gate, isCorrecting) : send,
     fetch,
   );
-  startKeepaliveSweep();
+  startShorteningTcpKeepalive();
   if (!isApi && !isWorker) return;
 
   const problems = findSettingsWithMissingFiles(process.env);
@@ -59,6 +59,6 @@ function install(folder: string): void {
   }
 }
 
-const workFolder = process.env[WORK_REPORT_DIR_ENV_VARIABLE];
+const workFolder = process.env[APP_STATUS_DIR_ENV_VARIABLE];
 if (isMainThread && workFolder) install(workFolder);
 if (process.env.GVFX_JOB) blockWorkerEntryPoint();

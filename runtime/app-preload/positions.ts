@@ -5,7 +5,7 @@
 import {
   POSITIONS_PATH,
   POSITIONS_TIMEOUT_MS,
-  type AppBooks,
+  type AppTradingState,
   type PositionsReading,
   type ReadFailure,
 } from "../../contracts/positions";
@@ -29,7 +29,7 @@ export type PositionsReader = () => Promise<PositionsReading>;
 export function createPositionsReader(
   env: NodeJS.ProcessEnv,
   send: Fetch,
-  readBooks: (url: string) => Promise<AppBooks>,
+  readBooks: (url: string) => Promise<AppTradingState>,
   gate = new ExchangeCircuitBreaker(),
 ): PositionsReader {
   const { BINGX_API_KEY: apiKey, BINGX_SECRET_KEY: secretKey } = env;
@@ -46,7 +46,7 @@ export function createPositionsReader(
       .slice(0, MAX_ERROR_LENGTH),
     rejected: error instanceof ExchangeError ? error.refusal.rejected : undefined,
   });
-  const tryBooks = (): Promise<AppBooks | ReadFailure> => readBooks(env.TIMESCALE_URL ?? "").catch(toFailure);
+  const tryBooks = (): Promise<AppTradingState | ReadFailure> => readBooks(env.TIMESCALE_URL ?? "").catch(toFailure);
 
   const read = async (): Promise<PositionsReading> => {
     const before = await tryBooks();

@@ -1,14 +1,14 @@
 /**
- * Repairs one series of candles from the exchange, in batches ("pages") of CANDLES_PER_PAGE. A row that was polled well
+ * Repairs one series of candles from the exchange, in batches ("pages") of CANDLES_PER_REPAIR_BATCH. A row that was polled well
  * after its candle closed counts as final and is not fetched again, so no progress needs to be saved across restarts.
  */
 import { candleCloseTime, DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { AppFunctions, CandleSeries } from "./app-functions";
 import {
-  CANDLES_PER_PAGE,
+  CANDLES_PER_REPAIR_BATCH,
   findCandleGaps,
   matchesStoredCandle,
-  wasWrittenByStream,
+  wasWrittenFromWebSocket,
   readCandles,
   readOldestOpenTime,
   readWriteTimes,
@@ -109,7 +109,7 @@ export class CandleSeriesRepairer {
   }
 
   private findPage(time: number): number {
-    return Math.floor(time / (CANDLES_PER_PAGE * this.length));
+    return Math.floor(time / (CANDLES_PER_REPAIR_BATCH * this.length));
   }
 
   /** Repairs one batch of candles. @param options `closedAfter` forces a refetch of all that closed after that time. */
@@ -117,7 +117,7 @@ export class CandleSeriesRepairer {
     const { app, series, length } = this;
     const closeOf = (open: number): number => candleCloseTime(open, series.interval);
     const closedBy = Date.now() - CANDLE_FINALIZATION_DELAY_MS;
-    const bound = (index: number): number => Math.floor(index * CANDLES_PER_PAGE * length);
+    const bound = (index: number): number => Math.floor(index * CANDLES_PER_REPAIR_BATCH * length);
     const span = { from: Math.max(bound(page), this.oldest!), to: bound(page + 1) };
     // Add a day for monthly candles, because a month can be longer than the average that `length` holds.
     const longest = series.interval.endsWith("M") ? length + DAY_MS : length;
@@ -128,11 +128,11 @@ export class CandleSeriesRepairer {
     if (onlyIfGap && gaps.length === 0) return;
     const writeTimes = await readWriteTimes(app, series, stored);
     const isFinal = (time: number): boolean =>
-      !wasWrittenByStream(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
+      !wasWrittenFromWebSocket(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
     // Recheck a candle from a REST poll only once OVERLAP_MS has passed since its close. Until then, `repairRecent`
     // refetches it anyway.
     const isDue = (time: number): boolean =>
-      wasWrittenByStream(stored.get(time)) ||
+      wasWrittenFromWebSocket(stored.get(time)) ||
       (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + CANDLE_FINALIZATION_DELAY_MS);
     const suspects = closed.filter((time) => isDue(time) || closeOf(time) > closedAfter);
     // Also refetch the candle before a gap, which was probably still open when the worker stopped.

@@ -2,9 +2,9 @@
  * Runs the platform's market data tasks (polling, correction, comparison and repair) inside the worker's process, where
  * they run under the lease and share the database pool.
  */
-import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
-import { FLUSH_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
+import { FLUSH_INTERVAL_ENV_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
 import { MARKET_REPAIR_ENV_VARIABLE } from "../shared/work-report";
 import { createExportLoader, loadAppFunctions, type AppFunctions } from "./app-functions";
 import { wrapWebSocketToReportOutages } from "./app-requests";
@@ -12,9 +12,9 @@ import { MarketDataSampleComparer } from "./comparison";
 import { pollFeedsWhenDue } from "./due-polls";
 import { EXCHANGE_URL, ExchangeClient } from "./exchange-client";
 import type { ExchangeCircuitBreaker } from "./exchange-gate";
-import { refreshFunding } from "./funding-repair";
+import { keepFundingRatesCurrent } from "./funding-repair";
 import { resolveFilledGapEvents } from "./gap-events";
-import { KlineCorrection } from "./kline-correction";
+import { CandleTimestampCorrector } from "./kline-correction";
 import type { Fetch } from "./lock-tracker";
 import { MarketDataChecks } from "./market-data-checks";
 import { MarketDataRepair } from "./market-data-repair";
@@ -55,8 +55,8 @@ export async function runWorkerMarketDataTasks({
   const intervals = (readList("BINGX_MARKET_DATA_INTERVALS") ?? DEFAULT_CANDLE_INTERVALS)
     .filter((interval) => /^[1-9]\d?[mhdwM]$/.test(interval))
     .toSorted((a, b) => intervalMs(a) - intervalMs(b));
-  const flushMs = Math.max(5_000, 2 * Number(env[FLUSH_VARIABLE] ?? 0));
-  const klines = new KlineCorrection(intervals[0]);
+  const flushMs = Math.max(5_000, 2 * Number(env[FLUSH_INTERVAL_ENV_VARIABLE] ?? 0));
+  const klines = new CandleTimestampCorrector(intervals[0]);
   const isRepairing = env[MARKET_REPAIR_ENV_VARIABLE] !== "off";
   globalThis.WebSocket = wrapWebSocketToReportOutages(isCorrecting ? klines.wrap(WebSocket) : WebSocket, gate);
   let report: MarketDataReport = {
@@ -83,7 +83,7 @@ export async function runWorkerMarketDataTasks({
   }, FAULTS_REPORTED_EVERY_MS).unref();
 
   await sleepUnref(FIRST_CHECK_PAUSE_MS);
-  if (isCorrecting) void refreshFunding(app, createClient(), pairs);
+  if (isCorrecting) void keepFundingRatesCurrent(app, createClient(), pairs);
   const exchange = createClient();
   return new MarketDataChecks(
     app,
@@ -97,7 +97,7 @@ export async function runWorkerMarketDataTasks({
     },
     // The app keeps gap events only in Postgres.
     async () =>
-      inPostgres(env as Record<string, string>, STORE_SWITCHES.trading)
+      inPostgres(env as Record<string, string>, POSTGRES_STORAGE_FLAGS.trading)
         ? resolveFilledGapEvents(app, pairs, intervals, isRepairing)
         : [],
   ).run();

@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { describeError } from "../shared/errors";
 import { buildNomadRequest, type NomadConnection } from "../shared/nomad";
 import { takeClusterSnapshots, type SnapshotEndpoint } from "./cluster-snapshots";
-import { readNomadRevision } from "./nomad-revision";
+import { hashNomadSnapshotState } from "./nomad-revision";
 import { copyObjects } from "./objects";
 import type { BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
@@ -48,7 +48,7 @@ export async function runCollectStep(
 ): Promise<void> {
   const taken = await takeClusterSnapshots(snapshotSources(settings, access), run.path("cluster"), log, pauseMs);
   run.write("warnings", joinLines(taken.warnings));
-  const revision = await readNomadRevision(run.path("cluster/nomad.snap"), now()).catch((error: unknown) => {
+  const revision = await hashNomadSnapshotState(run.path("cluster/nomad.snap"), now()).catch((error: unknown) => {
     log(`Nomad's snapshot cannot be compared with the stored one: ${describeError(error)}`);
     return "";
   });

@@ -23,8 +23,8 @@ import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
 import { repeatForever } from "./repeat";
 import { FailedBackupRunRetrier } from "./outage-retry";
-import { reportRehearsal } from "./rehearsal-report";
-import { RehearsalTrigger } from "./rehearsal-trigger";
+import { reportRestoreRehearsal } from "./rehearsal-report";
+import { RestoreRehearsalStarter } from "./rehearsal-trigger";
 import { runReportStep } from "./report";
 import { BackupRunFolder } from "./run";
 import type { S3Credentials } from "./s3";
@@ -63,7 +63,7 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
     const mirrorProblem = () => objects.problem && redactSecrets(objects.problem);
     const supervisor = new StreamSupervisor(settings, readNomadConnection(), { now: Date.now, log, mirrorProblem });
     const nomad = new NomadClient(readNomadConnection(), settings.namespace);
-    const rehearsals = new RehearsalTrigger(settings, nomad, log);
+    const rehearsals = new RestoreRehearsalStarter(settings, nomad, log);
     const retries = new FailedBackupRunRetrier(settings, nomad, () => supervisor.status(), log);
     const disks = new DiskUsageRecorder(settings, readNomadConnection(), readObjectstoreKey(), { now: Date.now, log });
     // Start backup retries and restore rehearsals from one loop, so that each sees a run that the other just started.
@@ -100,7 +100,7 @@ async function main(): Promise<number> {
     log(`${settings.environment}, program ${VERSION}`);
     const nomad = readNomadConnection();
     if (step !== "collect") {
-      const report = step === "report" ? runReportStep : reportRehearsal;
+      const report = step === "report" ? runReportStep : reportRestoreRehearsal;
       const ended = waitForStopSignal();
       run.write("reporting", "");
       await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log, ended });

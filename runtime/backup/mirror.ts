@@ -8,7 +8,7 @@ import { subscribeToObjectEvents, type ObjectVersion } from "./mirror-events";
 import { MirrorFolder } from "./mirror-folder";
 import type { MirrorSettings } from "./mirror-settings";
 import { S3Client, type S3Credentials } from "./s3";
-import { readCurrentStream, readTrimmedFile } from "./stream-files";
+import { readCurrentBackupStream, readTrimmedFile } from "./stream-files";
 
 /** Interval between two marker objects, each of which ends a batch of events. Adds to the age of the recovery point. */
 const MARKER_INTERVAL_MS = 1_000;
@@ -71,7 +71,7 @@ export class ObjectMirror {
 
   /** Returns the current stream's id, or undefined if there is no stream or it has ended. */
   #activeStreamId(): string | undefined {
-    const stream = readCurrentStream(this.settings.streamsFolder);
+    const stream = readCurrentBackupStream(this.settings.streamsFolder);
     return stream && readTrimmedFile(stream.folder, "ended") === undefined ? stream.id : undefined;
   }
 

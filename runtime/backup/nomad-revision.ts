@@ -20,7 +20,7 @@ const WATCHED_TABLES = /^(acl_|root_key|namespaces$|node_pools$|scheduler_config
 const RECORD_KINDS = ["table", "variable", "job", "node"];
 
 /** Returns the revision of a Nomad snapshot file. @throws Error if the file is not in the expected format */
-export async function readNomadRevision(file: string, now: number): Promise<string> {
+export async function hashNomadSnapshotState(file: string, now: number): Promise<string> {
   const lines = new Set<string>();
   await pipeline(createReadStream(file), createGunzip(), async (archive: AsyncIterable<Buffer>) => {
     for await (const record of decodeMultiStream(extractTarEntry(archive, "state.bin")))

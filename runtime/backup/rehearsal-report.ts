@@ -11,24 +11,24 @@ import { describeError } from "../shared/errors";
 import { recordRunOutcome } from "./outage-retry";
 import { publishBackupRunOutcome, type ReportTaskCredentials } from "./publish";
 import { verifyRestoredObjects } from "./rehearsal-objects";
-import type { BackupRunFolder, BackupSettings, BackupStepContext, ReportContext } from "./run";
+import type { BackupRunFolder, BackupSettings, BackupStepContext, BackupReportTaskContext } from "./run";
 import { replaceFileAtomically } from "./stream-files";
 
 const MAX_REASON_LENGTH = 400;
 const POLL_INTERVAL_MS = 500;
 
-export type RehearsalSettings = Pick<BackupSettings, "environment" | "namespace" | "alerts" | "volume">;
+export type RestoreRehearsalSettings = Pick<BackupSettings, "environment" | "namespace" | "alerts" | "volume">;
 
 /** Result of a test restore. `started` means that it was killed before finishing, so the next run repeats it. */
 type Verdict = { state: "passed"; recoveryPoint: string } | { state: "failed" | "started"; reason: string };
 /** Outcome of a test restore. `empty` (the backup predates Convex's first start) is neither a pass nor a failure. */
 type Outcome = Verdict | { state: "empty" };
 
-export async function reportRehearsal(
+export async function reportRestoreRehearsal(
   run: BackupRunFolder,
-  settings: RehearsalSettings,
+  settings: RestoreRehearsalSettings,
   access: ReportTaskCredentials,
-  context: ReportContext,
+  context: BackupReportTaskContext,
 ): Promise<void> {
   const verified = await Promise.race([verifyOnceRecovered(run, context.log), context.ended]);
   await context.ended;
@@ -76,7 +76,7 @@ async function verifyObjects(run: BackupRunFolder, log: BackupStepContext["log"]
 async function publishVerdict(
   verdict: Verdict,
   { repository, began }: Record<string, string>,
-  settings: RehearsalSettings,
+  settings: RestoreRehearsalSettings,
   access: ReportTaskCredentials,
   context: BackupStepContext,
 ): Promise<void> {

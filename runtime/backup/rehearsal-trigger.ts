@@ -4,12 +4,12 @@ import { dirname, join } from "node:path";
 import { REHEARSAL_DUE_FILE, REHEARSAL_JOB, REHEARSED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
 import type { MirrorSettings } from "./mirror-settings";
 import type { NomadClient } from "../shared/nomad";
-import { readCurrentStream, readTrimmedFile } from "./stream-files";
+import { readCurrentBackupStream, readTrimmedFile } from "./stream-files";
 
 /** Test restores to start per new base backup or operator request: one per restic repository, local and off-site. */
 const RUNS_PER_CAUSE = 2;
 
-export class RehearsalTrigger {
+export class RestoreRehearsalStarter {
   #base: string | undefined;
   #requestedAt: number | undefined;
   #runsForBase = 0;
@@ -38,7 +38,7 @@ export class RehearsalTrigger {
   #updatePendingRuns(): void {
     const { streamsFolder } = this.settings;
     const volume = dirname(streamsFolder);
-    const stream = readCurrentStream(streamsFolder);
+    const stream = readCurrentBackupStream(streamsFolder);
     const base = stream && readTrimmedFile(stream.folder, "base");
     const rehearsedBase = readTrimmedFile(volume, `${REHEARSED_FILE_PREFIX}local`)?.split(" ")[1];
     if (base === undefined || base === rehearsedBase) this.#runsForBase = 0;

@@ -7,7 +7,7 @@ import { tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
 import { recordRunOutcome } from "./outage-retry";
 import { publishBackupRunOutcome, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
-import type { BackupRunFolder, BackupSettings, ReportContext } from "./run";
+import type { BackupRunFolder, BackupSettings, BackupReportTaskContext } from "./run";
 import {
   latestIsoTimestamp,
   newestRecoveryPoint,
@@ -195,7 +195,7 @@ export async function runReportStep(
   run: BackupRunFolder,
   settings: BackupSettings,
   access: ReportTaskCredentials,
-  runtime: ReportContext,
+  runtime: BackupReportTaskContext,
 ): Promise<void> {
   await runtime.ended;
   const { before, after } = await publishBackupRunOutcome(settings, access, runtime, (previous) => {

@@ -48,7 +48,7 @@ export interface BackupStepContext {
   pauseMs?: number;
 }
 
-export interface ReportContext extends BackupStepContext {
+export interface BackupReportTaskContext extends BackupStepContext {
   /** Resolves when Nomad stops the `report` task, which it does once the run's other tasks have ended. */
   ended: Promise<void>;
 }

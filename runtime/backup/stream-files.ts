@@ -13,7 +13,7 @@ export function readTrimmedFile(folder: string, name: string): string | undefine
   }
 }
 
-export function readCurrentStream(streamsFolder: string): { id: string; folder: string } | undefined {
+export function readCurrentBackupStream(streamsFolder: string): { id: string; folder: string } | undefined {
   const id = readTrimmedFile(streamsFolder, "current");
   if (id === undefined) return undefined;
   if (!/^[0-9a-z]+$/.test(id))

@@ -6,7 +6,7 @@ import { tryParseJson } from "../shared/http";
 import type { MirrorSettings } from "./mirror-settings";
 import { repeatForever } from "./repeat";
 import { NomadClient, type NomadConnection } from "../shared/nomad";
-import { readCurrentStream, readTrimmedFile } from "./stream-files";
+import { readCurrentBackupStream, readTrimmedFile } from "./stream-files";
 
 /** Timeout of Nomad requests. Below STREAM_STATUS_INTERVAL_MS, so that a lost request skips only one status update. */
 const NOMAD_TIMEOUT_MS = 5_000;
@@ -76,7 +76,7 @@ export class StreamSupervisor {
     const now = this.runtime.now();
     const [, brokenAt, broken] = /^(\S+)\s*(.*)/.exec(readTrimmedFile(streamsFolder, "broken") ?? "") ?? [];
     const common = { reportedAt: new Date(now).toISOString(), brokenAt, broken, late: this.#late };
-    const stream = readCurrentStream(streamsFolder);
+    const stream = readCurrentBackupStream(streamsFolder);
     const receiverProblem = readTrimmedFile(streamsFolder, "problem");
     if (!stream) return { ...common, problem: receiverProblem ?? "no stream has begun: see the log of the task wal" };
     const time = tryParseJson<{ time?: string }>(readTrimmedFile(stream.folder, "mark.json") ?? "")?.time;

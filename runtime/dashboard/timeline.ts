@@ -2,7 +2,7 @@
  * Computes the time window of a Prometheus range query, and extracts events from its result. Times are Unix times in
  * seconds.
  */
-import type { Mark } from "../../contracts/dashboard";
+import type { GraphAnnotation } from "../../contracts/dashboard";
 
 export interface TimeWindow {
   from: number;
@@ -47,7 +47,7 @@ export function computeQueryWindow({ now, range, points, firstSample = -Infinity
 }
 
 export function findTimelineEvents(
-  { what, by, when }: Mark,
+  { what, by, when }: GraphAnnotation,
   series: readonly PrometheusRangeSeries[],
   { from, to, step }: TimeWindow,
 ): TimelineEvent[] {

@@ -9,7 +9,7 @@ import { sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http
  * Consul KV flags value ("GVRB" in ASCII) that marks a key as written by a guardian's rollback. It lets the next
  * guardian finish a rollback that was interrupted between its two writes.
  */
-export const GUARDIAN_ROLLBACK_KV_FLAGS = 0x47565242;
+export const ROLLBACK_MARKER_KV_FLAGS = 0x47565242;
 
 /**
  * Maximum check-and-set attempts while another client keeps changing a Consul key. After that, the guardian's main loop
@@ -75,7 +75,7 @@ export class CutoverSwitches {
         throw new Error(
           `check-and-set of ${this.keys.workerOwner} conflicted with another client ${MAX_CAS_ATTEMPTS} times`,
         );
-      if (await this.checkAndSet(this.keys.workerOwner, owner, "nobody", GUARDIAN_ROLLBACK_KV_FLAGS))
+      if (await this.checkAndSet(this.keys.workerOwner, owner, "nobody", ROLLBACK_MARKER_KV_FLAGS))
         reportMove(this.keys.workerOwner, "nomad", "nobody");
       ({ owner, traffic } = await this.read());
     }
@@ -86,7 +86,7 @@ export class CutoverSwitches {
         throw new Error(
           `check-and-set of ${this.keys.traffic} conflicted with another client ${MAX_CAS_ATTEMPTS} times`,
         );
-      if (await this.checkAndSet(this.keys.traffic, traffic, "legacy", GUARDIAN_ROLLBACK_KV_FLAGS))
+      if (await this.checkAndSet(this.keys.traffic, traffic, "legacy", ROLLBACK_MARKER_KV_FLAGS))
         reportMove(this.keys.traffic, "nomad", "legacy");
       ({ owner, traffic } = await this.read());
     }
@@ -129,7 +129,7 @@ export class CutoverSwitches {
 export function isRollbackUnfinished(owner: CutoverSwitchKvState, traffic: CutoverSwitchKvState): boolean {
   return (
     owner.value === "nobody" &&
-    owner.flags === GUARDIAN_ROLLBACK_KV_FLAGS &&
+    owner.flags === ROLLBACK_MARKER_KV_FLAGS &&
     traffic.value === "nomad" &&
     traffic.index < owner.index
   );

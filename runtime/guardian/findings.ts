@@ -58,7 +58,7 @@ export function listOutageFindings(
 
 /** Returns whether an outage finding is an infrastructure fault, rather than a symptom such as stopped trading. */
 export const isInfrastructureFinding = (id: string): boolean => /^(consul|nomad|vault|node:|service:)/.test(id);
-export const isAppStoppingFinding = (id: string): boolean => !isInfrastructureFinding(id) || id.startsWith("service:");
+export const isAppOutageFinding = (id: string): boolean => !isInfrastructureFinding(id) || id.startsWith("service:");
 
 /** Returns whether a finding prevents market data from being written or read. */
 export function blocksMarketData({ id }: OutageFinding): boolean {

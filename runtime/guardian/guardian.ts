@@ -20,7 +20,7 @@ import { DuplicateWorkerGuard } from "./duplicate-workers";
 import { HeartbeatSender } from "./heartbeat";
 import { NomadJobRemediator } from "./job-repairs";
 import { CutoverLedgerWriter } from "./ledger";
-import { LedgerRetention } from "./ledger-retention";
+import { LedgerEntryPruner } from "./ledger-retention";
 import type { MetricsSnapshot } from "./metrics";
 import { MonitoringGapMonitor } from "./monitoring-gaps";
 import { NomadClient } from "../shared/nomad";
@@ -34,12 +34,12 @@ import { closeUnmonitoredPages } from "./unmonitored-pages";
 import { PositionMonitor } from "./position-monitor";
 import { PrometheusAlertMonitor } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
-import { createUnlistedAddressCheck } from "./unlisted-address";
+import { createIpAllowlistCheck } from "./unlisted-address";
 import { GuardianState } from "./state";
 import { StorageMonitor } from "./storage-monitor";
 import { CutoverSwitchTracker } from "./switch-tracker";
 import { HALT_CHECK_INTERVAL_MS, TradingHaltEnforcer } from "./trading-halt";
-import { TriggerEvaluator } from "./trigger-evaluator";
+import { RollbackTriggerEvaluator } from "./trigger-evaluator";
 import { TriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
 import { AppHealthMonitor } from "./app-work";
@@ -72,9 +72,9 @@ export class Guardian {
   private readonly runs: PeriodicRunMonitor;
   private readonly declaredRuns: AppBatchJobMonitor;
   private readonly checkAddresses: () => Promise<void>;
-  private readonly ledgerRetention: LedgerRetention;
+  private readonly ledgerRetention: LedgerEntryPruner;
   private readonly rollback: AutoRollback;
-  private readonly triggers: TriggerEvaluator;
+  private readonly triggers: RollbackTriggerEvaluator;
   private readonly jobRepairs: NomadJobRemediator;
   readonly prometheusAlerts: PrometheusAlertMonitor;
   private timers: NodeJS.Timeout[] = [];
@@ -137,11 +137,19 @@ export class Guardian {
     this.gaps = new MonitoringGapMonitor({ readNode, readStoredState, findDowntimeEnd }, runtime, pages);
     this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, pages);
     this.declaredRuns = new AppBatchJobMonitor(settings.declaredJobs ?? {}, nomad, runtime, pages, memory);
-    this.checkAddresses = createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, pages);
-    this.ledgerRetention = new LedgerRetention(settings, nomad, runtime);
+    this.checkAddresses = createIpAllowlistCheck(settings.addressCheckingJob, nomad, runtime, pages);
+    this.ledgerRetention = new LedgerEntryPruner(settings, nomad, runtime);
     const rollback = (this.rollback = new AutoRollback(observer, runtime, pages, this.ledger));
     const { byTrigger } = this.samples;
-    this.triggers = new TriggerEvaluator(settings, runtime, byTrigger, this.switches, rollback, this.ledger, pages);
+    this.triggers = new RollbackTriggerEvaluator(
+      settings,
+      runtime,
+      byTrigger,
+      this.switches,
+      rollback,
+      this.ledger,
+      pages,
+    );
     this.jobRepairs = new NomadJobRemediator(settings, access.nomad, runtime, this.claims, pages);
     this.prometheusAlerts = new PrometheusAlertMonitor(settings.prometheusRules ?? {}, pages, now);
     this.startedAt = runtime.now();

@@ -2,7 +2,7 @@
  * Pure functions that assess the worker from ingestion runs, the retry queue and data source status, as the app's API
  * returns them.
  */
-import { FIX_LOCKS_ERROR_SUMMARY } from "../shared/ingest-locks";
+import { CLEARED_LOCK_ERROR_SUMMARY } from "../shared/ingest-locks";
 
 export interface IngestionRun {
   id: string;
@@ -27,7 +27,7 @@ export interface RetryQueueItem {
  * Error summaries of runs that were failed only to release their lock: by a data import (scripts/data/convex/runs.ts),
  * by the app's script, or by the app's lock timeout. They are not write failures.
  */
-const RELEASE_SUMMARIES = ["closed by data import", FIX_LOCKS_ERROR_SUMMARY, "timeout"];
+const RELEASE_SUMMARIES = ["closed by data import", CLEARED_LOCK_ERROR_SUMMARY, "timeout"];
 
 const sourceFeedKey = (run: IngestionRun): string => `${run.source_type}/${run.source_id ?? "-"}/${run.feed ?? "-"}`;
 

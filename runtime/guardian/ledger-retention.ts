@@ -12,7 +12,7 @@ const INTERVAL_MS = 3_600_000;
 /** Maximum ledger entries per pass, oldest first. Limits the response size and the Raft writes. */
 const BATCH_SIZE = 1_000;
 
-export class LedgerRetention {
+export class LedgerEntryPruner {
   /** Nomad variable paths of old ledger entries that are never deleted, such as outages and rollbacks. */
   private readonly kept = new Set<string>();
   private prunedAt = -Infinity;

@@ -7,13 +7,13 @@ import type { MarketDataReport } from "../../contracts/market-data-report";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import {
   markIngestionRunAbandoned,
-  FIX_LOCKS_ERROR_SUMMARY,
+  CLEARED_LOCK_ERROR_SUMMARY,
   listRecentIngestionRuns,
   type IngestLock,
 } from "../shared/ingest-locks";
 import type { NomadClient } from "../shared/nomad";
 import type { AllocationWithPorts } from "../shared/nomad-types";
-import { formatIngestId, WORK_REPORT_PATH, type WorkReport } from "../shared/work-report";
+import { formatIngestId, APP_STATUS_REPORT_HTTP_PATH, type AppStatusReport } from "../shared/work-report";
 import { isRunningAllocation } from "./allocations";
 
 export interface LockReaperSettings {
@@ -60,13 +60,13 @@ export class IngestLockReaper {
     // The app's fix_locks.ts marks hung ingestion runs as failed, which starts a five-minute backoff. Mark them as
     // abandoned instead, to end that backoff.
     for (const run of runs)
-      if (run.status === "failed" && run.error_summary === FIX_LOCKS_ERROR_SUMMARY)
-        await markIngestionRunAbandoned(convex, run, FIX_LOCKS_ERROR_SUMMARY);
+      if (run.status === "failed" && run.error_summary === CLEARED_LOCK_ERROR_SUMMARY)
+        await markIngestionRunAbandoned(convex, run, CLEARED_LOCK_ERROR_SUMMARY);
     return released;
   }
 
   private async findDead(open: readonly IngestLock[]): Promise<IngestLock[]> {
-    const reports: WorkReport[] = [];
+    const reports: AppStatusReport[] = [];
     const silent = new Set<string>();
     const allocations = await this.nomad.listAllocationsWithPorts(this.settings.jobs);
     await Promise.all(
@@ -94,11 +94,11 @@ export class IngestLockReaper {
 }
 
 /** Queries an allocation for its ingest locks and problems, even if Nomad marks it lost: tasks outlive their agent. */
-async function requestReport({ AllocatedResources }: AllocationWithPorts): Promise<WorkReport | undefined> {
+async function requestReport({ AllocatedResources }: AllocationWithPorts): Promise<AppStatusReport | undefined> {
   const [port] = AllocatedResources?.Shared.Ports ?? [];
   if (!port) return undefined;
-  const url = `http://${port.HostIP}:${port.Value}${WORK_REPORT_PATH}`;
+  const url = `http://${port.HostIP}:${port.Value}${APP_STATUS_REPORT_HTTP_PATH}`;
   const response = await sendHttpRequest(url, { timeoutMs: REPORT_TIMEOUT_MS }).catch(() => undefined);
-  const report = tryParseJson<WorkReport>(response?.text ?? "");
+  const report = tryParseJson<AppStatusReport>(response?.text ?? "");
   return Array.isArray(report?.held) ? report : undefined;
 }

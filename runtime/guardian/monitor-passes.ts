@@ -36,7 +36,7 @@ export interface DataSourceStatus {
   updated_at?: string | null;
 }
 
-export class DataSourceMonitorTracker {
+export class DuplicateWorkerDetector {
   private previous: DataSourceStatus | undefined;
   /**
    * Timestamps of the data source monitor's last four passes, each according to the clock of the worker that ran it.

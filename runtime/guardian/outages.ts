@@ -9,14 +9,14 @@ import {
   isInfrastructureFinding,
   judgeNomadWorkerHealth,
   listOutageFindings,
-  isAppStoppingFinding,
+  isAppOutageFinding,
 } from "./findings";
 import type { OutageFinding } from "./findings";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { NodeBootInfo } from "./monitoring-gaps";
 import type { HealthCheckResults, HealthObserver } from "./observer";
 import { OUTAGE_PAGE, type AlertCondition, type AlertMessage, type PageRecord } from "./paging/conditions";
-import type { AlertSuppressingPlannedState } from "./paging/inhibition";
+import type { PlannedDisruption } from "./paging/inhibition";
 import type { PageStore } from "./paging/store";
 import type { PersistedMonitorState } from "./state";
 
@@ -132,8 +132,8 @@ export class OutageMonitor {
       describeRecovery: (_, page) => (complete ? this.formatResolution(page) : undefined),
     });
     const open = pages.listOpenKeys(OUTAGE_PAGE);
-    if (open.length === 0 || open.some(isAppStoppingFinding)) return void (this.hasStopped = open.length > 0);
-    if (!this.hasStopped || this.findings.length === 0 || this.findings.some(({ id }) => isAppStoppingFinding(id)))
+    if (open.length === 0 || open.some(isAppOutageFinding)) return void (this.hasStopped = open.length > 0);
+    if (!this.hasStopped || this.findings.length === 0 || this.findings.some(({ id }) => isAppOutageFinding(id)))
       return;
     this.hasStopped = false;
     const summary = `The app has recovered, but the cause remains. ${this.findings.map(({ text }) => text).join(". ")}.`;
@@ -178,12 +178,12 @@ export class OutageMonitor {
    * node's alert. They last NODE_RECOVERY_MS. For the data node they last its whole downtime, because its jobs cannot
    * move to the other node.
    */
-  private trackReboots(now: number): AlertSuppressingPlannedState[] {
+  private trackReboots(now: number): PlannedDisruption[] {
     const own = this.context.readNode();
     const down = this.findings.map(({ id }) => id).filter((id) => id.startsWith("node:"));
     for (const id of own.uptimeMs < NODE_RECOVERY_MS ? [...down, `node:${own.node}`] : down)
       this.reboots.set(id, { since: this.reboots.get(id)?.since ?? now, seenAt: now });
-    return [...this.reboots].flatMap(([id, { since, seenAt }]): AlertSuppressingPlannedState[] => {
+    return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedDisruption[] => {
       if (Math.abs(now - seenAt) > NODE_RECOVERY_MS) this.reboots.delete(id);
       if (!this.context.pages.hasSilence(`${OUTAGE_PAGE}:${id}`)) return [];
       if (id === `node:${this.context.findDataNode()}`) return ["silenced-data-node"];

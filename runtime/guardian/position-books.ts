@@ -3,7 +3,7 @@ import {
   describePositionMismatch,
   describeUnsettledOrder,
   formatPositionSize,
-  RECONCILE_RUNBOOK,
+  RECONCILE_RUNBOOK_PATH,
   toExchangeSymbol,
   type ComparedPosition,
   type PositionComparison,
@@ -39,7 +39,7 @@ function formatFaults(conditions: readonly AlertCondition[]): string {
       "; ",
     );
   const faults = [join(false, MAX_NAMED.differences), join(true, MAX_NAMED.orders)].filter(Boolean).join("; ");
-  return `The app's books need reconciling with the exchange: ${faults}. Fix: ${RECONCILE_RUNBOOK}`;
+  return `The app's books need reconciling with the exchange: ${faults}. Fix: ${RECONCILE_RUNBOOK_PATH}`;
 }
 
 /**

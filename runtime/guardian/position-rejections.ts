@@ -2,13 +2,17 @@
  * Alerts if the exchange rejects an API replica's position requests because of the API key, the source IP address or
  * clock skew. It would reject an order for the same reason.
  */
-import type { Rejection } from "../../contracts/positions";
+import type { ExchangeRejectionReason } from "../../contracts/positions";
 import { EXCHANGE_REJECTION_FIX_HINTS } from "../shared/position-comparison";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import type { ReplicaPositionsResult } from "./position-readings";
 
-const SUBJECTS: Readonly<Record<Rejection, string>> = { key: "API key", address: "public address", clock: "clock" };
+const SUBJECTS: Readonly<Record<ExchangeRejectionReason, string>> = {
+  key: "API key",
+  address: "public address",
+  clock: "clock",
+};
 /**
  * How long a node must run no API replica before successful requests from other nodes can resolve its alert. Longer
  * than a deploy takes.
@@ -36,7 +40,7 @@ export class ExchangeRejectionMonitor {
   update(readings: readonly ReplicaPositionsResult[], isLive: boolean): void {
     for (const { node } of readings) this.occupiedAt.set(node, this.now());
     const severity = isLive ? "critical" : "warning";
-    for (const [rejection, subject] of Object.entries(SUBJECTS) as [Rejection, string][]) {
+    for (const [rejection, subject] of Object.entries(SUBJECTS) as [ExchangeRejectionReason, string][]) {
       const nodes = readings.filter(({ comparison }) => comparison?.rejected === rejection).map(({ node }) => node);
       const conditions = nodes.map((key): AlertCondition => ({
         key,

@@ -13,13 +13,13 @@ import { parsePastTime } from "../shared/clock-skew";
  */
 const GRACE_MS = 6 * 3_600_000;
 
-export const REHEARSAL_GUIDE = "docs/guides/backup.md#restore-rehearsals";
-export const REHEARSAL_TITLES = { local: "local restore rehearsal", s3: "off-site restore rehearsal" } as const;
+export const RESTORE_REHEARSAL_DOCS_PATH = "docs/guides/backup.md#restore-rehearsals";
+export const RESTORE_REHEARSAL_LABELS = { local: "local restore rehearsal", s3: "off-site restore rehearsal" } as const;
 
 /** Milliseconds between the rehearsals of each configured repository. */
-export type RehearsalIntervals = Readonly<Partial<Record<RehearsedRepository, number>>>;
+export type RestoreRehearsalIntervals = Readonly<Partial<Record<RehearsedRepository, number>>>;
 
-export interface RehearsalAssessment {
+export interface RestoreRehearsalAssessment {
   readonly repository: RehearsedRepository;
   /** `pending` means that no rehearsal has finished, and the first is not overdue. */
   readonly state: "passed" | "pending" | "failed" | "overdue";
@@ -31,13 +31,13 @@ export interface RehearsalAssessment {
   readonly problem?: string;
 }
 
-export function assessRehearsals(
+export function assessRestoreRehearsals(
   results: RehearsalStatus,
   { firstSuccess, firstCopy }: BackupStatus,
-  intervals: RehearsalIntervals,
+  intervals: RestoreRehearsalIntervals,
   now: number,
-): RehearsalAssessment[] {
-  return REHEARSED_REPOSITORIES.flatMap((repository): RehearsalAssessment[] => {
+): RestoreRehearsalAssessment[] {
+  return REHEARSED_REPOSITORIES.flatMap((repository): RestoreRehearsalAssessment[] => {
     const intervalMs = intervals[repository];
     if (intervalMs === undefined) return [];
     const lastSuccess = results[`${repository}LastSuccess`];
@@ -47,7 +47,7 @@ export function assessRehearsals(
     const ageMs = now - parsePastTime(since, now);
     const overdue = since !== undefined && !(ageMs <= intervalMs + GRACE_MS);
     const common = { repository, overdue, lastSuccess, recoveryPoint: results[`${repository}RecoveryPoint`] };
-    const title = `the ${REHEARSAL_TITLES[repository]}`;
+    const title = `the ${RESTORE_REHEARSAL_LABELS[repository]}`;
     if (lastFailure) {
       const cause = results[`${repository}Failure`] ?? "no cause was recorded";
       return [{ ...common, state: "failed", problem: `${title} failed at ${lastFailure}: ${cause}` }];

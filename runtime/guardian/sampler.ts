@@ -4,7 +4,7 @@
  */
 import { sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http";
 import { describeError } from "../shared/errors";
-import { DataSourceMonitorTracker, type DataSourceStatus } from "./monitor-passes";
+import { DuplicateWorkerDetector, type DataSourceStatus } from "./monitor-passes";
 import {
   findFailedRunIds,
   hasFreshMarketData,
@@ -74,7 +74,7 @@ export async function convertProbeToSample(
 
 export class RollbackTriggerSampler {
   private readonly authorization: { authorization: string };
-  private readonly passes: DataSourceMonitorTracker;
+  private readonly passes: DuplicateWorkerDetector;
   private statusUnreadable = false;
 
   constructor(
@@ -83,7 +83,7 @@ export class RollbackTriggerSampler {
     private readonly now: () => number,
   ) {
     this.authorization = { authorization: `Bearer ${secrets.apiToken}` };
-    this.passes = new DataSourceMonitorTracker(settings.monitorIntervalMs);
+    this.passes = new DuplicateWorkerDetector(settings.monitorIntervalMs);
   }
 
   /** Probes two endpoints of the app's API: /health, and /data-sources/status, which reads from the database. */

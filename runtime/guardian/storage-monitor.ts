@@ -10,13 +10,18 @@ import type { PageStore } from "./paging/store";
 import {
   assessDiskTrends,
   describeDiskTrend,
-  DISK_ALERT_DAYS,
+  DISK_FULL_ALERT_WITHIN_DAYS,
   DISK_FULL_FIX_HINT,
-  isFullSoon,
+  isDiskFullSoon,
   type DiskLimits,
   type DiskTrend,
 } from "../shared/disk-trend";
-import { assessRehearsals, REHEARSAL_GUIDE, type RehearsalAssessment, type RehearsalIntervals } from "./rehearsals";
+import {
+  assessRestoreRehearsals,
+  RESTORE_REHEARSAL_DOCS_PATH,
+  type RestoreRehearsalAssessment,
+  type RestoreRehearsalIntervals,
+} from "./rehearsals";
 
 /**
  * After an outage or the guardian's start, delays alerts about an overdue restore rehearsal or disk measurement until
@@ -24,14 +29,14 @@ import { assessRehearsals, REHEARSAL_GUIDE, type RehearsalAssessment, type Rehea
  */
 const AFTER_CATCHING_UP = { ageMs: Infinity, delayMs: 2 * 3_600_000 };
 /** A disk's alert resolves once it is more than this many days from full. The extra two days prevent flapping. */
-const DISK_RESOLVE_DAYS = DISK_ALERT_DAYS + 2;
+const DISK_RESOLVE_DAYS = DISK_FULL_ALERT_WITHIN_DAYS + 2;
 /** Thresholds, in days until a disk is full, at which its alert escalates. */
 const DISK_WORSE_DAYS = [7, 2, 0];
 
 export interface StorageMonitorSettings {
   /** Path of the Nomad variable that holds the outcome of the latest backup runs. */
   readonly backupVariable: string;
-  readonly rehearsals: RehearsalIntervals;
+  readonly rehearsals: RestoreRehearsalIntervals;
   readonly disks: Readonly<Record<Disk, DiskLimits>>;
 }
 
@@ -48,7 +53,7 @@ export class StorageMonitor {
     for (const trend of this.assessDisks()) this.reportDisk(trend);
   }
 
-  private reportRehearsal({ repository, state, overdue, problem }: RehearsalAssessment): void {
+  private reportRehearsal({ repository, state, overdue, problem }: RestoreRehearsalAssessment): void {
     const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
     const failure = this.variables.get(REHEARSAL_STATUS_VARIABLE)?.[`${repository}Failure`] ?? "no cause was recorded";
     const facts = { repository };
@@ -56,10 +61,10 @@ export class StorageMonitor {
     const failed: AlertCondition = {
       key: fingerprintFailureCause(failure.split(": ", 2).join()),
       severity: "critical",
-      summary: `${subject} failed: ${failure}. See ${REHEARSAL_GUIDE}`,
+      summary: `${subject} failed: ${failure}. See ${RESTORE_REHEARSAL_DOCS_PATH}`,
       facts: { ...facts, source: REHEARSAL_JOB },
     };
-    const summary = `${problem}. Fix: see ${REHEARSAL_GUIDE}`;
+    const summary = `${problem}. Fix: see ${RESTORE_REHEARSAL_DOCS_PATH}`;
     const late: AlertCondition = { key: "overdue", severity: "warning", summary, facts, ...AFTER_CATCHING_UP };
     this.pages.report(`storage:${repository}`, state === "failed" ? [failed] : overdue ? [late] : [], {
       kind: "backup",
@@ -80,7 +85,7 @@ export class StorageMonitor {
     if (state === "unmeasured") return raise("unmeasured", "gvfx logs backup-stream", AFTER_CATCHING_UP);
     this.pages.resolve(`storage:${disk}:unmeasured`, `Resolved: the ${disk} disk is measured again`);
     const level = DISK_WORSE_DAYS.filter((days) => daysUntilFull <= days).length;
-    if (isFullSoon(trend)) raise("filling", DISK_FULL_FIX_HINT, { level });
+    if (isDiskFullSoon(trend)) raise("filling", DISK_FULL_FIX_HINT, { level });
     else if (daysUntilFull > DISK_RESOLVE_DAYS) this.pages.resolve(`storage:${disk}:filling`, `Resolved: ${summary}`);
   }
 
@@ -106,10 +111,10 @@ export class StorageMonitor {
     return gauges;
   }
 
-  private assessRehearsals(): RehearsalAssessment[] {
+  private assessRehearsals(): RestoreRehearsalAssessment[] {
     const { backupVariable, rehearsals } = this.settings;
     const [results = {}, runs = {}] = [REHEARSAL_STATUS_VARIABLE, backupVariable].map((it) => this.variables.get(it));
-    return assessRehearsals(results, runs, rehearsals, this.now());
+    return assessRestoreRehearsals(results, runs, rehearsals, this.now());
   }
 
   private assessDisks(): DiskTrend[] {

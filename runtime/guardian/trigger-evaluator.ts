@@ -15,7 +15,7 @@ import {
   type TriggerVerdict,
 } from "./verdict";
 
-export class TriggerEvaluator {
+export class RollbackTriggerEvaluator {
   /**
    * The rollback triggers that have passed at least once. Before a trigger first passes, having too few samples is
    * normal.

@@ -19,7 +19,7 @@ const MAX_EVENT_AGE_MS = 300_000;
 const CLOSE_AFTER_MS = 3_600_000;
 
 /** @param job the worker's job, or undefined if the environment has no allowlist */
-export function createUnlistedAddressCheck(
+export function createIpAllowlistCheck(
   job: string | undefined,
   nomad: NomadClient,
   { now, log }: ClockAndLogger,

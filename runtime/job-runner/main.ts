@@ -8,7 +8,7 @@ import { constants } from "node:os";
 import { findRunnerFailure, RUNNER_FAILURES, type RunnerFailure } from "../../contracts/declared-runs";
 import { requireEnvVariable } from "../shared/environment";
 import { describeError } from "../shared/errors";
-import { readWorkReport, WORK_REPORT_DIR_ENV_VARIABLE } from "../shared/work-report";
+import { readAppStatusReport, APP_STATUS_DIR_ENV_VARIABLE } from "../shared/work-report";
 import { acquireRunLock } from "./run-lock";
 import { hasRunStarted, recordRunStart } from "./run-starts";
 import { openPostgresSession } from "./session";
@@ -74,8 +74,8 @@ async function runJob([command, ...args]: readonly string[]): Promise<void> {
   });
 
   // Serve the list of ingest locks that the command holds, so that the guardian does not release them as abandoned.
-  const folder = requireEnvVariable(WORK_REPORT_DIR_ENV_VARIABLE);
-  createServer((_, response) => response.end(JSON.stringify(readWorkReport(folder)))).listen(
+  const folder = requireEnvVariable(APP_STATUS_DIR_ENV_VARIABLE);
+  createServer((_, response) => response.end(JSON.stringify(readAppStatusReport(folder)))).listen(
     Number(requireEnvVariable("GVFX_JOB_PORT")),
   );
 

@@ -1,6 +1,6 @@
 /** Delivers alerts and heartbeats, and interprets the replies. Used by the guardian, the backup and the CLI. */
 import {
-  authorizationHeaders,
+  buildAlertAuthHeaders,
   buildAlertRequests,
   escapeAndTruncate,
   selectAlertFormat,
@@ -104,7 +104,7 @@ export async function sendHeartbeat(
   const url = resolveLiteralOrSecretUrl(deadManUrl, secrets);
   // Send ALERT_TOKEN only to the origin of the alert destination.
   const headers =
-    url.origin === resolveLiteralOrSecretUrl(destination, secrets).origin ? authorizationHeaders(secrets) : {};
+    url.origin === resolveLiteralOrSecretUrl(destination, secrets).origin ? buildAlertAuthHeaders(secrets) : {};
   throwIfRejected(await sendHttpRequest(url.href, { headers, timeoutMs: TIMEOUT_MS }), url, secrets);
 }
 

@@ -55,7 +55,7 @@ export function selectAlertFormat({ format }: DestinationSettings, url: string |
   return format ?? FORMAT_BY_HOST[new URL(url).hostname.replace(/^(canary|ptb)\.(?=discord)/, "")] ?? "json";
 }
 
-export function authorizationHeaders({ ALERT_TOKEN }: AlertSecrets): Record<string, string> {
+export function buildAlertAuthHeaders({ ALERT_TOKEN }: AlertSecrets): Record<string, string> {
   return ALERT_TOKEN ? { authorization: `Bearer ${ALERT_TOKEN}` } : {};
 }
 
@@ -90,7 +90,7 @@ export function buildAlertRequests(
   const post = (body: object): AlertRequest[] => [{ url, body: JSON.stringify(body) }];
   switch (format) {
     case "json":
-      return [{ url, body: JSON.stringify(alert), headers: authorizationHeaders(secrets) }];
+      return [{ url, body: JSON.stringify(alert), headers: buildAlertAuthHeaders(secrets) }];
     case "slack": {
       const escaped = escapeAndTruncate(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character);
       return post({ text: escaped, mrkdwn: false, unfurl_links: false });
@@ -117,7 +117,9 @@ export function buildAlertRequests(
     case "ntfy": {
       const headers = { "content-type": "text/plain; charset=utf-8", "x-priority": NTFY_PRIORITY[alert.severity] };
       // ntfy turns a message of 4,096 bytes or more into an attachment.
-      return [{ url, body: escapeAndTruncate(text, 4_000), headers: { ...headers, ...authorizationHeaders(secrets) } }];
+      return [
+        { url, body: escapeAndTruncate(text, 4_000), headers: { ...headers, ...buildAlertAuthHeaders(secrets) } },
+      ];
     }
     case "pagerduty":
       return buildPagerDutyRequests(url, alert);

@@ -24,10 +24,10 @@ const OUTLIERS = 2;
 /** Age at which a disk usage measurement is stale. A new one is published every five minutes. */
 const STALE_AFTER_MS = 15 * 60_000;
 
-export const DISK_ALERT_DAYS = 14;
+export const DISK_FULL_ALERT_WITHIN_DAYS = 14;
 export const DISK_FULL_FIX_HINT =
   "set or shorten marketDataRetention, or enlarge the disk (docs/guides/maintenance.md#disk-space)";
-export const DISK_TITLES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
+export const DISK_DISPLAY_NAMES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
 
 export interface DiskLimits {
   /**
@@ -87,10 +87,11 @@ export function assessDiskTrends(
   });
 }
 
-export const isFullSoon = ({ daysUntilFull = Infinity }: DiskTrend): boolean => daysUntilFull <= DISK_ALERT_DAYS;
+export const isDiskFullSoon = ({ daysUntilFull = Infinity }: DiskTrend): boolean =>
+  daysUntilFull <= DISK_FULL_ALERT_WITHIN_DAYS;
 
 export const describeDiskTrend = ({ disk, node, text }: DiskTrend): string =>
-  `${DISK_TITLES[disk]} on ${node}: ${text}`;
+  `${DISK_DISPLAY_NAMES[disk]} on ${node}: ${text}`;
 
 function forecastDisk(
   usage: DiskUsage | undefined,

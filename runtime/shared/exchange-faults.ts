@@ -1,6 +1,6 @@
 /** Classifies the BingX exchange's error responses, for runtime/app-preload, health checks and `gvfx release`. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
-import type { Rejection } from "../../contracts/positions";
+import type { ExchangeRejectionReason } from "../../contracts/positions";
 import { tryParseJson } from "./http";
 
 export type ExchangeFault = NonNullable<MarketDataReport["exchangeFaults"]>[number];
@@ -9,7 +9,7 @@ export interface ExchangeRefusal extends Pick<ExchangeFault, "kind" | "message">
   /**
    * Set if the error's cause, such as an invalid API key or a wrong clock, would also make the exchange reject orders.
    */
-  readonly rejected?: Rejection;
+  readonly rejected?: ExchangeRejectionReason;
   /** The end of a ban, in epoch milliseconds. */
   readonly until?: number;
 }
@@ -29,7 +29,7 @@ const CODES: Readonly<Record<Exclude<ExchangeRefusal["kind"], "unknown">, readon
  * BingX's error codes for a wrong signature, a missing permission, an unknown API key, an IP address that is not on the
  * allowlist, and a wrong clock.
  */
-const REJECTIONS: Readonly<Record<number, Rejection | undefined>> = {
+const REJECTIONS: Readonly<Record<number, ExchangeRejectionReason | undefined>> = {
   401: "key",
   100001: "key",
   100004: "key",

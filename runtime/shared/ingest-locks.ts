@@ -19,7 +19,7 @@ export interface IngestLock {
 /** `trigger` values of the worker's ingestion runs. Every other process on Nomad records its runs as "manual". */
 export const WORKER_INGESTION_TRIGGERS: readonly string[] = ["schedule", "retry"];
 /** Error summary of the runs that the app's scripts/fix_locks.ts marks as failed. */
-export const FIX_LOCKS_ERROR_SUMMARY = "manually cleared hung lock";
+export const CLEARED_LOCK_ERROR_SUMMARY = "manually cleared hung lock";
 
 const TIMEOUT_MS = 5_000;
 /**

@@ -2,17 +2,17 @@
 import { resolvePair } from "../../contracts/markets";
 import {
   UNSETTLED_AFTER_MS,
-  type AppBooks,
+  type AppTradingState,
   type ExchangeAccount,
   type PendingOrder,
   type Position,
   type PositionsReading,
-  type Rejection,
+  type ExchangeRejectionReason,
 } from "../../contracts/positions";
 
-export const RECONCILE_RUNBOOK = "docs/runbooks/reconcile.md";
+export const RECONCILE_RUNBOOK_PATH = "docs/runbooks/reconcile.md";
 
-export const EXCHANGE_REJECTION_FIX_HINTS: Readonly<Record<Rejection, string>> = {
+export const EXCHANGE_REJECTION_FIX_HINTS: Readonly<Record<ExchangeRejectionReason, string>> = {
   key: "create a key that may read and trade futures, and run: gvfx secrets rotate BINGX_API_KEY BINGX_SECRET_KEY",
   address:
     "add the address to the key's allowlist at the exchange, or see docs/guides/network.md#egress-to-the-exchange",
@@ -38,7 +38,7 @@ export interface PositionComparison {
   readonly positions: readonly ComparedPosition[];
   readonly unsettled: readonly PendingOrder[];
   readonly errors: { readonly app?: string; readonly exchange?: string };
-  readonly rejected?: Rejection;
+  readonly rejected?: ExchangeRejectionReason;
 }
 
 /** Removes floating-point error from a position size. The exchange's smallest size step is far larger. */
@@ -79,7 +79,7 @@ export function comparePositions(
 function compareSide(
   symbol: string,
   side: Position["side"],
-  books: readonly [AppBooks, AppBooks] | undefined,
+  books: readonly [AppTradingState, AppTradingState] | undefined,
   account: ExchangeAccount | undefined,
 ): ComparedPosition {
   const sum = (all: readonly Position[], isOwnSide: boolean): number =>
@@ -87,14 +87,14 @@ function compareSide(
       .filter((it) => toExchangeSymbol(it.symbol) === symbol && (it.side === side) === isOwnSide)
       .reduce((total, { size }) => total + size, 0);
   const offset = (all: readonly Position[]): number => (account?.isOneWay ? sum(all, false) : 0);
-  const sizeOf = ({ positions }: AppBooks | ExchangeAccount): number =>
+  const sizeOf = ({ positions }: AppTradingState | ExchangeAccount): number =>
     round(Math.max(0, sum(positions, true) - offset(positions)));
   if (!books || !account) {
     const [app, exchange] = [books?.[1], account].map((it) => (it ? sizeOf(it) : null));
     return { symbol, side, app, exchange, verdict: "unread" };
   }
   const [before, app, exchange] = [...books, account].map(sizeOf);
-  const sizeInFlight = ({ orders }: AppBooks): number => {
+  const sizeInFlight = ({ orders }: AppTradingState): number => {
     const recent = orders.filter(({ ageMs }) => ageMs < UNSETTLED_AFTER_MS);
     return sum(recent, true) + offset(recent);
   };

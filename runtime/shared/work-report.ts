@@ -6,9 +6,9 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, wri
 import { join } from "node:path";
 import type { MarketDataReport } from "../../contracts/market-data-report";
 
-export const WORK_REPORT_PATH = "/.gvfx/work";
+export const APP_STATUS_REPORT_HTTP_PATH = "/.gvfx/work";
 /** Environment variable that names the folder in which each of the app's processes writes its work report file. */
-export const WORK_REPORT_DIR_ENV_VARIABLE = "GVFX_WORK_FOLDER";
+export const APP_STATUS_DIR_ENV_VARIABLE = "GVFX_WORK_FOLDER";
 /**
  * Environment variable that holds the path of the worker's entry point. The path is not hard-coded, because a guardrail
  * rejects any other job that contains it.
@@ -19,7 +19,7 @@ export const MARKET_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
 /** How long the file that lists a dead process's ingest locks is kept. By then, the app has expired those locks. */
 const DEAD_RECORD_RETENTION_MS = 3_600_000;
 
-export interface WorkReport {
+export interface AppStatusReport {
   /** IDs (see `formatIngestId`) of the market data ingestions that are in progress and hold their locks. */
   held: string[];
   /** IDs of the market data ingestions that ended without releasing their locks. */
@@ -51,7 +51,7 @@ function findRecordName(pid: number): string | undefined {
   }
 }
 
-export function writeProcessWorkReport(folder: string, record: WorkReport): void {
+export function writeAppProcessStatus(folder: string, record: AppStatusReport): void {
   const file = join(folder, findRecordName(process.pid)!);
   mkdirSync(folder, { recursive: true });
   writeFileSync(`${file}.tmp`, JSON.stringify(record));
@@ -59,13 +59,13 @@ export function writeProcessWorkReport(folder: string, record: WorkReport): void
 }
 
 /** Merges the report files of a task's processes. The ingest locks of a dead process are listed under `dropped`. */
-export function readWorkReport(folder: string): WorkReport {
-  const report: WorkReport = { held: [], dropped: [], acquiring: [], problems: {} };
+export function readAppStatusReport(folder: string): AppStatusReport {
+  const report: AppStatusReport = { held: [], dropped: [], acquiring: [], problems: {} };
   mkdirSync(folder, { recursive: true });
   for (const name of readdirSync(folder).filter((it) => it.endsWith(".json"))) {
     const file = join(folder, name);
     const isAlive = findRecordName(Number.parseInt(name, 10)) === name;
-    const { held, dropped, acquiring, problems, marketData }: WorkReport = JSON.parse(readFileSync(file, "utf8"));
+    const { held, dropped, acquiring, problems, marketData }: AppStatusReport = JSON.parse(readFileSync(file, "utf8"));
     report.dropped.push(...dropped, ...(isAlive ? [] : held));
     if (isAlive) {
       report.held.push(...held);

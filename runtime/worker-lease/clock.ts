@@ -57,7 +57,7 @@ export function createEstimatedUptimeClock({
  * Returns a clock that counts milliseconds from this call and never runs backwards. It combines the monotonic clock,
  * which is more precise, with the boot clock, which counts suspends. Both sources return milliseconds.
  */
-export function suspendAwareClock({
+export function createSuspendAwareClock({
   monotonic = () => performance.now(),
   boot = process.platform === "linux" ? openBootClock() : createEstimatedUptimeClock(),
 }: { monotonic?: () => number; boot?: () => number | undefined } = {}): () => number {

@@ -16,7 +16,7 @@ import type { WorkerProcessContainment } from "./containment-types";
 import { spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
 import { findUnshareCommand } from "./containment-namespace";
 import {
-  readInnermostPid,
+  readPidInInnermostNamespace,
   isAlive,
   formatProcesses,
   readPidNamespace,
@@ -131,7 +131,7 @@ class NamespacedWorker {
    */
   async #openGate() {
     const init = await this.#waitForProcess(
-      (p) => p.parent === this.unshare.pid && p.name === "sh" && readInnermostPid(p.pid) === 1,
+      (p) => p.parent === this.unshare.pid && p.name === "sh" && readPidInInnermostNamespace(p.pid) === 1,
       NAMESPACE_TIMEOUT_MS,
     );
     if (!init && !this.unshareExited && !this.#killed)
@@ -148,7 +148,9 @@ class NamespacedWorker {
     this.#namespace = namespace;
     this.unshare.child.stdin?.end(`${GATE_OPEN_WORD}\n`);
     // PID 2 of the namespace is the worker, because the shell starts nothing else.
-    this.#command = await this.#waitForProcess((p) => p.parent === init.pid && readInnermostPid(p.pid) === 2);
+    this.#command = await this.#waitForProcess(
+      (p) => p.parent === init.pid && readPidInInnermostNamespace(p.pid) === 2,
+    );
     for (const name of this.#pendingSignals.splice(0)) this.signal(name);
   }
 

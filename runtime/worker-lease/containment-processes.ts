@@ -55,7 +55,7 @@ export function isSameProcessAlive({ pid, startedAt }: ProcessInfo) {
 }
 
 /** Returns the PID that a process has in its innermost PID namespace. */
-export function readInnermostPid(pid: number): number | undefined {
+export function readPidInInnermostNamespace(pid: number): number | undefined {
   try {
     const line = /^NSpid:\s+(.*)$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
     return line ? Number(line[1].split(/\s+/).at(-1)) : undefined;

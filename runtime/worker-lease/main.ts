@@ -15,7 +15,7 @@
  */
 import type { AddressInfo } from "node:net";
 import { hostname } from "node:os";
-import { suspendAwareClock } from "./clock";
+import { createSuspendAwareClock } from "./clock";
 import { ConsulLeaseClient } from "./consul";
 import { ConsulEndpoints } from "./consul-endpoints";
 import { createContainment } from "./containment";
@@ -54,7 +54,7 @@ function flushAndExit(code: number) {
 /** @param program path of the lease program's bundle */
 async function main(program: string) {
   const { settings, command } = readSettings(process.argv.slice(2), process.env);
-  const now = suspendAwareClock();
+  const now = createSuspendAwareClock();
   const containment = createContainment(settings.containment, { log });
   const problem = containment.problem();
   if (problem !== undefined) {

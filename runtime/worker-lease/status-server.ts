@@ -6,7 +6,7 @@ import { collectMetrics, type MetricsSnapshot } from "./metrics";
 import type { LeaseSettings } from "./settings-types";
 import type { FailureLog } from "./failure-log";
 import { VERSION } from "../shared/version";
-import { readWorkReport, WORK_REPORT_DIR_ENV_VARIABLE, WORK_REPORT_PATH } from "../shared/work-report";
+import { readAppStatusReport, APP_STATUS_DIR_ENV_VARIABLE, APP_STATUS_REPORT_HTTP_PATH } from "../shared/work-report";
 
 function buildStateResponse(
   { owner, node }: LeaseSettings,
@@ -52,7 +52,7 @@ function buildMetricsSnapshot(
 /** Starts the server. Resolves once it is listening, and rejects if it cannot listen. */
 export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, failureLog: FailureLog): Promise<Server> {
   const json = (value: unknown) => ({ type: "application/json", text: `${JSON.stringify(value)}\n` });
-  const workFolder = process.env[WORK_REPORT_DIR_ENV_VARIABLE];
+  const workFolder = process.env[APP_STATUS_DIR_ENV_VARIABLE];
   const pages: Map<string, () => Promise<{ status: number; type: string; text: string }>> = new Map(
     Object.entries({
       "/healthz": async () => {
@@ -60,7 +60,9 @@ export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, fail
         return { status: ok ? 200 : 503, ...json({ status: ok ? "ok" : "ill", detail }) };
       },
       "/state": async () => ({ status: 200, ...json(buildStateResponse(settings, loop)) }),
-      ...(workFolder && { [WORK_REPORT_PATH]: async () => ({ status: 200, ...json(readWorkReport(workFolder)) }) }),
+      ...(workFolder && {
+        [APP_STATUS_REPORT_HTTP_PATH]: async () => ({ status: 200, ...json(readAppStatusReport(workFolder)) }),
+      }),
       "/metrics": async () => ({
         status: 200,
         type: "text/plain; version=0.0.4",

@@ -5,7 +5,7 @@ import { Command } from "commander";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { declaredJobs } from "../../constructs/jobs/declared";
 import type { ImageLock } from "../../contracts/images";
-import { jobsOf } from "../../contracts/services";
+import { listDeployedJobNames } from "../../contracts/services";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { renderJob, stableJson } from "../../constructs/nomad/render";
 import type { Environment } from "../../environments/schema";
@@ -22,7 +22,7 @@ import { insertLockFileDigestLookups, withDigestPlaceholders } from "./hcl/lock-
 const JOB_FOLDER = "deploy/nomad";
 
 function renderJobs(environment: Environment, lock: ImageLock): ApiJob[] {
-  const deployed = jobsOf(environment);
+  const deployed = listDeployedJobNames(environment);
   return Object.values(JOB_BUILDERS)
     .map((build) => build(environment, lock))
     .filter(({ id }) => deployed.includes(id))

@@ -35,7 +35,7 @@ export async function withInterruptSignal<T>(
  * Treats a closed pipe (EPIPE, as after `head`) or terminal (EIO) as Ctrl-C, so that a failed write cannot skip the
  * cleanup.
  */
-export function tolerateClosedOutput(): void {
+export function interruptOnClosedOutput(): void {
   for (const stream of [process.stdout, process.stderr])
     stream.on("error", (error: NodeJS.ErrnoException) => {
       if (error.code !== "EPIPE" && error.code !== "EIO") throw error;

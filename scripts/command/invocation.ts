@@ -1,7 +1,7 @@
 /** Builds the command lines that messages suggest, in the form that works for this installation and environment. */
 import { relative, resolve } from "node:path";
 import type { Command } from "commander";
-import { IN_CHECKOUT, SOURCE_ROOT } from "../../environments/source-root";
+import { RUNS_IN_SOURCE_CHECKOUT, SOURCE_ROOT } from "../../environments/source-root";
 
 export { GVFX_BASE_COMMAND, gvfxInvocation, quoteIfNeeded } from "../../environments/invocation";
 
@@ -10,7 +10,7 @@ export { GVFX_BASE_COMMAND, gvfxInvocation, quoteIfNeeded } from "../../environm
  * @throws Error if gvfx runs as an installed package
  */
 export function requireSourceCheckout(command: Command): void {
-  if (IN_CHECKOUT) return;
+  if (RUNS_IN_SOURCE_CHECKOUT) return;
   const typed = fullSubcommandName(command);
   throw new Error(
     `gvfx ${typed} needs a checkout of the platform, but this folder has only the npm package\n` +

@@ -53,7 +53,7 @@ export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "e
  * Throws before planning if a running restore holds a Consul lock that blocks deploying these stacks. A failure to read
  * the locks is reported later, when the deploy acquires its own lock.
  */
-export async function refuseDuringRestore(connection: Connection, stacks: readonly string[]): Promise<void> {
+export async function requireNoRestoreInProgress(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {
     const claims = openConsulOnlyClaimClient(connection);
     const restore = (await claims.all()).find((claim) => blocksDeploy(claim, stacks));

@@ -15,7 +15,7 @@ import { promptLine } from "../command/terminal";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { errorMessage } from "../command/format";
-import { SecretValueSource, type ValueSourceDependencies } from "../keys/secrets/value-source";
+import { SecretValueSource, type SecretValueSourceDependencies } from "../keys/secrets/value-source";
 import { readSecretInput } from "../keys/secrets/init";
 import { connect } from "../systems/connect";
 import type { Connection } from "../systems/connection";
@@ -30,9 +30,13 @@ import {
   type PlatformHealthCheck,
   type FirstDeployOptions,
 } from "./first-deploy/procedure";
-import { permitVolumeInitialization, createFirstBootClients, type FirstBootClients } from "./first-deploy/volumes";
-import { refuseDuringRestore, createLockedApplyRunner } from "./claim";
-import { openRegistryAsOperator } from "./images/command";
+import {
+  permitVolumeInitialization,
+  createFirstBootClients,
+  type VolumeInitializationClients,
+} from "./first-deploy/volumes";
+import { requireNoRestoreInProgress, createLockedApplyRunner } from "./claim";
+import { createOperatorRegistryClient } from "./images/command";
 import { checkPostgresImageCompatibility } from "./postgres-image";
 import { describeMissingSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
@@ -41,7 +45,7 @@ import { parseStackNames } from "./stack-names";
 export interface DeployCommandDependencies
   extends
     CommandIo,
-    Pick<ValueSourceDependencies, "prompt">,
+    Pick<SecretValueSourceDependencies, "prompt">,
     Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets" | "reviewFoundation">>,
     Partial<Pick<FirstDeployOptions, "connect" | "openRegistry" | "volumes">> {
   /** Checks the platform's health. The command registry injects it, because deploy/ may not import health/. */
@@ -92,7 +96,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
           { yes, plan: reviewed, alone, dotenv }: Flags,
         ) => {
           const stacks = parseStackNames(names);
-          await refuseDuringRestore(connection, stacks);
+          await requireNoRestoreInProgress(connection, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(
               `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX_BASE_COMMAND} deploy STACK --plan ${reviewed}`,
@@ -118,7 +122,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             reviewPostgresImage: (change) =>
               checkPostgresImageCompatibility(env, change, {
                 onDataNode: volumes(connection).onDataNode,
-                openRegistry: (host) => openRegistryAsOperator(connection, host),
+                openRegistry: (host) => createOperatorRegistryClient(connection, host),
               }),
             terraform: deployer,
             ask: silent ? undefined : ask,
@@ -168,7 +172,7 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
  */
 async function tryPermitFirstBoot(
   env: Environment,
-  volumes: FirstBootClients,
+  volumes: VolumeInitializationClients,
   write: (text: string) => void,
 ): Promise<void> {
   try {

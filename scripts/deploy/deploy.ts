@@ -6,7 +6,7 @@ import { connect } from "../systems/connect";
 import { NomadOperatorClient } from "../systems/nomad/operator";
 import { connectAsDeployer } from "../systems/terraform/nomad";
 import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terraform";
-import { saveTradingCommand } from "../trading/emergency/save";
+import { saveStandaloneTradingCli } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
 import { stopReplacedSystemJobs } from "./replaced-jobs";
@@ -50,7 +50,7 @@ export async function deployStack(
   const outcome = await planAndApply(env, stack, options);
   // Rebuild the standalone emergency copy of `gvfx trading`, which depends on the app and cutover stacks.
   if (outcome !== "declined" && ["app", "cutover"].includes(stack))
-    saveTradingCommand(env, options.notify ?? options.say);
+    saveStandaloneTradingCli(env, options.notify ?? options.say);
   return outcome;
 }
 

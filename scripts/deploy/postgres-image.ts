@@ -12,7 +12,7 @@ import type { Environment } from "../../environments/schema";
 import { errorMessage } from "../command/format";
 import { parseJson } from "../command/json";
 import { imageLockPath } from "../systems/image-lock";
-import { findPostgresServerCommand } from "../systems/platform-postgres";
+import { buildPostgresContainerIdCommand } from "../systems/platform-postgres";
 import type { RegistryClient } from "../systems/registry";
 import { readPlan } from "./diff/plan";
 import { parseImageLocation } from "./images/reference";
@@ -103,7 +103,7 @@ function buildVersionsScript(env: Environment, image: string): string {
   const config = credentials.delivery === "credential-helper" ? { credsStore: credentials.helper } : {};
   return loadShellScript("scripts/deploy/postgres-image.sh", {
     IMAGE: quoted(image),
-    FIND_SERVER: findPostgresServerCommand(env),
+    FIND_SERVER: buildPostgresContainerIdCommand(env),
     PRINT_DOCKER_CONFIG:
       credentials.delivery === "node-file"
         ? `cat ${quoted(credentials.path)}`

@@ -23,7 +23,7 @@ import type { StackId, Terraform } from "../systems/terraform/terraform";
 import type { LockedApplyRunner } from "./claim";
 import { checkStackDependencies } from "./dependencies";
 import { deployStack, listPlannedJobs } from "./deploy";
-import { describeImageAdvisory } from "./image-advisory";
+import { describeMinioImageAdvisory } from "./image-advisory";
 import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
 import { findPostgresImageChange, type ImageChange } from "./postgres-image";
 import { assertPlanMatchesStack } from "./reviewed-plan";
@@ -80,7 +80,7 @@ export async function deployStacks(
     // Stop after the foundation stack's first deploy: the later stacks need secrets that do not exist yet.
     if (stack === "foundation") break;
   }
-  const advisory = describeImageAdvisory(imageLock(env), gvfxInvocation(env.name));
+  const advisory = describeMinioImageAdvisory(imageLock(env), gvfxInvocation(env.name));
   if (advisory) options.write(advisory);
   if (steps.length > 0) options.write(["Next:", ...steps.map((step) => `  ${step}`)].join("\n"));
   return true;

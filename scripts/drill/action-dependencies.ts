@@ -2,10 +2,10 @@
 import type { Duration } from "../../contracts/units";
 import type { DockerClient } from "../systems/docker";
 import type { Terraform } from "../systems/terraform/terraform";
-import type { WorkerJobs } from "./worker-jobs";
+import type { DrillWorkerJobController } from "./worker-jobs";
 
 export interface OperatorActionDependencies {
-  readonly jobs: WorkerJobs;
+  readonly jobs: DrillWorkerJobController;
   readonly engine: DockerClient;
   readonly terraform: Pick<Terraform, "apply">;
   readonly workerNode: () => string;

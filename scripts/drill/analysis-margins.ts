@@ -54,12 +54,12 @@ export function computeTimingMargins(report: DrillReport): Partial<Record<Timing
     [
       "detection",
       HEARTBEAT_TTL_SPREAD * value("nomad.minHeartbeatTtl") + value("nomad.heartbeatGrace"),
-      lost.filter((run) => !ofLeader(run)).flatMap(measureFaultToStandbyTimes),
+      lost.filter((run) => !ofLeader(run)).flatMap(measureReplacementStartDelays),
     ],
     [
       "detection-leader",
       NOMAD_ELECTION.milliseconds + value("nomad.failoverHeartbeatTtl"),
-      lost.filter(ofLeader).flatMap(measureFaultToStandbyTimes),
+      lost.filter(ofLeader).flatMap(measureReplacementStartDelays),
     ],
   ];
   return Object.fromEntries(
@@ -140,7 +140,7 @@ export function measureTakeoverTimes({ phases, stretches }: DrillCaseRun, expiry
  * Returns the milliseconds from the first fault until the replacement worker's allocation began to wait for the lease,
  * as a list of at most one sample.
  */
-export function measureFaultToStandbyTimes({ phases, events }: DrillCaseRun): number[] {
+export function measureReplacementStartDelays({ phases, events }: DrillCaseRun): number[] {
   const fault = Math.min(...events.filter(({ kind }) => kind === "fault").map(({ at }) => at));
   const first = phases.filter(({ at, reason }) => at > fault && reason === "starting").map(({ at }) => at);
   return first.length > 0 ? [Math.min(...first) - fault] : [];

@@ -2,11 +2,11 @@
 import { groupBy } from "../command/collections";
 import {
   hasRunPassed,
-  WORKER_JOB_POLICIES,
+  WORKER_JOB_VARIANTS,
   type DrillCaseRun,
   type DrillReport,
-  type DuplicateCounts,
-  type WorkerJobPolicy,
+  type DuplicateWorkCounts,
+  type WorkerJobVariant,
   type WorkerUptimeMeasurements,
 } from "./result";
 
@@ -43,9 +43,9 @@ export interface CaseSummary {
   readonly passed: number;
   readonly expectations: { readonly held: number; readonly of: number };
   /** Summaries for the worker job with a lease and the one without; null if no repetition produced measurements. */
-  readonly policies: Readonly<Record<WorkerJobPolicy, WorkerPolicySummary>> | null;
+  readonly policies: Readonly<Record<WorkerJobVariant, WorkerPolicySummary>> | null;
   /** Numbers of duplicate orders, ingestion runs and rows, summed over the repetitions. */
-  readonly duplicates: DuplicateCounts;
+  readonly duplicates: DuplicateWorkCounts;
   /** Time until the lab was healthy after the fault or operator action; null if any repetition timed out first. */
   readonly recoveredMs: WorstAndMedian | null;
 }
@@ -59,7 +59,7 @@ function summarizeCase(runs: readonly DrillCaseRun[]): CaseSummary {
   const [{ caseId, title, group }] = runs;
   const measured = runs.filter(({ error }) => error === null);
   const expectations = measured.flatMap((run) => run.expectations);
-  const count = (of: keyof DuplicateCounts): number =>
+  const count = (of: keyof DuplicateWorkCounts): number =>
     measured.reduce((sum, { duplicates }) => sum + duplicates[of], 0);
   return {
     caseId,
@@ -98,8 +98,8 @@ function policySummary(all: readonly WorkerUptimeMeasurements[]): WorkerPolicySu
   };
 }
 
-function mapPolicies<T>(of: (policy: WorkerJobPolicy) => T): Record<WorkerJobPolicy, T> {
-  return Object.fromEntries(WORKER_JOB_POLICIES.map((policy) => [policy, of(policy)])) as Record<WorkerJobPolicy, T>;
+function mapPolicies<T>(of: (policy: WorkerJobVariant) => T): Record<WorkerJobVariant, T> {
+  return Object.fromEntries(WORKER_JOB_VARIANTS.map((policy) => [policy, of(policy)])) as Record<WorkerJobVariant, T>;
 }
 
 function worstAndMedianOrNull(values: readonly (number | null)[]): WorstAndMedian | null {

@@ -3,7 +3,7 @@
  * <wall ms> <instance>`.
  */
 import { groupBy } from "../command/collections";
-import { WORKER_FROZEN_AFTER_MS, type WorkerJobPolicy, type WorkerRunningInterval } from "./result";
+import { WORKER_FROZEN_AFTER_MS, type WorkerJobVariant, type WorkerRunningInterval } from "./result";
 
 export interface WorkerHeartbeatTick {
   readonly seq: number;
@@ -43,7 +43,7 @@ export function parseHeartbeatTicks(text: string): ParsedHeartbeatTicks {
  * @param frozenAfterMs longest pause between two ticks that does not end an interval
  */
 export function groupTicksIntoIntervals(
-  policy: WorkerJobPolicy,
+  policy: WorkerJobVariant,
   node: string,
   ticks: readonly WorkerHeartbeatTick[],
   frozenAfterMs = WORKER_FROZEN_AFTER_MS,

@@ -20,7 +20,7 @@ import {
   type DrillCaseRun,
   type ExchangeConnection,
   type DrillEvent,
-  type WorkerJobPolicy,
+  type WorkerJobVariant,
   type WorkerUptimeMeasurements,
   type WorkerRunningInterval,
 } from "./result";
@@ -34,7 +34,7 @@ const MIN_FREEZE_MS = 5_000;
 /** The recorded data from which the measurements of one drill case run are computed. */
 export type RunObservations = Pick<DrillCaseRun, "from" | "to" | "events" | "stretches" | "connections">;
 
-export function measureWorkerUptime(policy: WorkerJobPolicy, run: RunObservations): WorkerUptimeMeasurements {
+export function measureWorkerUptime(policy: WorkerJobVariant, run: RunObservations): WorkerUptimeMeasurements {
   const own = runningIntervals(policy, run);
   const gaps = findWorkerGaps(policy, run);
   const last = gaps.at(-1);
@@ -53,7 +53,7 @@ export function measureWorkerUptime(policy: WorkerJobPolicy, run: RunObservation
 }
 
 /** Returns the intervals in which heartbeats prove that two workers ran at once, for the report's timeline. */
-export function findWorkerOverlaps(policy: WorkerJobPolicy, run: RunObservations): WorkerOverlap[] {
+export function findWorkerOverlaps(policy: WorkerJobVariant, run: RunObservations): WorkerOverlap[] {
   return findOverlaps(runningIntervals(policy, run));
 }
 
@@ -61,7 +61,7 @@ export function findWorkerOverlaps(policy: WorkerJobPolicy, run: RunObservations
  * Returns the intervals of a drill run in which no worker ran. The run begins and ends between two heartbeat ticks, so
  * a gap at either end counts only if it is longer than `WORKER_FROZEN_AFTER_MS`.
  */
-export function findWorkerGaps(policy: WorkerJobPolicy, run: RunObservations): TimeInterval[] {
+export function findWorkerGaps(policy: WorkerJobVariant, run: RunObservations): TimeInterval[] {
   return findGaps(runningIntervals(policy, run), run).filter(
     (gap) => intervalLength(gap) > WORKER_FROZEN_AFTER_MS || (gap.from > run.from && gap.to < run.to),
   );
@@ -95,7 +95,10 @@ export function longestEventGapDuringFault(arrivals: readonly number[], events: 
   );
 }
 
-function runningIntervals(policy: WorkerJobPolicy, { stretches, ...window }: RunObservations): WorkerRunningInterval[] {
+function runningIntervals(
+  policy: WorkerJobVariant,
+  { stretches, ...window }: RunObservations,
+): WorkerRunningInterval[] {
   return clipIntervalsToWindow(
     stretches.filter((stretch) => stretch.policy === policy),
     window,
@@ -107,7 +110,7 @@ function runningIntervals(policy: WorkerJobPolicy, { stretches, ...window }: Run
  * interval after its last heartbeat, and through any pause too short to be an injected freeze.
  */
 function upperBoundIntervals(
-  policy: WorkerJobPolicy,
+  policy: WorkerJobVariant,
   { stretches, ...window }: RunObservations,
 ): WorkerInstanceInterval[] {
   const own = stretches.filter((stretch) => stretch.policy === policy).sort((a, b) => a.from - b.from);
@@ -123,7 +126,7 @@ function upperBoundIntervals(
  * because a partitioned worker's socket stays open.
  */
 function activeConnectionIntervals(
-  policy: WorkerJobPolicy,
+  policy: WorkerJobVariant,
   { connections, ...window }: RunObservations,
 ): WorkerInstanceInterval[] {
   const own = connections.filter((connection: ExchangeConnection) => connection.policy === policy);
@@ -134,7 +137,7 @@ function activeConnectionIntervals(
 }
 
 /** Returns the worker instances that started during the drill run, judged by their first heartbeat tick. */
-function instancesStartedInRun(policy: WorkerJobPolicy, { stretches, from, to }: RunObservations): string[] {
+function instancesStartedInRun(policy: WorkerJobVariant, { stretches, from, to }: RunObservations): string[] {
   const first = new Map<string, number>();
   for (const stretch of stretches)
     if (stretch.policy === policy)

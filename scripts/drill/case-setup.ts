@@ -4,17 +4,17 @@ import { Duration } from "../../contracts/units";
 import type { CasePreconditions } from "./case";
 import { hasFakeWallClock, withFakeWallClock } from "./job-variants";
 import type { NomadOperatorClient } from "../systems/nomad/operator";
-import type { WorkerJobPolicy } from "./result";
+import type { WorkerJobVariant } from "./result";
 import type { RunningWorker } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
-import type { WorkerJobs } from "./worker-jobs";
+import type { DrillWorkerJobController } from "./worker-jobs";
 
 export interface CaseSetupContext {
   readonly say: (line: string) => void;
   readonly wait: (time: Duration) => Promise<void>;
   readonly problems: () => Promise<readonly string[]>;
-  readonly running: (policy: WorkerJobPolicy) => readonly RunningWorker[];
-  readonly jobs: Pick<WorkerJobs, "leased" | "placePlain" | "allocations" | "current">;
+  readonly running: (policy: WorkerJobVariant) => readonly RunningWorker[];
+  readonly jobs: Pick<DrillWorkerJobController, "leased" | "placePlain" | "allocations" | "current">;
   readonly operator: Pick<
     NomadOperatorClient,
     "servers" | "transferLeadership" | "register" | "job" | "close" | "open" | "stopAllocation"

@@ -2,14 +2,14 @@
  * All drill cases, with the expectations for the platform's worker, which runs under a lease. A second, lease-less
  * worker is measured only for comparison.
  */
-import { LONGEST_GAP, PROMISES } from "../../contracts/singleton";
+import { MAX_WORKER_DOWNTIME, WORKER_FAILOVER_GUARANTEES } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { DrillCase, CaseExpectations } from "./case";
 import type { TimingGuaranteeId } from "./result";
 
 /** Returns the limit on worker downtime or overlap that contracts/singleton.ts guarantees for the given id. */
 function guaranteedLimit(id: TimingGuaranteeId): Duration {
-  const promise = PROMISES.find((it) => it.id === id);
+  const promise = WORKER_FAILOVER_GUARANTEES.find((it) => it.id === id);
   if (!promise)
     throw new Error(
       `contracts/singleton.ts defines no time limit "${id}", but drill cases measure it; add it, or give those cases another limit`,
@@ -39,7 +39,7 @@ const EXPECT_OPTIONAL_HANDOVER: CaseExpectations = {
  */
 export const EXPECT_NODE_LOSS_FAILOVER: CaseExpectations = { gap: guaranteedLimit("node-lost"), bound: "node-lost" };
 /** Expectation for a worker that dies on a healthy node: its lease must expire, as after a node loss. */
-const EXPECT_RESTART_AFTER_EXPIRY: CaseExpectations = { gap: LONGEST_GAP };
+const EXPECT_RESTART_AFTER_EXPIRY: CaseExpectations = { gap: MAX_WORKER_DOWNTIME };
 const EXPECT_NO_INTERRUPTION: CaseExpectations = { undisturbed: true };
 /** Expects only that two workers never run at once, and that the worker recovers. Its downtime has no limit. */
 const EXPECT_NO_OVERLAP: CaseExpectations = {};

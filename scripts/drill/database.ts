@@ -8,7 +8,7 @@ import {
   type IngestionRun,
 } from "../../lab/doubles/backend/ingestion-faults";
 import { requireJson } from "../systems/http";
-import type { DuplicateCounts } from "./result";
+import type { DuplicateWorkCounts } from "./result";
 import { callFunction } from "../systems/convex/functions";
 
 /** `source_id` of the ingestion runs that the API's test double starts. These runs are not attributed to a worker. */
@@ -56,12 +56,12 @@ interface DuplicateQueryFilter {
   readonly instances: ReadonlySet<string>;
 }
 
-interface DatabaseDuplicates extends Pick<DuplicateCounts, "runs" | "rows"> {
+interface DatabaseDuplicates extends Pick<DuplicateWorkCounts, "runs" | "rows"> {
   /** The worker instance that wrote each ingestion run. */
   readonly runWriters: readonly string[];
 }
 
-export class DatabaseDuplicateCounter {
+export class DuplicateRowCounter {
   constructor(private readonly convex: string) {}
 
   async count({ from, to, instances }: DuplicateQueryFilter): Promise<DatabaseDuplicates> {

@@ -3,16 +3,16 @@ import type { Duration } from "../../contracts/units";
 import type { CasePreconditions, CaseStep } from "./case";
 import type {
   ExchangeConnection,
-  DuplicateCounts,
+  DuplicateWorkCounts,
   DrillEventKind,
   LeasePhase,
-  WorkerJobPolicy,
+  WorkerJobVariant,
   WorkerRunningInterval,
 } from "./result";
 
 /** A worker that wrote a heartbeat tick recently enough to count as running (`MAX_TICK_AGE_MS`). */
 export interface RunningWorker {
-  readonly policy: WorkerJobPolicy;
+  readonly policy: WorkerJobVariant;
   readonly instance: string;
   readonly node: string;
 }
@@ -25,7 +25,7 @@ export interface DrillCaseEvidence {
   readonly stretches: readonly WorkerRunningInterval[];
   readonly connections: readonly ExchangeConnection[];
   readonly phases: readonly LeasePhase[];
-  readonly duplicates: DuplicateCounts;
+  readonly duplicates: DuplicateWorkCounts;
   /** Times at which orders from the platform's workers reached the exchange's test double. */
   readonly workerOrders: readonly number[];
   /**
@@ -75,7 +75,7 @@ export interface DrillLab {
    * ignored.
    */
   readonly problems: () => Promise<readonly string[]>;
-  readonly running: (policy: WorkerJobPolicy) => readonly RunningWorker[];
+  readonly running: (policy: WorkerJobVariant) => readonly RunningWorker[];
   /**
    * Establishes a case's preconditions: a healthy lab, both worker jobs (with and without a lease) on one node, and the
    * required Nomad leader.

@@ -3,8 +3,8 @@ import { z } from "zod";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { parseJsonBody, request, UnexpectedResponse } from "../systems/http";
-import type { ExchangeConnection, DuplicateCounts, WorkerRunningInterval } from "./result";
-import { LEASELESS_WORKER_JOB, workerPolicyOfJob } from "./tick-record";
+import type { ExchangeConnection, DuplicateWorkCounts, WorkerRunningInterval } from "./result";
+import { LEASELESS_WORKER_JOB, findWorkerVariantByJobId } from "./tick-record";
 
 const connectionsSchema = z.object({
   record: z.array(
@@ -56,7 +56,7 @@ export class ExchangeTestDoubleClient {
 /** Returns the recorded connections that belong to the drill's two worker jobs. */
 export function selectWorkerConnections(record: z.output<typeof connectionsSchema>["record"]): ExchangeConnection[] {
   return record.flatMap(({ instance, job, openedAt, heardAt, closedAt }): ExchangeConnection[] => {
-    const policy = workerPolicyOfJob(job);
+    const policy = findWorkerVariantByJobId(job);
     return policy && instance ? [{ policy, instance, from: openedAt, heardAt, closedAt }] : [];
   });
 }
@@ -68,7 +68,7 @@ const isPlainWorkerOrder = (id: string | null): boolean => id?.startsWith(`worke
  * Returns when orders from the platform's workers (those with a lease) reached the exchange, within a time range. Each
  * worker sends one order per second.
  */
-export function leasedWorkerOrderTimes(
+export function listLeaseHolderOrderTimes(
   { orders }: Pick<RecordedOrders, "orders">,
   window: { readonly from: number; readonly to: number },
 ): number[] {
@@ -86,7 +86,7 @@ export function countOrders(
   stretches: readonly WorkerRunningInterval[],
   window: { readonly from: number; readonly to: number },
   repeatedRequests: number,
-): Pick<DuplicateCounts, "orders" | "ordersSent" | "ordersInOverlap" | "plainOrders"> {
+): Pick<DuplicateWorkCounts, "orders" | "ordersSent" | "ordersInOverlap" | "plainOrders"> {
   const within = orders.filter(({ at }) => at >= window.from && at <= window.to);
   const ids = new Set(within.map(({ clientOrderId }) => clientOrderId));
   const twice = duplicates.filter(({ clientOrderId }) => ids.has(clientOrderId));

@@ -3,7 +3,7 @@ import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { OperatorActionDependencies } from "./action-dependencies";
-import { withWorkerCount, withCrashingWorker, withForcedJobVersion } from "./job-variants";
+import { withWorkerCount, withCrashingWorker, withMetaForcingNewJobVersion } from "./job-variants";
 import type { RegisteredJob } from "../systems/nomad/operator";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
@@ -29,7 +29,7 @@ export class WorkerJobOperatorActions {
   async redeploy(count: number, what: string, mark: TimelineEventRecorder): Promise<DrillStepResult> {
     return this.register(
       what,
-      (job) => Array.from({ length: count }, () => withForcedJobVersion(job, this.nextVersion())),
+      (job) => Array.from({ length: count }, () => withMetaForcingNewJobVersion(job, this.nextVersion())),
       mark,
     );
   }
@@ -38,7 +38,7 @@ export class WorkerJobOperatorActions {
     const { jobs, wait } = this.at;
     await this.register(
       "a version that crashes is registered",
-      (job) => [withCrashingWorker(withForcedJobVersion(job, this.nextVersion()))],
+      (job) => [withCrashingWorker(withMetaForcingNewJobVersion(job, this.nextVersion()))],
       mark,
     );
     const end = Date.now() + REVERT_TIMEOUT.milliseconds;

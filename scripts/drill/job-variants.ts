@@ -24,7 +24,7 @@ const MOVABLE_CLOCK_ENV = {
 const CRASH_ENV = { LAB_FAULT: "crash" } as const;
 const DRILL_ENV_KEYS: ReadonlySet<string> = new Set([...Object.keys(MOVABLE_CLOCK_ENV), ...Object.keys(CRASH_ENV)]);
 
-export const withForcedJobVersion = (job: RegisteredJob, version: string): RegisteredJob => ({
+export const withMetaForcingNewJobVersion = (job: RegisteredJob, version: string): RegisteredJob => ({
   ...job,
   Meta: { ...job.Meta, [VERSION_META]: version },
 });

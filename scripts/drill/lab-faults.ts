@@ -10,10 +10,10 @@ import type { FaultInjector } from "../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET } from "../lab/break/targets";
 import type { DockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/lab/machines";
-import type { FaultRequiringRevert, SelfRecoveringFault, FaultTarget } from "./case";
+import type { FaultLastingUntilHealed, SelfRecoveringFault, FaultTarget } from "./case";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
-import type { WorkerJobs } from "./worker-jobs";
+import type { DrillWorkerJobController } from "./worker-jobs";
 
 interface FaultTargetLocator {
   /** Returns the node that runs the platform's worker (the one with a lease). */
@@ -34,12 +34,12 @@ export class LabFaultInjector {
   constructor(
     private readonly breaker: FaultInjector,
     private readonly engine: DockerClient,
-    private readonly jobs: WorkerJobs,
+    private readonly jobs: DrillWorkerJobController,
     private readonly at: FaultTargetLocator,
   ) {}
 
   async injectLasting(
-    fault: FaultRequiringRevert,
+    fault: FaultLastingUntilHealed,
     place: FaultTarget,
     mark: TimelineEventRecorder,
   ): Promise<ActiveFault> {

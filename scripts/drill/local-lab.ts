@@ -20,7 +20,7 @@ import { measureWorkerUptime } from "./analysis";
 import { setUpCase, type CaseSetupContext } from "./case-setup";
 import { InterRunOverlapTracker } from "./between-runs";
 import { DrillClock } from "./clock";
-import { DatabaseDuplicateCounter } from "./database";
+import { DuplicateRowCounter } from "./database";
 import { ExchangeTestDoubleClient } from "./exchange";
 import { runCleanupSteps } from "./cleanup";
 import { ConsulKeyOverride } from "./consul-key-override";
@@ -32,7 +32,7 @@ import type { RunningWorker, DrillLab } from "./drill-lab";
 import { CommandInterrupted } from "../command/errors";
 import { LEASELESS_WORKER_JOB, HeartbeatTickStore } from "./tick-record";
 import { HeartbeatTickReader } from "./tick-reader";
-import { WorkerJobs } from "./worker-jobs";
+import { DrillWorkerJobController } from "./worker-jobs";
 
 /** A lab that is prepared for a drill, and the function that restores it afterwards. */
 export interface OpenedDrillLab {
@@ -79,7 +79,7 @@ export async function openDrillLab(
     throw new Error("the jobs are not deployed, so there is no worker to drill; bring the lab up with: npm run lab");
   const breaker = createLabFaultInjector(env, lab, engine);
   const operator = new NomadOperatorClient(connect(env).nomad("management"));
-  const jobs = new WorkerJobs(env, nodes, engine, clients.nomad, operator);
+  const jobs = new DrillWorkerJobController(env, nodes, engine, clients.nomad, operator);
   const [token, engineVersion] = await Promise.all([
     readSecretValue(connect(env), "API_TOKEN"),
     engine.text(["version", "--format", "{{.Server.Version}}"]),
@@ -147,7 +147,7 @@ export async function openDrillLab(
     between,
     jobs,
     exchange: new ExchangeTestDoubleClient(publishedPortUrl(exchange, lab.exchange.port)),
-    database: new DatabaseDuplicateCounter(publishedPortUrl(dataNode, env.ports.convex)),
+    database: new DuplicateRowCounter(publishedPortUrl(dataNode, env.ports.convex)),
     gateways: nodes.map((node) => publishedPortUrl(node, env.ports.api)),
     token,
     say,
@@ -276,7 +276,7 @@ async function seen(
   reader: HeartbeatTickReader,
   record: HeartbeatTickStore,
   clock: DrillClock,
-  jobs: WorkerJobs,
+  jobs: DrillWorkerJobController,
   wait: (time: Duration) => Promise<void>,
 ): Promise<void> {
   await reader.waitUntilCaughtUp();

@@ -2,24 +2,24 @@
 import { JOBS } from "../../contracts/services";
 import type { InterRunOverlapTracker } from "./between-runs";
 import type { DrillClock } from "./clock";
-import type { DatabaseDuplicateCounter } from "./database";
-import { countOrders, leasedWorkerOrderTimes, type ExchangeTestDoubleClient } from "./exchange";
+import type { DuplicateRowCounter } from "./database";
+import { countOrders, listLeaseHolderOrderTimes, type ExchangeTestDoubleClient } from "./exchange";
 import { startOrderStream } from "./order-stream";
-import { parseLeasePhases, type LeaseWrapperLog } from "./phases";
+import { parseLeasePhases, type LeaseProgramAllocationLog } from "./phases";
 import { WORKER_FROZEN_AFTER_MS, type LeasePhase } from "./result";
 import type { DrillCaseObservation } from "./drill-lab";
 import type { HeartbeatTickReader } from "./tick-reader";
 import type { HeartbeatTickStore } from "./tick-record";
-import type { WorkerJobs } from "./worker-jobs";
+import type { DrillWorkerJobController } from "./worker-jobs";
 
 export interface DrillObservationSources {
   readonly clock: Pick<DrillClock, "now" | "toWall" | "fromWall">;
   readonly record: HeartbeatTickStore;
   readonly reader: Pick<HeartbeatTickReader, "waitUntilCaughtUp">;
   readonly between: InterRunOverlapTracker;
-  readonly jobs: Pick<WorkerJobs, "allocations" | "log">;
+  readonly jobs: Pick<DrillWorkerJobController, "allocations" | "log">;
   readonly exchange: Pick<ExchangeTestDoubleClient, "connections" | "orders" | "repeatedRequests">;
-  readonly database: Pick<DatabaseDuplicateCounter, "count">;
+  readonly database: Pick<DuplicateRowCounter, "count">;
   /** API addresses, one per node. */
   readonly gateways: readonly string[];
   readonly token: string;
@@ -69,7 +69,7 @@ export async function startDrillCaseObservation(sources: DrillObservationSources
         phases,
         overlapBeforeMs: between.measureOverlap(record),
         lastWorkerRuns: runWriters.filter((instance) => instance === leased.at(-1)?.instance).length,
-        workerOrders: leasedWorkerOrderTimes(seen, { from, to }),
+        workerOrders: listLeaseHolderOrderTimes(seen, { from, to }),
         duplicates: {
           ...countOrders(
             seen,
@@ -98,7 +98,7 @@ async function readLeasePhases(
     .slice(0, MAX_ALLOCATION_LOGS);
   const logs = await Promise.all(
     allocations.flatMap(({ id, node }) =>
-      (["stdout", "stderr"] as const).map(async (stream): Promise<LeaseWrapperLog | undefined> => {
+      (["stdout", "stderr"] as const).map(async (stream): Promise<LeaseProgramAllocationLog | undefined> => {
         const text = await jobs.log(id, stream, LOG_BYTES).catch(() => undefined);
         return text === undefined
           ? undefined

@@ -10,7 +10,7 @@ const entrySchema = z.object({
   reason: z.string().nullish(),
 });
 
-export interface LeaseWrapperLog {
+export interface LeaseProgramAllocationLog {
   readonly node: string;
   readonly allocation: string;
   readonly text: string;
@@ -23,7 +23,7 @@ export interface LeaseWrapperLog {
  * @param onClock converts epoch milliseconds to the workers' monotonic clock
  */
 export function parseLeasePhases(
-  { node, allocation, text, whole }: LeaseWrapperLog,
+  { node, allocation, text, whole }: LeaseProgramAllocationLog,
   onClock: (wallMs: number) => number,
 ): LeasePhase[] {
   const entries = text.split("\n").flatMap((line) => {

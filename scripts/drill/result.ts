@@ -9,8 +9,8 @@
  * The worker job policies that the drill compares. `lease`: the platform's worker, which must hold a Consul lease.
  * `plain`: the same program under a typical hand-written job, without a lease.
  */
-export const WORKER_JOB_POLICIES = ["lease", "plain"] as const;
-export type WorkerJobPolicy = (typeof WORKER_JOB_POLICIES)[number];
+export const WORKER_JOB_VARIANTS = ["lease", "plain"] as const;
+export type WorkerJobVariant = (typeof WORKER_JOB_VARIANTS)[number];
 
 /** Interval at which a running worker writes a heartbeat tick, a timestamped line that proves it is running. */
 export const HEARTBEAT_TICK_MS = 100;
@@ -27,7 +27,7 @@ export const MAX_WORKER_STALL_MS = 1_000;
 
 /** An interval in which one worker process ran without a pause, from its first heartbeat tick to its last. */
 export interface WorkerRunningInterval {
-  readonly policy: WorkerJobPolicy;
+  readonly policy: WorkerJobVariant;
   /** Identifies the worker process by host name, PID and a random part. A restarted worker is a new instance. */
   readonly instance: string;
   /** The machine on which the worker ran. */
@@ -40,7 +40,7 @@ export interface WorkerRunningInterval {
 
 /** A worker's WebSocket connection, as recorded by the exchange's test double. */
 export interface ExchangeConnection {
-  readonly policy: WorkerJobPolicy;
+  readonly policy: WorkerJobVariant;
   readonly instance: string;
   readonly from: number;
   /** Time of the worker's last message. A partitioned or dead worker's connection stays open for a while after it. */
@@ -127,7 +127,7 @@ export interface ExpectationResult {
 }
 
 /** Duplicate work counted during a case, at the exchange and in the database. */
-export interface DuplicateCounts {
+export interface DuplicateWorkCounts {
   /**
    * Orders that the exchange received more than once, by client order id or by API request. Excludes those of the
    * lease-less comparison workers.
@@ -173,8 +173,8 @@ export interface DrillCaseRun {
   readonly stretches: readonly WorkerRunningInterval[];
   readonly connections: readonly ExchangeConnection[];
   readonly phases: readonly LeasePhase[];
-  readonly measures: Readonly<Record<WorkerJobPolicy, WorkerUptimeMeasurements>>;
-  readonly duplicates: DuplicateCounts;
+  readonly measures: Readonly<Record<WorkerJobVariant, WorkerUptimeMeasurements>>;
+  readonly duplicates: DuplicateWorkCounts;
   readonly expectations: readonly ExpectationResult[];
   /**
    * Time until the lab was healthy, from when the last fault was reverted or the operator action ended; null after a
@@ -216,7 +216,7 @@ export type AbortedRun = Pick<DrillCaseRun, "caseId" | "title" | "repetition" | 
  * Results that a resumed drill kept although they were measured at another commit, or with different settings that do
  * not affect their cases.
  */
-export interface RunsKeptOnResume {
+export interface ResultsReusedFromEarlierDrill {
   readonly commit: string;
   /**
    * The environment settings under which these runs were measured, by name. Lists only those that have since changed.
@@ -244,7 +244,7 @@ export interface DrillReport {
    * Identifies the `runs` that were made before the drill resumed with another commit or other settings.
    * @default none
    */
-  readonly earlier?: readonly RunsKeptOnResume[];
+  readonly earlier?: readonly ResultsReusedFromEarlierDrill[];
 }
 
 /** Returns whether a run completed and met all its expectations. */

@@ -1,7 +1,7 @@
 /** Decides which runs of a drill are still valid when it resumes with changed environment settings. */
 import type { DrillCase } from "./case";
 import { DRILL_CASES } from "./cases";
-import type { DrillReport, RunsKeptOnResume } from "./result";
+import type { DrillReport, ResultsReusedFromEarlierDrill } from "./result";
 
 /**
  * Settings that affect only some cases, each with a predicate that selects those cases. Any other setting affects all.
@@ -21,7 +21,7 @@ interface CurrentCommitAndSettings {
  * that they are repeated. The others stay, and the report records the settings under which they ran.
  * @throws Error when a changed setting affects every case, so that no run would remain
  */
-export function keepRunsValidAfterResume(
+export function updateReportForResumedDrill(
   report: DrillReport,
   now: CurrentCommitAndSettings,
   cases: readonly DrillCase[] = DRILL_CASES,
@@ -51,7 +51,7 @@ export function keepRunsValidAfterResume(
       Object.entries({ ...differing, ...it.values }).filter(([name, value]) => value !== (now.values[name] ?? "unset")),
     ),
   }));
-  const earlier: RunsKeptOnResume = {
+  const earlier: ResultsReusedFromEarlierDrill = {
     commit: report.commit,
     values: differing,
     runs: [...new Set(runs.map(({ caseId }) => caseId))].map((caseId) => ({
@@ -69,7 +69,7 @@ export function keepRunsValidAfterResume(
 }
 
 /** Removes the given cases' runs from a drill report, so that they are repeated. Keeps its commit and settings. */
-export function withoutRunsOfCases(report: DrillReport, again: readonly DrillCase[]): DrillReport {
+export function removeCaseResultsFromReport(report: DrillReport, again: readonly DrillCase[]): DrillReport {
   const ids = new Set(again.map(({ id }) => id));
   if (ids.size === 0) return report;
   return {
@@ -95,7 +95,10 @@ export function mayLoseNomadLeader({ given, steps }: DrillCase): boolean {
  * Removes the drill cases that will be repeated from each list of runs that an earlier resume kept, and drops lists
  * that become empty.
  */
-function withoutRepeatedCases(earlier: readonly RunsKeptOnResume[], again: ReadonlySet<string>): RunsKeptOnResume[] {
+function withoutRepeatedCases(
+  earlier: readonly ResultsReusedFromEarlierDrill[],
+  again: ReadonlySet<string>,
+): ResultsReusedFromEarlierDrill[] {
   return earlier
     .map((it) => ({ ...it, runs: it.runs.filter(({ caseId }) => !again.has(caseId)) }))
     .filter(({ runs }) => runs.length > 0);
@@ -105,7 +108,10 @@ function withoutRepeatedCases(earlier: readonly RunsKeptOnResume[], again: Reado
  * Returns `newest`, the drill runs that this resume keeps, without those that an earlier resume already lists in
  * `older`.
  */
-function withoutAlreadyListedRuns(newest: RunsKeptOnResume, older: readonly RunsKeptOnResume[]): RunsKeptOnResume {
+function withoutAlreadyListedRuns(
+  newest: ResultsReusedFromEarlierDrill,
+  older: readonly ResultsReusedFromEarlierDrill[],
+): ResultsReusedFromEarlierDrill {
   const known = (caseId: string, repetition: number): boolean =>
     older.some(({ runs }) => runs.some((it) => it.caseId === caseId && it.repetitions.includes(repetition)));
   return {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Environment, Lab } from "../../environments/schema";
 import type { DrillCase } from "./case";
 import { DRILL_CASES } from "./cases";
-import { keepRunsValidAfterResume, withoutRunsOfCases } from "./resume";
+import { updateReportForResumedDrill, removeCaseResultsFromReport } from "./resume";
 import { currentCommit, collectDrillHostInfo, listLeaseAndNomadDurations } from "./run-conditions";
 import { runDrill } from "./drill";
 import { openDrillLab, type OpenedDrillLab } from "./local-lab";
@@ -50,7 +50,7 @@ export async function runSingletonDrill(
   const earlier = goOn ? ResultFolder.newest(parent) : undefined;
   const begun =
     earlier &&
-    keepRunsValidAfterResume(withoutRunsOfCases(earlier.read(), again), {
+    updateReportForResumedDrill(removeCaseResultsFromReport(earlier.read(), again), {
       commit: await currentCommit(),
       values: listLeaseAndNomadDurations(env),
     });

@@ -3,14 +3,14 @@ import { JOBS } from "../../contracts/services";
 import { parseHeartbeatTicks, groupTicksIntoIntervals, type WorkerHeartbeatTick } from "./analysis-ticks";
 import {
   WORKER_FROZEN_AFTER_MS,
-  WORKER_JOB_POLICIES,
-  type WorkerJobPolicy,
+  WORKER_JOB_VARIANTS,
+  type WorkerJobVariant,
   type WorkerRunningInterval,
 } from "./result";
 import type { RunningWorker } from "./drill-lab";
 
 export const LEASELESS_WORKER_JOB = `${JOBS.worker}-plain`;
-const POLICY_OF_JOB: Readonly<Record<string, WorkerJobPolicy | undefined>> = {
+const POLICY_OF_JOB: Readonly<Record<string, WorkerJobVariant | undefined>> = {
   [JOBS.worker]: "lease",
   [LEASELESS_WORKER_JOB]: "plain",
 };
@@ -23,11 +23,11 @@ export const MAX_TICK_AGE_MS = 1_000;
 
 interface TickFile {
   readonly node: string;
-  readonly policy: WorkerJobPolicy;
+  readonly policy: WorkerJobVariant;
   ticks: WorkerHeartbeatTick[];
 }
 
-export function workerPolicyOfJob(job: string | undefined): WorkerJobPolicy | undefined {
+export function findWorkerVariantByJobId(job: string | undefined): WorkerJobVariant | undefined {
   return job === undefined ? undefined : POLICY_OF_JOB[job];
 }
 
@@ -35,8 +35,8 @@ export function workerPolicyOfJob(job: string | undefined): WorkerJobPolicy | un
  * Returns which worker job wrote a heartbeat file named `.../ticks.<job>.<instance>.log`: "lease" for the platform's,
  * "plain" for the lease-less comparison job, or undefined for any other.
  */
-export function workerPolicyOfTickFile(path: string): WorkerJobPolicy | undefined {
-  return workerPolicyOfJob(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
+export function workerPolicyOfTickFile(path: string): WorkerJobVariant | undefined {
+  return findWorkerVariantByJobId(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
 }
 
 export class HeartbeatTickStore {
@@ -91,7 +91,7 @@ export class HeartbeatTickStore {
    * Returns every interval in which a worker ran that touches the given time window, without clipping it to the window.
    */
   stretches(from: number, to: number): WorkerRunningInterval[] {
-    return WORKER_JOB_POLICIES.flatMap((policy) =>
+    return WORKER_JOB_VARIANTS.flatMap((policy) =>
       [...this.files.values()]
         .filter((file) => file.policy === policy)
         .flatMap(({ node, ticks }) => groupTicksIntoIntervals(policy, node, ticks)),
@@ -104,7 +104,7 @@ export class HeartbeatTickStore {
    * Returns a worker job's wall clock minus its monotonic clock in milliseconds, from its newest heartbeat tick;
    * undefined if there is no tick.
    */
-  wallClockOffset(policy: WorkerJobPolicy): number | undefined {
+  wallClockOffset(policy: WorkerJobVariant): number | undefined {
     const last = [...this.files.values()]
       .flatMap((file) => (file.policy === policy ? (file.ticks.at(-1) ?? []) : []))
       .sort((a, b) => b.at - a.at)[0];
@@ -112,7 +112,7 @@ export class HeartbeatTickStore {
   }
 
   /** Returns one job's workers whose newest heartbeat is recent enough for them to count as running. */
-  running(policy: WorkerJobPolicy, now: number): RunningWorker[] {
+  running(policy: WorkerJobVariant, now: number): RunningWorker[] {
     return [...this.files.values()].flatMap(({ node, policy: of, ticks }) => {
       const last = ticks.at(-1);
       return of === policy && last && now - last.at <= MAX_TICK_AGE_MS

@@ -32,7 +32,7 @@ export class WorkerJobMissing extends Error {
   }
 }
 
-export class WorkerJobs {
+export class DrillWorkerJobController {
   constructor(
     private readonly env: Environment,
     private readonly nodes: readonly LabMachineDefinition[],

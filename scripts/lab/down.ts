@@ -9,13 +9,13 @@ import { SSH_FOLDER } from "../systems/lab/ssh-login";
 import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
 import { NomadVariablesClient } from "../systems/nomad/variables";
-import { createListReporter } from "../procedure/list-reporter";
+import { createLiveStepListReporter } from "../procedure/list-reporter";
 import { createLogReporter } from "../procedure/reporter";
 import { runProcedure, type StepTiming } from "../procedure/runner";
 import type { ProcedureStepSequence } from "../procedure/step";
 import { LAB_STACKS, synthesizeLab } from "./terraform";
 import { Terraform } from "../systems/terraform/terraform";
-import { savedTradingCommandPath } from "../trading/emergency/save";
+import { standaloneTradingCliPath } from "../trading/emergency/save";
 
 interface LabTeardownOptions {
   /**
@@ -53,7 +53,7 @@ export async function tearDownLab(
     ...inReverse,
     { title: "delete containers, volumes, network and state", run: () => removeLabResources(env, lab) },
   ];
-  const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
+  const reporter = terminal ? await createLiveStepListReporter(steps) : createLogReporter(write);
   try {
     return await runProcedure({ steps }, { reporter });
   } catch (error) {
@@ -107,7 +107,7 @@ async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
     ".gvfx/lab/broken.json",
     ".gvfx/lab/ca",
     SSH_FOLDER,
-    savedTradingCommandPath(env),
+    standaloneTradingCliPath(env),
     ".gvfx/lab/timings.json",
     join(".gvfx", "plans", env.name),
   ])

@@ -40,7 +40,7 @@ interface ExecDependencies extends CommandIo {
  * Returns the `docker` arguments that run a command in the named machine or job.
  * @throws Error when the name is unknown, or the job is not running
  */
-export function dockerExecArguments(
+export function buildDockerExecArguments(
   name: string,
   command: readonly string[],
   { node, task, terminal }: ExecOptions,
@@ -87,7 +87,7 @@ export function registerExecCommand(lab: Command, environment: () => Environment
           const isMachine = machines.some((machine) => machine.name === name);
           const running = isMachine || !resolveJobName(name) ? [] : await allocations(env, section);
           return engine.runInteractive(
-            dockerExecArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running),
+            buildDockerExecArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running),
           );
         },
       ),

@@ -1,6 +1,6 @@
 /** Seeds the lab's pre-existing cluster with Nomad jobs and a Consul key that must survive adoption by the platform. */
 import { FOREIGN_VOLUME } from "../../constructs/lab/existing";
-import { CLIENT } from "../../constructs/lab/members";
+import { EXTRA_CLIENT_MACHINE } from "../../constructs/lab/members";
 import { containerName } from "../../constructs/lab/names";
 import { loadShellScript } from "../../constructs/shell-script";
 import { CLUSTER_PORTS } from "../../contracts/services";
@@ -28,7 +28,7 @@ export async function seedExistingCluster(env: Environment, consulToken: string,
     CONSUL_TOKEN: consulToken,
     CONSUL_KEY: PREEXISTING_CONSUL_KV_PATH,
     NODE: node,
-    CLIENT,
+    CLIENT: EXTRA_CLIENT_MACHINE,
     VOLUME: FOREIGN_VOLUME,
     IMAGE: image,
     HOST_PATH: EXISTING_JOB_HOST_PATH,
@@ -43,5 +43,5 @@ export async function seedExistingCluster(env: Environment, consulToken: string,
     { ms: CLUSTER_READY_TIMEOUT.milliseconds, everyMs: 3_000 },
   );
   if (failure) throw new Error(`${failure.message}\nFix: see npm run gvfx -- lab logs ${node} --unit nomad`);
-  return `reports on ${node}, batch on ${CLIENT}`;
+  return `reports on ${node}, batch on ${EXTRA_CLIENT_MACHINE}`;
 }

@@ -22,7 +22,7 @@ import { buildLegacyImageWithConvex, deployConvexFunctions } from "./real-convex
 import { connect } from "../systems/connect";
 import { run } from "../systems/run";
 import { LabSecrets } from "./secrets";
-import { createListReporter } from "../procedure/list-reporter";
+import { createLiveStepListReporter } from "../procedure/list-reporter";
 import { createLogReporter } from "../procedure/reporter";
 import { runProcedure, type StepTiming } from "../procedure/runner";
 import type { RunnableProcedureStep, StepContext, ProcedureStepSequence } from "../procedure/step";
@@ -30,7 +30,7 @@ import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
 import { Terraform, type PlatformOrLabStackId } from "../systems/terraform/terraform";
 import { handWorkerToNomadOnFirstLabUp } from "./worker-owner";
-import { createWorkerLeaseClients, leaseCommandHints } from "../worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../worker/lease-access";
 import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
 import { openProcedureClaims } from "../procedure/open-claims";
@@ -188,7 +188,7 @@ export async function deployLab(
         const { sources } = createWorkerLeaseClients(connection);
         return handWorkerToNomadOnFirstLabUp(sources, {
           choice: owner,
-          commands: leaseCommandHints(env),
+          commands: buildLeaseCommandHints(env),
           claim: () => openProcedureClaims(connection, report).take("give-nomad"),
           stopLegacy: async () => {
             if ((await findWorkersWithoutLease(connection)).length > 0)
@@ -200,7 +200,7 @@ export async function deployLab(
     },
   ];
   const steps: ProcedureStepSequence = [...prepare, synth, ...(lab.existing ? existing : platform)];
-  const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
+  const reporter = terminal ? await createLiveStepListReporter(steps) : createLogReporter(write);
   const timings = await runProcedure({ steps }, { reporter });
   mkdirSync(".gvfx/lab", { recursive: true });
   writeFileSync(STEP_TIMINGS_FILE, `${JSON.stringify(timings, null, 2)}\n`);

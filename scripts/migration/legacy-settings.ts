@@ -1,7 +1,7 @@
 /** Reads the app's settings from the env files on the legacy host. */
 import { ENV_CONTRACT, entriesFor } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
-import { decoded } from "../../contracts/text-file";
+import { decodeTextBytes } from "../../contracts/text-file";
 import { parseDotenv, dotenvVariables } from "../systems/dotenv";
 import type { AppEnvVariables } from "../systems/legacy/settings/compare";
 import type { LegacyHost } from "../systems/legacy/types";
@@ -47,6 +47,6 @@ async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise
 async function readEnvFile(host: FileReader, path: string): Promise<AppEnvVariables> {
   const file = await host.readFile(path);
   if (!file) return {};
-  const parsed = dotenvVariables(parseDotenv(decoded(Buffer.from(file.text, "latin1"))));
+  const parsed = dotenvVariables(parseDotenv(decodeTextBytes(Buffer.from(file.text, "latin1"))));
   return { ...parsed, ...(await host.envValues(path, [...new Set(ENV_CONTRACT.map(({ key }) => key))])) };
 }

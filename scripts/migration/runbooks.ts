@@ -1,12 +1,12 @@
 /** Generates the migration's pages in docs/runbooks from the step definitions that the commands execute. */
 import type { Environment } from "../../environments/schema";
 import { renderChecklistPage } from "./checklist/page";
-import { cutoverSettings, type CutoverSettings } from "./cutover/settings";
-import { cutoverSteps } from "./cutover/steps/all";
+import { buildCutoverSettings, type CutoverSettings } from "./cutover/settings";
+import { buildAllCutoverSteps } from "./cutover/steps/all";
 import { MARKET_DATA_COMPARISON_TIMEOUT } from "./cutover/steps/watch";
 import { ROLLBACK_TRIGGER_DESCRIPTIONS } from "./cutover/triggers";
 import { WORKER_DOWNTIME_BUDGET_TEXT, WORKER_DOWNTIME_BUDGET } from "./cutover/watch-progress";
-import { moveSettings } from "./data-move/settings";
+import { buildDataMoveSettings } from "./data-move/settings";
 import { renderDataMoveRunbook } from "./data-move/runbook";
 import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type GeneratedDocsPage } from "../build/runbooks/pages";
 
@@ -17,7 +17,7 @@ import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type GeneratedDocsP
 export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
   return [
     renderChecklistPage(),
-    { file: `${RUNBOOKS_FOLDER}/data-move.md`, text: renderDataMoveRunbook(moveSettings(env)) },
+    { file: `${RUNBOOKS_FOLDER}/data-move.md`, text: renderDataMoveRunbook(buildDataMoveSettings(env)) },
     { file: `${RUNBOOKS_FOLDER}/cutover.md`, text: renderCutoverRunbook(env) },
     { file: `${RUNBOOKS_FOLDER}/roll-back.md`, text: renderRollbackRunbook(env) },
   ];
@@ -28,7 +28,7 @@ export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
  * the example's host, with the command that shows the worker lease.
  */
 function readRunbookSettings(env: Environment): CutoverSettings {
-  const settings = cutoverSettings(env);
+  const settings = buildCutoverSettings(env);
   return { ...settings, commands: { ...settings.commands, seeLegacyWorker: settings.commands.lease } };
 }
 
@@ -65,7 +65,7 @@ function renderCutoverRunbook(env: Environment): string {
     "",
     "Each step is a gate with the verdict pass, fail or inconclusive, and the run continues only on pass.",
     'Where a step allows it, `--accept step="reason"` overrides an inconclusive verdict and records the reason.',
-    ...renderStepSections(cutoverSteps(settings).order.forward, settings),
+    ...renderStepSections(buildAllCutoverSteps(settings).order.forward, settings),
     "",
     "## Verification",
     "",
@@ -136,7 +136,7 @@ function renderRollbackRunbook(env: Environment): string {
     "Nomad's worker stops before legacy's starts. Every step is idempotent: run the command again to resume.",
     "Both sides share one Convex, so a rollback loses no data. `--data` also undoes the data move: **writes since the data move survive only in a file**.",
     `It therefore leaves trading halted: [reconcile with the exchange](reconcile.md), then run \`${settings.commands.resumeTrading}\`.`,
-    ...renderStepSections(cutoverSteps(settings).order["roll-back"], settings),
+    ...renderStepSections(buildAllCutoverSteps(settings).order["roll-back"], settings),
     "",
     "## Verification",
     "",
@@ -147,9 +147,9 @@ function renderRollbackRunbook(env: Environment): string {
 
 function renderStepSections(
   ids: readonly { readonly id: string }[],
-  settings: ReturnType<typeof cutoverSettings>,
+  settings: ReturnType<typeof buildCutoverSettings>,
 ): string[] {
-  const { all } = cutoverSteps(settings);
+  const { all } = buildAllCutoverSteps(settings);
   return ids.flatMap(({ id }, index) => {
     const { kind, acceptable, ...text } = all.find((step) => step.id === id)!;
     return renderStep(

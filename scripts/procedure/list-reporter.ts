@@ -10,7 +10,7 @@ import type { RunnableProcedureStep, ProcedureStepSequence } from "./step";
 const REDRAW_MS = 1_000;
 
 /** Creates a reporter that shows the steps as a live list. Steps that are planned during the run are not listed. */
-export async function createListReporter(steps: ProcedureStepSequence): Promise<StepReporter> {
+export async function createLiveStepListReporter(steps: ProcedureStepSequence): Promise<StepReporter> {
   // Import listr2 lazily, because piped output does not need it.
   const { Listr } = await import("listr2");
   const waiting: Row[] = [];

@@ -14,7 +14,7 @@ import { extractConvexFunctions, type GitRunner } from "../systems/app/repositor
 import { readFunctionsFolderName } from "../systems/convex/cli";
 import { reviewCommit } from "./commit-review";
 import { findUndeclaredVariablesAndRoutes, CONTRACT_SCAN_SOURCE_FOLDERS, type SourceFiles } from "./contract-review";
-import { copyFunctionPackages } from "./function-packages";
+import { copyConvexFunctionPackages } from "./function-packages";
 import type { AppCommit } from "./operations";
 
 /** Name of the file, cached beside a commit's Convex functions, that holds the backend's Postgres DDL statements. */
@@ -174,7 +174,7 @@ export class AppSource {
 
   private async keepPackages(folder: string, checkout: string, commit: string): Promise<void> {
     const lock = await this.options.git(["-C", checkout, "show", `${commit}:bun.lock`]).catch(() => undefined);
-    copyFunctionPackages(folder, { checkout, commit, lock });
+    copyConvexFunctionPackages(folder, { checkout, commit, lock });
   }
 
   /** Reads the text files in `CONTRACT_SCAN_SOURCE_FOLDERS` at a commit, with a single `git grep`. */

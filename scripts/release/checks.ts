@@ -1,5 +1,5 @@
 /** Checks that a release works: its allocations, the gateways' counters and the smoke checks. */
-import { numericWorkerSetting } from "../../environments/worker-tuning";
+import { readNumericWorkerSetting } from "../../environments/worker-tuning";
 import { NO_RETRY_HEADER } from "../../contracts/http";
 import { Duration } from "../../contracts/units";
 import { passedOutcome } from "../command/outcome";
@@ -121,7 +121,7 @@ export async function runReleaseSmokeChecks(
 ): Promise<CheckResult[]> {
   const { env } = connection;
   const options = await resolveSmokeOptions(connection, "nomad", signal);
-  const cycle = Duration.minutes(numericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN"));
+  const cycle = Duration.minutes(readNumericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN"));
   const convex = createConvexQueryClient(convexAddress(connection, "nomad"), signal);
   const checks: AcceptanceCheck[] = [
     {

@@ -2,8 +2,8 @@
  * Finds environment variables and HTTP write routes in the app's source that contracts/ does not list. It matches the
  * source text with patterns, so it misses names that are computed at run time.
  */
-import { contractOf, type EnvDeclarations } from "../../contracts/env";
-import { FRONTEND_PROXY_PREFIX, WRITES } from "../../contracts/http";
+import { buildEnvContract, type EnvDeclarations } from "../../contracts/env";
+import { FRONTEND_PROXY_PREFIX, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
 import type { GatewayService } from "../../contracts/services";
 
 /** The app's source files by path. */
@@ -30,10 +30,10 @@ export function findUndeclaredVariablesAndRoutes(
   running: SourceFiles,
   declared: EnvDeclarations = {},
 ): string[] {
-  const known = new Set([...contractOf(declared).map(({ key }) => key), ...listVariables(running)]);
+  const known = new Set([...buildEnvContract(declared).map(({ key }) => key), ...listVariables(running)]);
   const variables = [...new Set(listVariables(files))].filter((key) => !known.has(key));
   const describeRoutes = (service: GatewayService, routes: readonly string[], effect: string): string | false => {
-    const listed = WRITES[service].map(({ method, path }) => omitParameterNames(`${method} ${path}`));
+    const listed = WRITE_ROUTES_BY_SERVICE[service].map(({ method, path }) => omitParameterNames(`${method} ${path}`));
     const unknown = routes.filter((route) => !listed.includes(omitParameterNames(route)));
     return (
       unknown.length > 0 && `contracts/http-writes.ts lacks routes of ${service}, so ${effect}: ${unknown.join(", ")}`

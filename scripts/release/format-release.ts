@@ -3,7 +3,7 @@ import { JOBS } from "../../contracts/services";
 import { formatTable } from "../command/format";
 import {
   abbreviateCommit,
-  findServingRelease,
+  findLastDeployedRelease,
   formatRelease,
   type Release,
   type ReleaseHistory,
@@ -43,7 +43,7 @@ export function formatReleaseHistory(history: ReleaseHistory): string {
   const { releases, pending } = history;
   if (releases.length === 0)
     return "No release is recorded yet. The first one also records the images that it replaces.";
-  const serving = findServingRelease(history);
+  const serving = findLastDeployedRelease(history);
   const row = ({ id, kind, restores, commit, subject, at, by, failure }: Release, state: string): string[] => [
     `${id}`,
     at.slice(0, 16).replace("T", " "),

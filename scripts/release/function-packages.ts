@@ -52,7 +52,7 @@ function listFiles(folder: string, pattern: RegExp): string[] {
  * operator's checkout.
  * @throws ProblemError if the checkout lacks a version that the commit locks
  */
-export function copyFunctionPackages(folder: string, source: PackageSource): void {
+export function copyConvexFunctionPackages(folder: string, source: PackageSource): void {
   const [modules, staged] = ["node_modules", "node_modules.partial"].map((name) => join(folder, name));
   rmSync(staged, { recursive: true, force: true });
   mkdirSync(staged);

@@ -20,7 +20,7 @@ export function createConvexFunctionOperations(
     fetchFunctions: (functions) => source.fetchFunctions(functions),
     listSchemaChanges: (from, to) => source.listSchemaChanges(from, to),
     reviewFunctions: (functions) =>
-      reviewFunctions(
+      validateConvexFunctions(
         createConvexCli(convex, { variables, signal }),
         new ConvexInstance(convex, { signal }),
         source.functionsFolder(functions),
@@ -38,7 +38,7 @@ export function createConvexFunctionOperations(
  * @returns a warning for each index of a large table that would be deleted or built
  * @throws ProblemError if the functions cannot be deployed
  */
-export async function reviewFunctions(
+export async function validateConvexFunctions(
   cli: Pick<ConvexCli, "bundle">,
   convex: Pick<ConvexInstance, "evaluatePush" | "count">,
   folder: string,

@@ -1,7 +1,7 @@
 /** The changes that releases and rollbacks make to the release history. No function here performs I/O. */
 import { ProblemError } from "../../contracts/problem";
 import {
-  findServingRelease,
+  findLastDeployedRelease,
   formatRelease,
   hasSameImages,
   parseCommitFromImageSource,
@@ -31,7 +31,7 @@ export function recordDeployedImages(
   dataMoveFunctions: string | undefined,
   author: ReleaseAuthorAndTime,
 ): ReleaseHistory {
-  const serving = findServingRelease(history);
+  const serving = findLastDeployedRelease(history);
   // Do not record the images of an unfinished release, which must not become a rollback target.
   if (serving && (history.pending || hasSameImages(serving.images, images))) return history;
   const commit = parseCommitFromImageSource(images.backend.source);
@@ -70,12 +70,12 @@ export function finishRelease(
   outcome: ReleaseHistory["releases"][number]["outcome"],
 ): ReleaseHistory {
   const { baseline: _, ...release } = history.pending!;
-  const serving = findServingRelease(history);
+  const serving = findLastDeployedRelease(history);
   // Deploying the current release again adds no history entry, which keeps the command idempotent.
   const repeats =
     outcome === "deployed" && serving?.functions === release.functions && hasSameImages(serving.images, release.images);
   const all = repeats ? history.releases : [...history.releases, { ...release, outcome }];
-  const kept = findServingRelease({ version: 1, releases: all });
+  const kept = findLastDeployedRelease({ version: 1, releases: all });
   const releases = all.filter(
     ({ id }, at) => at >= all.length - MAX_RELEASES || id === kept?.id || id === kept?.previous,
   );
@@ -89,7 +89,7 @@ export function finishRelease(
  * @throws ProblemError if there is no such release, or it was never deployed successfully
  */
 export function selectRollbackTarget(history: ReleaseHistory, id: number | undefined, list: string): Release {
-  const serving = findServingRelease(history)!;
+  const serving = findLastDeployedRelease(history)!;
   const wanted = id ?? (history.pending ? serving.id : serving.previous);
   const target = history.releases.find((release) => release.id === wanted);
   if (target?.outcome === "deployed") return target;

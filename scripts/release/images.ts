@@ -10,7 +10,7 @@ import {
   runImageBuild,
   type ImageBuildCliFlags,
 } from "../deploy/images/build";
-import { openRegistryAsOperator } from "../deploy/images/command";
+import { createOperatorRegistryClient } from "../deploy/images/command";
 import { requireImageForNodeArchitecture } from "../deploy/images/platform";
 import { pushImage } from "../deploy/images/push";
 import { parseImageLocation } from "../deploy/images/reference";
@@ -135,5 +135,5 @@ function locate(
   role: AppImageRole,
 ): { host: string; repository: string; registry: RegistryClient } {
   const { host, repository } = parseImageLocation(connection.env.images[role]);
-  return { host, repository, registry: openRegistryAsOperator(connection, host) };
+  return { host, repository, registry: createOperatorRegistryClient(connection, host) };
 }

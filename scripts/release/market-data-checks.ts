@@ -7,7 +7,7 @@ import { inconclusiveOutcome } from "../command/outcome";
 import type { MarketDataReportOrError } from "../data/backfill/worker-report";
 import { EXCHANGE_OUTAGE_FIX } from "../health/acceptance/exchange-faults";
 import {
-  failCheckForMissingAppExports,
+  buildMissingAppFunctionsFailure,
   checkMarketDataMatchesExchange,
   CANDLE_FEED_PAUSED_FIX,
 } from "../health/acceptance/market-data-report";
@@ -52,7 +52,7 @@ export function checkMarketDataReport(
     ...(isPredecessors ? [] : (report?.missing ?? [])).map((name) => ({
       id: MISSING_FUNCTION + name,
       title: "the app has the preload's functions",
-      outcome: failCheckForMissingAppExports([name]),
+      outcome: buildMissingAppFunctionsFailure([name]),
     })),
     {
       id: EXCHANGE_COMPARISON_CHECK_ID,

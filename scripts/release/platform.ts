@@ -30,7 +30,7 @@ import { ConvexInstance } from "../systems/convex/instance";
 import { formatUpdatedImageLock, imageLockPath, updateImageLock } from "../systems/image-lock";
 import { NomadApi } from "../systems/nomad/api";
 import { readAppJobImages, type AppJobImages } from "../systems/nomad/app-images";
-import { readEarliestExpiry } from "../systems/nomad/certificates";
+import { readEarliestCertificateExpiry } from "../systems/nomad/certificates";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 import { replaceFile } from "../systems/replace-file";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
@@ -124,7 +124,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       return result;
     },
     async checkPlatform() {
-      const renewal = formatCertificateRenewalWarning(env, await readEarliestExpiry(connection), Date.now());
+      const renewal = formatCertificateRenewalWarning(env, await readEarliestCertificateExpiry(connection), Date.now());
       if (renewal) write(renewal);
       await refuseUnfinishedDataWork();
       await new ConvexInstance(convex).tables();

@@ -10,7 +10,7 @@ import type { StepReporter } from "../procedure/reporter";
 import { runProcedure } from "../procedure/runner";
 import {
   abbreviateCommit,
-  findServingRelease,
+  findLastDeployedRelease,
   formatRelease,
   formatResumeHint,
   type AppImages,
@@ -163,7 +163,7 @@ export class ReleaseProcedure {
     await this.save(this.history);
     operations.pinImages(release.images);
     await this.save(finishRelease(this.history, "deployed"));
-    return { outcome: "released", serving: findServingRelease(this.history)!, warnings };
+    return { outcome: "released", serving: findLastDeployedRelease(this.history)!, warnings };
   }
 
   /** Deploys the Convex functions before the images, because the new app may call functions that the old one lacks. */
@@ -242,7 +242,7 @@ export class ReleaseProcedure {
     const warnings = (await this.smoke(pending.baseline, "rollback")).map(formatCheck);
     const { failure } = pending;
     await this.save(finishRelease(this.history, failure === undefined ? "deployed" : "failed"));
-    const serving = findServingRelease(this.history)!;
+    const serving = findLastDeployedRelease(this.history)!;
     return { outcome: failure === undefined ? "rolled-back" : "reverted", serving, failure, warnings };
   }
 
@@ -252,7 +252,7 @@ export class ReleaseProcedure {
    */
   private async prepareRollback(target: Release, isManual: boolean): Promise<void> {
     const { operations, history } = this;
-    const running = [findServingRelease(history)!, ...(history.pending ? [history.pending] : [])];
+    const running = [findLastDeployedRelease(history)!, ...(history.pending ? [history.pending] : [])];
     const changes = new Set<string>();
     for (const { functions } of running.filter((release) => release.functions !== target.functions))
       try {
@@ -336,7 +336,7 @@ export class ReleaseProcedure {
     const { operations, context } = this;
     const [stored, images] = await Promise.all([operations.history.read(), operations.readDeployedImages()]);
     this.history = recordDeployedImages(stored, images, operations.findDataMoveFunctions(), context.author);
-    return findServingRelease(this.history)!;
+    return findLastDeployedRelease(this.history)!;
   }
 
   private async begin(pending: PendingRelease): Promise<void> {

@@ -2,7 +2,7 @@
  * Checks that the worker functions after a release. It needs its own checks, because it serves no requests and Nomad
  * considers it healthy as soon as it starts.
  */
-import { mayBeEmpty, type Feed } from "../../contracts/markets";
+import { isUnstreamedPair, type Feed } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { pluralize } from "../command/format";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../command/outcome";
@@ -72,7 +72,7 @@ export async function checkWorkerWrites(
 ): Promise<CheckOutcome> {
   const feeds = CONTINUOUS_MARKET_DATA_FEEDS.filter((feed) => polls || !POLLED_FEEDS.includes(feed));
   let silent = feeds;
-  const pairs = options.pairs.filter((one) => !mayBeEmpty(one));
+  const pairs = options.pairs.filter((one) => !isUnstreamedPair(one));
   for (const pair of pairs) {
     const times = await readNewestRowTimes(options, pair, silent);
     silent = silent.filter((_, at) => (times[at] ?? 0) <= started);

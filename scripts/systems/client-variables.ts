@@ -73,7 +73,7 @@ export function readCaFromVariables(
  * provider rejects NOMAD_CACERT if a stack also sets `ca_pem`, so that variable is emptied, and the file is passed in
  * NOMAD_CAPATH, which also accepts a file.
  */
-export function nomadCaVariables(file: string): Record<string, string> {
+export function buildNomadCaEnvVariables(file: string): Record<string, string> {
   return { NOMAD_CACERT: "", NOMAD_CAPATH: file };
 }
 

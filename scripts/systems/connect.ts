@@ -10,12 +10,12 @@ import type { Connection, SuggestedCommandLines, EndpointListingOptions } from "
 import { connectToLab } from "./lab/connection";
 import { formatLabEndpoints } from "./lab/endpoints";
 import { createLabCommandHints } from "./lab/hints";
-import { labTerraformVariables } from "./lab/variables";
+import { buildLabTerraformEnv } from "./lab/variables";
 import { connectAsOperator } from "./operator/connection";
 import { formatOperatorEndpoints } from "./operator/endpoints";
 import { createOperatorCommandHints } from "./operator/hints";
 import { formatOperatorShellExports } from "./operator/shell-exports";
-import { operatorTerraformVariables } from "./operator/variables";
+import { buildOperatorTerraformEnv } from "./operator/variables";
 
 /**
  * Returns a lazy connection, which sends no request and reads no credential until it is used.
@@ -48,8 +48,8 @@ export function isDisposableEnvironment({ lab }: Pick<Environment, "lab">): bool
  * Returns the environment variables with Terraform's credentials for a stack. An undefined value unsets an inherited
  * variable.
  */
-export function terraformCredentialVariables(env: Environment, stack: string): ProcessEnvVariables {
-  return env.lab ? labTerraformVariables(env, stack) : operatorTerraformVariables(env, stack);
+export function buildTerraformCredentialEnv(env: Environment, stack: string): ProcessEnvVariables {
+  return env.lab ? buildLabTerraformEnv(env, stack) : buildOperatorTerraformEnv(env, stack);
 }
 
 /** Lists the environment's UIs and APIs with their credentials. */

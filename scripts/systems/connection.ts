@@ -1,5 +1,5 @@
 /** Access to an environment's systems. connect.ts selects the operator's or the lab's implementation. */
-import type { Party } from "../../constructs/tailnet/parties";
+import type { TailnetMachineIdentity } from "../../constructs/tailnet/parties";
 import type { Environment } from "../../environments/schema";
 
 import { MissingCredential, type OperatorCredentials } from "./credentials";
@@ -43,7 +43,7 @@ export interface ServiceAddress {
 export type AllocationAddress = Pick<ServiceAddress, "address" | "port">;
 
 /** A machine on the tailnet from which connections to others can be tested. */
-export interface NetworkProbeHost extends Party {
+export interface NetworkProbeHost extends TailnetMachineIdentity {
   /** Runs a shell script on the host and returns its output lines. */
   readonly run: (script: string, signal: AbortSignal) => Promise<readonly string[]>;
 }

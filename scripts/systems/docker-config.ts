@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProblemError } from "../../contracts/problem";
-import { decoded } from "../../contracts/text-file";
+import { decodeTextBytes } from "../../contracts/text-file";
 import { Duration } from "../../contracts/units";
 import type { ProcessEnvVariables } from "../command/io";
 import { DOCKER_HUB, OAUTH_REFRESH_TOKEN_USERNAME, canonicalRegistryName, type RegistryCredentials } from "./registry";
@@ -50,7 +50,7 @@ export async function readDockerLogin(
   if (!folder || !existsSync(join(folder, "config.json"))) return undefined;
   const file = join(folder, "config.json");
   const registry = canonicalRegistryName(host);
-  const config = parseJson(configSchema, decoded(readFileSync(file)).trim() || "{}");
+  const config = parseJson(configSchema, decodeTextBytes(readFileSync(file)).trim() || "{}");
   if (!config)
     throw new ProblemError(
       "invalid-docker-config",

@@ -1,6 +1,6 @@
 /** Detects whether a pre-existing (adopted) Nomad cluster already runs the app outside the platform's namespace. */
 import { z } from "zod";
-import { APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "../../constructs/cluster/adopt/app-jobs";
+import { APP_JOB_ID, APP_JOBS_FIX, DUPLICATE_WORKER_WARNING } from "../../constructs/cluster/adopt/app-jobs";
 import type { Environment } from "../../environments/schema";
 import { UserError } from "../command/errors";
 import { NomadApi, type NomadEndpoint } from "./nomad/api";
@@ -22,7 +22,7 @@ export async function refuseExistingAppJobs(env: Environment, nomad: NomadEndpoi
     .map(({ Namespace, ID }) => `${Namespace}/${ID}`);
   if (found.length > 0)
     throw new UserError(
-      `The app already runs as Nomad jobs: ${found.join(", ")}. ${APP_JOBS_RISK}.\nFix: ${APP_JOBS_FIX}.`,
+      `The app already runs as Nomad jobs: ${found.join(", ")}. ${DUPLICATE_WORKER_WARNING}.\nFix: ${APP_JOBS_FIX}.`,
       { problems: found, unchanged: true },
     );
 }

@@ -12,7 +12,7 @@ import {
   type OpenPagesResponse,
   type Silence,
 } from "../../runtime/guardian/paging/silences";
-import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
+import { APP_STATUS_REPORT_HTTP_PATH } from "../../runtime/shared/work-report";
 import { gvfxInvocation } from "../command/invocation";
 import type { AllocationAddress, Connection } from "./connection";
 import type { TransportOptions } from "./http";
@@ -124,7 +124,9 @@ export async function readMarketDataReport(
   const read = async (worker: AllocationAddress): Promise<MarketDataReport | undefined> => {
     const { childPid } = leaseStateSchema.parse(await connection.readAllocation(worker, "/state", signal));
     if (childPid === null) return undefined;
-    const { marketData } = workReportSchema.parse(await connection.readAllocation(worker, WORK_REPORT_PATH, signal));
+    const { marketData } = workReportSchema.parse(
+      await connection.readAllocation(worker, APP_STATUS_REPORT_HTTP_PATH, signal),
+    );
     if (marketData) return marketData;
     throw new Error(
       "the worker has no market data report: it is still starting, or was deployed by a platform version without such reports",

@@ -2,7 +2,7 @@
 import type { Environment } from "../../environments/schema";
 import { omitCredentialVariables } from "./credentials";
 import type { ProcessEnvVariables } from "../command/io";
-import { approveSshChecks, type SshTarget } from "./ssh";
+import { promptForTailscaleSshApproval, type SshTarget } from "./ssh";
 
 /** The machine name of the legacy host. */
 export const LEGACY_MACHINE_NAME = "legacy";
@@ -45,5 +45,5 @@ export function approveNodeSshLogins(
     const { user, host = tailnetAddress, port, hostKey } = ssh;
     return host && hostKey ? [{ name, user, host, port, hostKey }] : [];
   });
-  return approveSshChecks(targets, { variables: omitCredentialVariables(variables), signal });
+  return promptForTailscaleSshApproval(targets, { variables: omitCredentialVariables(variables), signal });
 }

@@ -15,7 +15,7 @@ export function postgresVolumeFolder({ nodes, dataPlane }: Environment): string 
 }
 
 /** Returns a shell command that prints the ID of the Postgres container on the data node, or nothing if none runs. */
-export function findPostgresServerCommand(env: Environment): string {
+export function buildPostgresContainerIdCommand(env: Environment): string {
   return `docker ps --quiet --filter volume=${quoted(postgresVolumeFolder(env))} --filter 'name=^postgres-'`;
 }
 
@@ -43,7 +43,7 @@ export function connectToPlatformDatabase(connection: Connection, signal?: Abort
         connection.machine(name),
         `set -eu
 export LC_ALL=C
-container=$(${findPostgresServerCommand(env)})
+container=$(${buildPostgresContainerIdCommand(env)})
 [ -n "$container" ] || { echo ${quoted(`Postgres is not running on ${name}`)} >&2; exit 1; }
 docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
 ${sql}

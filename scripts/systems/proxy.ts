@@ -38,7 +38,7 @@ export function findProxy(url: URL, variables: ProcessEnvVariables = process.env
 }
 
 /** Returns NO_PROXY for Terraform, whose providers would otherwise send tailnet requests to the proxy. */
-export function noProxyVariables(variables: ProcessEnvVariables = process.env): ProcessEnvVariables {
+export function buildNoProxyEnv(variables: ProcessEnvVariables = process.env): ProcessEnvVariables {
   if (!readVariable(variables, "HTTPS_PROXY") && !readVariable(variables, "HTTP_PROXY")) return {};
   const own = readVariable(variables, "NO_PROXY");
   return { NO_PROXY: [...(own ? [own] : []), ...NEVER_PROXIED_HOSTS].join(",") };

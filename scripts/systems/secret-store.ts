@@ -55,7 +55,7 @@ export class SecretAccessDenied extends ProblemError {
     super(
       "secret-denied",
       { path: location },
-      `the token in ${secretTokenVariable(env)} may not ${operation} ${location}${detail}; use ${instead}${grant}`,
+      `the token in ${secretStoreTokenEnvVarName(env)} may not ${operation} ${location}${detail}; use ${instead}${grant}`,
     );
   }
 }
@@ -81,7 +81,7 @@ export function secretStoreName({ vault }: SecretStoreSettings): string {
   return vault ? "Vault" : "Nomad Variables";
 }
 
-export function secretTokenVariable({ vault }: SecretStoreSettings): string {
+export function secretStoreTokenEnvVarName({ vault }: SecretStoreSettings): string {
   return vault ? "VAULT_TOKEN" : "NOMAD_TOKEN";
 }
 

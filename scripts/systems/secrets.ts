@@ -8,7 +8,7 @@ import {
   SecretAccessDenied,
   secretDisplayPath,
   secretStoreName,
-  secretTokenVariable,
+  secretStoreTokenEnvVarName,
 } from "./secret-store";
 
 /**
@@ -21,7 +21,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   const given = variables[field]?.trim();
   if (given) return given;
   const { path, purpose } = findSecret(field);
-  const [name, location, token] = [secretStoreName(env), secretDisplayPath(env, path), secretTokenVariable(env)];
+  const [name, location, token] = [secretStoreName(env), secretDisplayPath(env, path), secretStoreTokenEnvVarName(env)];
   const otherwise = `or export ${field} from your own copy`;
   const store = openClientIfCredentialsSet(() => connection.secrets(`read ${location}`));
   // If the secret store could not be opened although its token is set, another credential, such as the CA, is missing.

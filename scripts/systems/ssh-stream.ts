@@ -8,7 +8,7 @@ import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import {
   wrapWithSudo,
-  sshArguments,
+  buildSshArguments,
   SshFailure,
   classifySshFailure,
   type RunScriptOptions,
@@ -61,13 +61,17 @@ export async function streamBetweenNodes(
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${from.name} ${from.hostKey}\n${to.name} ${to.hostKey}\n`, { mode: 0o600 });
     const options = variables ? { env: { ...variables } } : {};
-    const sender = spawn(program, sshArguments(from, knownHosts), { stdio: ["pipe", "pipe", "pipe"], ...options });
+    const sender = spawn(program, buildSshArguments(from, knownHosts), { stdio: ["pipe", "pipe", "pipe"], ...options });
     // The receiving command may exit before the stream ends, as tar does at an archive's end marker. Discard the rest
     // with cat, so that the sender can finish and report its own exit status.
-    const receiver = spawn(program, sshArguments(to, knownHosts, wrapWithSudo(`( ${command} ) && cat >/dev/null`)), {
-      stdio: ["pipe", "ignore", "pipe"],
-      ...options,
-    });
+    const receiver = spawn(
+      program,
+      buildSshArguments(to, knownHosts, wrapWithSudo(`( ${command} ) && cat >/dev/null`)),
+      {
+        stdio: ["pipe", "ignore", "pipe"],
+        ...options,
+      },
+    );
     started.push(sender, receiver);
     let total = 0;
     const count = new Transform({

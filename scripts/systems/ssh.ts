@@ -79,7 +79,7 @@ const REMOTE_SHELL = `sh -c 'if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null
  * Returns the arguments for ssh. `HostKeyAlias` makes the pinned key independent of address and port.
  * @param command the remote command; it shows in the node's process list, so it must not contain secrets
  */
-export function sshArguments(target: SshTarget, knownHosts: string, command = REMOTE_SHELL): string[] {
+export function buildSshArguments(target: SshTarget, knownHosts: string, command = REMOTE_SHELL): string[] {
   refuseExampleHost(target.host);
   const type = target.hostKey.split(" ")[0];
   const settings: Readonly<Record<string, string>> = {
@@ -137,7 +137,9 @@ export async function runScript(target: SshTarget, script: string, options: RunS
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
     const signal = abortAlsoOnClaimRevoked(options.signal);
-    return await runGuardedWrite(() => run(target, sshArguments(target, knownHosts), script, { ...options, signal }));
+    return await runGuardedWrite(() =>
+      run(target, buildSshArguments(target, knownHosts), script, { ...options, signal }),
+    );
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
@@ -213,7 +215,10 @@ function run(
  * in, because Terraform's SSH client cannot show the approval URL.
  * @throws SshFailure only for a check that was not approved; Terraform reports any other problem
  */
-export async function approveSshChecks(targets: readonly SshTarget[], options: RunScriptOptions = {}): Promise<void> {
+export async function promptForTailscaleSshApproval(
+  targets: readonly SshTarget[],
+  options: RunScriptOptions = {},
+): Promise<void> {
   const results = await Promise.allSettled(targets.map((target) => runScript(target, "", options)));
   for (const result of results)
     if (result.status === "rejected" && result.reason instanceof SshFailure && result.reason.reason === "approval")
@@ -234,7 +239,7 @@ export async function runInteractive(
   try {
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
-    const [, ...args] = sshArguments(target, knownHosts, wrapWithSudo(command.map(quoted).join(" ")));
+    const [, ...args] = buildSshArguments(target, knownHosts, wrapWithSudo(command.map(quoted).join(" ")));
     const ssh = spawn(program, [terminal ? "-t" : "-T", ...args], { stdio: "inherit" });
     return await new Promise((resolve, reject) => {
       ssh.once("error", reject);

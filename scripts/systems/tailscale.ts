@@ -36,13 +36,13 @@ const validationSchema = z.object({
 });
 
 /** The credentials are not accepted, or lack a scope. */
-export class TailscaleDenied extends Error {
+export class TailscaleAccessDenied extends Error {
   constructor(
     readonly status: number,
     what: string,
   ) {
     super(`Tailscale refused ${what} with status ${status}`);
-    this.name = "TailscaleDenied";
+    this.name = "TailscaleAccessDenied";
   }
 }
 
@@ -90,7 +90,7 @@ export class TailscaleClient {
       headers: { "content-type": "application/json" },
     });
     if (response.status === 401 || response.status === 403)
-      throw new TailscaleDenied(response.status, "to validate a policy");
+      throw new TailscaleAccessDenied(response.status, "to validate a policy");
     // Read validation errors from both 400 (the policy is unparsable) and 200 with a message (its tests fail).
     if (response.status !== 200 && response.status !== 400)
       throw new UnexpectedResponse(response.status, "Tailscale's policy validation");
@@ -126,7 +126,7 @@ export class TailscaleClient {
       await this.requestToken({ tags: tag });
       return true;
     } catch (error) {
-      if (error instanceof TailscaleDenied) return false;
+      if (error instanceof TailscaleAccessDenied) return false;
       throw error;
     }
   }
@@ -134,7 +134,7 @@ export class TailscaleClient {
   private async get(path: string, what: string): Promise<unknown> {
     const response = await this.send(path, { headers: { accept: "application/json" } });
     // Treat 404 as denied access too: Tailscale hides a tailnet from clients that may not see it.
-    if ([401, 403, 404].includes(response.status)) throw new TailscaleDenied(response.status, what);
+    if ([401, 403, 404].includes(response.status)) throw new TailscaleAccessDenied(response.status, what);
     if (response.status !== 200) throw new UnexpectedResponse(response.status, `Tailscale, asked for ${what},`);
     return parseJsonBody({ ...response, text: huJsonToJson(response.text) }, what);
   }
@@ -167,7 +167,7 @@ export class TailscaleClient {
       headers: { "content-type": "application/x-www-form-urlencoded" },
     });
     if (response.status === 400 || response.status === 401 || response.status === 403)
-      throw new TailscaleDenied(response.status, "the OAuth client");
+      throw new TailscaleAccessDenied(response.status, "the OAuth client");
     if (response.status !== 200) throw new UnexpectedResponse(response.status, "Tailscale's OAuth service");
     return tokenSchema.parse(parseJsonBody(response, "Tailscale's OAuth service"));
   }

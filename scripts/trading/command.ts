@@ -1,7 +1,7 @@
 /** `gvfx trading`: halts and resumes orders. */
 import { Command } from "commander";
 import { Duration } from "../../contracts/units";
-import { RECONCILE_RUNBOOK } from "../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK_PATH } from "../../runtime/shared/position-comparison";
 import type { Environment } from "../../environments/schema";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { UserError } from "../command/errors";
@@ -10,7 +10,7 @@ import { isYes, promptLine } from "../command/terminal";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import type { Connection } from "../systems/connection";
 import { createTradingHaltClients, type TradingHaltClients } from "./access";
-import { saveTradingCommand } from "./emergency/save";
+import { saveStandaloneTradingCli } from "./emergency/save";
 import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from "./operations";
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./format-halt";
@@ -71,7 +71,7 @@ async function confirmPositions(
     logError("Warning: trading resumes, although the app's positions could not be matched with the exchange's.");
   else if (!isYes(await ask("Resume trading anyway? [y/N] ")))
     throw new UserError(
-      `Trading was not resumed, because the app's positions could not be matched with the exchange's.\nFix: follow ${RECONCILE_RUNBOOK}, and repeat this command`,
+      `Trading was not resumed, because the app's positions could not be matched with the exchange's.\nFix: follow ${RECONCILE_RUNBOOK_PATH}, and repeat this command`,
     );
 }
 
@@ -147,7 +147,7 @@ export function createTradingCommand(environment: () => Environment, io: Trading
         ...formatPositions(positions, context.now()),
       ];
       print(context, state, lines, { agent, positions });
-      if (statusExitCode(state) === EXIT_CODE.ok) saveTradingCommand(context.env, context.logError);
+      if (statusExitCode(state) === EXIT_CODE.ok) saveStandaloneTradingCli(context.env, context.logError);
       return statusExitCode(state);
     }),
   );

@@ -1,6 +1,6 @@
 /** Formats the state of a trading halt for the operator. */
 import { parseKillSwitchReason, type TradingHalt } from "../../runtime/guardian/halt-record";
-import { RECONCILE_RUNBOOK } from "../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK_PATH } from "../../runtime/shared/position-comparison";
 import { formatTable, pluralize } from "../command/format";
 import {
   hasOrdersInFlight,
@@ -12,7 +12,7 @@ import {
   type TradingHaltState,
 } from "./state";
 
-const CLOSE_POSITIONS = `Open positions stay open. Close them at the exchange, then follow ${RECONCILE_RUNBOOK}.`;
+const CLOSE_POSITIONS = `Open positions stay open. Close them at the exchange, then follow ${RECONCILE_RUNBOOK_PATH}.`;
 
 function formatHalt({ since, reason }: TradingHalt): string {
   return `since ${since ? `${since.slice(0, 19).replace("T", " ")} UTC` : "an unknown time"}: ${reason}`;

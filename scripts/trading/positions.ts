@@ -1,11 +1,11 @@
 /** Compares the app's positions with the exchange's for `trading status`, `trading resume` and `status`. */
-import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import {
   comparePositions,
   describePositionMismatch,
   describeUnsettledOrder,
   formatPositionSize,
-  RECONCILE_RUNBOOK,
+  RECONCILE_RUNBOOK_PATH,
   EXCHANGE_REJECTION_FIX_HINTS,
   type PositionComparison,
 } from "../../runtime/shared/position-comparison";
@@ -38,7 +38,8 @@ export async function readPositionsStatus(
 ): Promise<PositionsStatus> {
   const { positions, tuning } = connection.env;
   if (positions?.compare === false) return { skipped: "positions.compare is false" };
-  if (!inPostgres(tuning.api, STORE_SWITCHES.trading)) return { skipped: "the app's settings turn its trading off" };
+  if (!inPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading))
+    return { skipped: "the app's settings turn its trading off" };
   try {
     const hasTrades = await holdsTrades(connection).catch((error: unknown) => ({
       error: `Consul cannot tell whether the data has moved (${firstErrorLine(error)})`,
@@ -68,7 +69,7 @@ export function findPositionReconciliationProblems(status: PositionsStatus): Pos
     ...positions.filter(({ verdict }) => verdict === "differs").map(describePositionMismatch),
     ...unsettled.slice(0, MAX_LISTED_ORDERS).map(describeUnsettledOrder),
     ...(more > 0 ? [`${more} newer orders are unsettled too (see --json)`] : []),
-  ].map((what) => ({ page: "positions:books", what, help: `follow ${RECONCILE_RUNBOOK}` }));
+  ].map((what) => ({ page: "positions:books", what, help: `follow ${RECONCILE_RUNBOOK_PATH}` }));
   if (!rejected) return differences;
   const what = `the exchange rejects the API's ${rejected} (${errors.exchange})`;
   return [...differences, { page: `positions:${rejected}`, what, help: EXCHANGE_REJECTION_FIX_HINTS[rejected] }];

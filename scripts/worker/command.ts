@@ -14,11 +14,11 @@ import type { Connection } from "../systems/connection";
 import { assessLease } from "./assess";
 import { explainLeaseQueryError } from "./query-errors";
 import { HANDOVER_TIMEOUT, handOverWorker, type HandoverResult } from "./handover";
-import { createWorkerLeaseClients, leaseCommandHints, type WorkerLeaseClients } from "./lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints, type WorkerLeaseClients } from "./lease-access";
 import { LEGACY_STOPPED_FLAG } from "./legacy-stop-guard";
 import { readLease } from "./read-lease";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
-import { formatLeaseAlarm, formatHandoverResult, formatLeaseStatus } from "./format-lease";
+import { formatWorkerCountWarning, formatHandoverResult, formatLeaseStatus } from "./format-lease";
 
 interface LeaseDependencies extends CommandIo {
   /** Creates the clients for the lease. @default the environment's real clients */
@@ -48,10 +48,14 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
     .action(
       run(async ({ env, connection, printResult }) => {
         const { sources, address } = access(connection);
-        const status = assessLease(await readLease(sources, () => unleased(connection)), leaseCommandHints(env));
+        const status = assessLease(await readLease(sources, () => unleased(connection)), buildLeaseCommandHints(env));
         printResult(
           { environment: env.name, ...status },
-          [formatLeaseAlarm(status), `Worker lease in "${env.name}" (Consul at ${address})`, formatLeaseStatus(status)]
+          [
+            formatWorkerCountWarning(status),
+            `Worker lease in "${env.name}" (Consul at ${address})`,
+            formatLeaseStatus(status),
+          ]
             .filter(Boolean)
             .join("\n"),
         );
@@ -94,7 +98,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
           { timeout, legacyWorkerStopped }: { readonly timeout: Duration; readonly legacyWorkerStopped: boolean },
         ) => {
           const { sources, address } = access(connection);
-          const commands = leaseCommandHints(env);
+          const commands = buildLeaseCommandHints(env);
           const say = json ? () => undefined : write;
           say(`Handing the worker of "${env.name}" over to ${to} (Consul at ${address})`);
           if (to === "nomad" && env.nomad.adopt) await refuseExistingAppJobs(env, connection.nomad("cutover-operator"));

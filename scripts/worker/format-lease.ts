@@ -6,7 +6,7 @@ import { LEGACY_STOPPED_FLAG, formatLegacyWorkerMayRunError } from "./legacy-sto
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 
 /** Returns a warning headline if two workers or no worker is running, and otherwise undefined. */
-export function formatLeaseAlarm({ verdict, owner, seen: { unleased } }: LeaseStatus): string | undefined {
+export function formatWorkerCountWarning({ verdict, owner, seen: { unleased } }: LeaseStatus): string | undefined {
   if (verdict === "two") return "TWO WORKERS RUN, or one runs that is not allowed to:";
   // Before the cutover, the legacy worker runs without the lease, so it goes undetected unless its host is inspected.
   const mayRunUnseen = owner === undefined || (owner === "legacy" && (!unleased || "problem" in unleased));

@@ -12,7 +12,7 @@ import {
   type LeaseCommandHints,
   type LeaseStatus,
 } from "./assess";
-import { isHeldByLegacy } from "./legacy-stop-guard";
+import { isLeaseHeldByLegacyWorker } from "./legacy-stop-guard";
 import { readLease, type LeaseObservation, type WorkersWithoutLeaseLister } from "./read-lease";
 import type { OwnerAndLeaseConsulKeys, LeaseStateApi, WorkerOwnerConsulKey } from "./sources";
 import type { CutoverSide } from "../systems/sides";
@@ -136,7 +136,7 @@ export async function handOverWorker(
   if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
   // Require confirmation that legacy's worker is stopped only when the owner changes to Nomad. If Nomad is already the
   // owner, the handover that made it so has passed this check.
-  if (to === "nomad" && side !== to && !options.legacyWorkerStopped && !isHeldByLegacy(found))
+  if (to === "nomad" && side !== to && !options.legacyWorkerStopped && !isLeaseHeldByLegacyWorker(found))
     return { outcome: "refused", why: "legacy-unproven", found: owner.value, status: found };
   const locks = { claim: side === to ? undefined : options.claim };
   return withLocks(locks, ({ claim }) => performHandover(sources, to, options, before, owner, claim));

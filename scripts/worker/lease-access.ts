@@ -74,7 +74,7 @@ export function createWorkerLeaseClients(connection: Connection): WorkerLeaseCli
 }
 
 /** Returns the command lines to suggest for an environment's lease problems. */
-export function leaseCommandHints(env: Environment): LeaseCommandHints {
+export function buildLeaseCommandHints(env: Environment): LeaseCommandHints {
   const gvfx = gvfxInvocation(env.name);
   const help = createCommandHints(env);
   const { pidFiles, commands } = env.legacy;

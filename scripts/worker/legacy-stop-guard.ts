@@ -9,7 +9,7 @@ import type { LeaseCommandHints, LeaseStatus } from "./assess";
 export const LEGACY_STOPPED_FLAG = "--legacy-worker-stopped";
 
 /** Returns whether the legacy host's worker holds the lease (a Consul lock), so that a handover will stop it. */
-export function isHeldByLegacy({ holder }: Pick<LeaseStatus, "holder">): boolean {
+export function isLeaseHeldByLegacyWorker({ holder }: Pick<LeaseStatus, "holder">): boolean {
   return holder?.side === "legacy";
 }
 

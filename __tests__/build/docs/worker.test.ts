@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PROMISES } from "../../../contracts/singleton";
+import { WORKER_FAILOVER_GUARANTEES } from "../../../contracts/singleton";
 import { loadEnvironment } from "../../../environments/load";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
@@ -24,7 +24,7 @@ test("the worker docs have a table row for each lease timing inequality and guar
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
   });
   for (const { id } of LEASE_TIMING_INEQUALITIES) expect(inequalities).toContain(`| \`${id}\` (`);
-  for (const { id } of PROMISES) expect(promises).toContain(`| \`${id}\` |`);
+  for (const { id } of WORKER_FAILOVER_GUARANTEES) expect(promises).toContain(`| \`${id}\` |`);
   expect(margins).toMatch(/^\| `dead-after` .*\| 9\.12 s against 10 s \(7 /m);
   expect(margins).toMatch(/^\| `take-over` .*\| not measured yet \|$/m);
   expect(inequalities).not.toContain("not measured yet");

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { JOB_BUILDERS } from "../../../constructs/jobs/catalog";
 import { renderJob } from "../../../constructs/nomad/render";
-import { JOBS, jobsOf } from "../../../contracts/services";
+import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import { renderMigrationRunbooks } from "../../../scripts/migration/runbooks";
 import { createProgram } from "../../../scripts/registry";
 import { environment as production, pinned } from "../../jobs/support/example-environment";
@@ -105,7 +105,8 @@ test("the app-nodes-lost runbook purges every service job so that it is redeploy
   const services = Object.values(JOB_BUILDERS)
     .map((build) => renderJob(build(production, pinned)))
     .filter(
-      ({ ID, Type }) => Type === "service" && (ID === JOBS.metrics || jobsOf(production).some((job) => job === ID)),
+      ({ ID, Type }) =>
+        Type === "service" && (ID === JOBS.metrics || listDeployedJobNames(production).some((job) => job === ID)),
     )
     .map(({ ID }) => ID);
   expect([...purged, ...restored].sort()).toEqual(services.sort());

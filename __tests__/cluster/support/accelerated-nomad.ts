@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Block } from "../../../constructs/cluster/nomad-agent";
+import type { AgentConfigBlock } from "../../../constructs/cluster/nomad-agent";
 import type { ApiJob } from "../../../constructs/nomad/api";
 import { Duration } from "../../../contracts/units";
 import { freePorts, unmountTaskFolders, waitFor } from "../../jobs/support/nomad-agent";
@@ -20,7 +20,7 @@ export class AcceleratedNomad {
 
   constructor(private readonly speed: number) {}
 
-  async start(server: Block, { gc_max_allocs }: Block): Promise<void> {
+  async start(server: AgentConfigBlock, { gc_max_allocs }: AgentConfigBlock): Promise<void> {
     this.ports = await freePorts(5);
     // Nothing expires before the first restart, however slow the host is.
     await this.restartServer(server, 1);
@@ -48,7 +48,7 @@ export class AcceleratedNomad {
         : { Driver: "raw_exec", Config: { command: "true" } };
   }
 
-  async restartServer({ server_join: _, ...server }: Block, speed = this.speed): Promise<void> {
+  async restartServer({ server_join: _, ...server }: AgentConfigBlock, speed = this.speed): Promise<void> {
     await this.stopAgent("server");
     const scaled = Object.entries({ job_gc_interval: "5m", ...server }).map(([name, value]) => [
       name,
@@ -114,7 +114,7 @@ export class AcceleratedNomad {
     rmSync(this.folder, { recursive: true });
   }
 
-  private launch(role: string, http: number, block: Block): void {
+  private launch(role: string, http: number, block: AgentConfigBlock): void {
     const [, rpc, serf, , unused] = this.ports;
     const config = {
       data_dir: join(this.folder, role),

@@ -9,8 +9,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import {
   APPLY_BODY,
-  applyHead,
-  applySettings,
+  renderApplyScriptHeader,
+  renderApplyScriptVariables,
   type ApplyMode,
   type ApplyTimings,
 } from "../../../constructs/cluster/apply/script";
@@ -195,8 +195,8 @@ export class NodeDouble {
     }));
     this.write(".gvfx-rollout/bundle", edit(bundleText(files)));
     const script = [
-      applyHead(mode),
-      applySettings(env, this.self, all, { ...TIMINGS, ...timings }, this.root),
+      renderApplyScriptHeader(mode),
+      renderApplyScriptVariables(env, this.self, all, { ...TIMINGS, ...timings }, this.root),
       APPLY_BODY,
     ].join("\n");
     return this.shell(script);

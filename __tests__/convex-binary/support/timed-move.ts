@@ -3,7 +3,7 @@
  * Consul and the nodes' disks are a double.
  */
 import { join } from "node:path";
-import { STORE_SWITCHES } from "../../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { silentProgress } from "../../../scripts/command/progress";
 import { buildImportModeSql } from "../../../scripts/data/convex/import-mode";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
@@ -23,7 +23,7 @@ import { createClients, type ConvexBackend } from "./backend";
 import { APP } from "./inputs";
 import { PlatformBackend } from "./platform-backend";
 
-const SWITCH = STORE_SWITCHES.marketData;
+const SWITCH = POSTGRES_STORAGE_FLAGS.marketData;
 const sum = (values: number[]) => values.reduce((a, b) => a + b);
 
 export class TimedMove {

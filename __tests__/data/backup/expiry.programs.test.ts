@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { lifecycle, objectstoreJob } from "../../../constructs/jobs/objectstore";
+import { buildBucketLifecycle, objectstoreJob } from "../../../constructs/jobs/objectstore";
 import { loadShellScript } from "../../../constructs/shell-script";
 import { MAX_IMPORT_AGE } from "../../../contracts/convex-settings";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
@@ -30,7 +30,7 @@ describeUnless(missing, "the expiry of Convex's exports and import uploads in Mi
   }
 
   test("on an existing installation, old exports and uploads expire; a resumable import's uploads and all other objects stay", async () => {
-    const earlierRules = JSON.stringify(lifecycle(Duration.days(30)));
+    const earlierRules = JSON.stringify(buildBucketLifecycle(Duration.days(30)));
     for (const bucket of EXPIRING_BUCKETS)
       await minio.runScript(`echo '${earlierRules}' | mc ilm rule import gvfx/${bucket}`);
     for (const bucket of ALL_BUCKETS) {

@@ -6,7 +6,12 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { backupJobRules, guardianJobRules } from "../../../constructs/access/nomad-rules";
-import { BACKUP_POLICY, BUCKETS, CONVEX_POLICY, lifecycle } from "../../../constructs/jobs/objectstore";
+import {
+  BACKUP_POLICY,
+  BUCKET_SETUP_SCRIPT,
+  CONVEX_POLICY,
+  buildBucketLifecycle,
+} from "../../../constructs/jobs/objectstore";
 import { backupJob } from "../../../constructs/jobs/backup";
 import { jobRules } from "../../../constructs/secrets/vault-rules";
 import { BACKUP_STATUS_VARIABLE } from "../../../contracts/backup";
@@ -82,7 +87,7 @@ describe("in MinIO", () => {
   });
 
   test("deleted objects expire after the retention time, in days; current objects never expire", () => {
-    expect(lifecycle(Duration.days(30)).Rules).toEqual([
+    expect(buildBucketLifecycle(Duration.days(30)).Rules).toEqual([
       {
         ID: "gvfx-retention",
         Status: "Enabled",
@@ -114,7 +119,7 @@ describe("in MinIO", () => {
         BACKUP_STORE_KEY_ID: "BACKUP",
         BACKUP_STORE_SECRET: "backup-secret",
       };
-      const script = BUCKETS.replaceAll("/local/", `${root}/`);
+      const script = BUCKET_SETUP_SCRIPT.replaceAll("/local/", `${root}/`);
       for (const rules of ["lifecycle.json", "expiry.json"]) writeFileSync(join(root, rules), "{}");
       expect(spawnSync("sh", ["-c", script], { env, encoding: "utf8" })).toMatchObject({ status: 0, stderr: "" });
       const calls = readFileSync(join(root, "log"), "utf8").trim().split("\n");

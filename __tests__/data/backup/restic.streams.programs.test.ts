@@ -4,7 +4,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { IMPORT_UNTIL_FILE } from "../../../contracts/backup-stream";
+import { IMPORT_LAG_DEADLINE_FILE } from "../../../contracts/backup-stream";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { ReceiverDouble } from "./support/receiver-double";
 import { CP_LOSING_RACES, resticMissing, ResticTask, segmentName, type Snapshot } from "./support/restic-task";
@@ -63,7 +63,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     const mark = join(receiver.folder, "mark.json");
     const time = new Date(Date.now() - 600_000).toISOString();
     writeFileSync(mark, JSON.stringify({ ...JSON.parse(readFileSync(mark, "utf8")), time }));
-    writeFileSync(join(receiver.folder, "..", IMPORT_UNTIL_FILE), `${Math.floor(Date.now() / 1_000) + 600}\n`);
+    writeFileSync(join(receiver.folder, "..", IMPORT_LAG_DEADLINE_FILE), `${Math.floor(Date.now() / 1_000) + 600}\n`);
     task.nextRun();
     expect(run()).toBe("stream");
   });

@@ -3,7 +3,7 @@
  * --json`.
  */
 import { execFileSync } from "node:child_process";
-import { RETENTION_PROGRAM, TABLE_PROGRAM } from "../../../constructs/jobs/backup-retention";
+import { RETENTION_PROGRAM, SNAPSHOT_TABLE_AWK } from "../../../constructs/jobs/backup-retention";
 
 const HOUR = 3_600;
 const DAY = 24 * HOUR;
@@ -42,7 +42,7 @@ function snapshotTable(snapshots: readonly ListedSnapshot[]): string[] {
     const id = Buffer.from(name).toString("hex");
     return { time, tree: "00", paths: ["/a"], uid: 0, tags, summary: { backup_start: time }, id, short_id: "ff" };
   });
-  return awk(`${JSON.stringify(listing)}\n`, TABLE_PROGRAM);
+  return awk(`${JSON.stringify(listing)}\n`, SNAPSHOT_TABLE_AWK);
 }
 function keptSnapshots(
   snapshots: readonly ListedSnapshot[],

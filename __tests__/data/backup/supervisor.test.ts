@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import {
   CURRENT_STREAM_FILE,
-  IMPORT_UNTIL_FILE,
+  IMPORT_LAG_DEADLINE_FILE,
   STREAM_FILES,
   STREAM_REPORT_SECONDS,
   STREAM_STATUS_VARIABLE,
@@ -141,7 +141,7 @@ describe("the lag of the WAL stream's recovery point", () => {
     ["the receiver fails", 500, () => write("problem", "the disk is full")],
   ])("is not reported as excessive while a data import causes it, until %s", async (_, until, change) => {
     writeMark();
-    write(IMPORT_UNTIL_FILE, String(Date.parse(iso()) / 1_000 + 600));
+    write(IMPORT_LAG_DEADLINE_FILE, String(Date.parse(iso()) / 1_000 + 600));
     await tickUntil(300, 20, tick);
     expect(isLate()).toBe(false);
     change();

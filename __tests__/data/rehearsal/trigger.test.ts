@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { JOBS } from "../../../contracts/services";
 import type { NomadJobListEntry } from "../../../runtime/shared/nomad-types";
-import { RehearsalTrigger } from "../../../runtime/backup/rehearsal-trigger";
+import { RestoreRehearsalStarter } from "../../../runtime/backup/rehearsal-trigger";
 
 let volume: string;
 let jobs: NomadJobListEntry[];
 let forced: string[];
-let trigger: RehearsalTrigger;
+let trigger: RestoreRehearsalStarter;
 const write = (path: string, text = "") => writeFileSync(join(volume, path), text);
 
 beforeEach(() => {
@@ -18,7 +18,7 @@ beforeEach(() => {
   write("stream/current", "1");
   jobs = [{ ID: JOBS.backupRehearsal, ParentID: "", Status: "running", Stop: false }];
   forced = [];
-  trigger = new RehearsalTrigger(
+  trigger = new RestoreRehearsalStarter(
     { streamsFolder: join(volume, "stream"), backupJob: JOBS.backup },
     {
       listJobs: async (prefix) => jobs.filter(({ ID }) => ID.startsWith(prefix)),

@@ -1,6 +1,6 @@
 /** Restores across a clock step. The step is simulated by rewriting the commit times in a real Postgres's WAL. */
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
-import type { StreamMark } from "../../../contracts/backup-stream";
+import type { StreamRecoveryPoint } from "../../../contracts/backup-stream";
 import { makeBackup } from "./support/backup-fixture";
 import { at, live, missing, put, restore, storeBase, upload, useNodes } from "./support/stream-fixture";
 
@@ -32,12 +32,12 @@ function postdateCommits(path: string): number {
 }
 
 (missing ? describe.skip : describe)(`the clock steps ten minutes forward and back${missing}`, () => {
-  const marks: Record<string, StreamMark> = {};
+  const marks: Record<string, StreamRecoveryPoint> = {};
   useNodes();
   beforeAll(() => {
     const backup = makeBackup(at(), (server) => {
       const { sql } = server;
-      const mark = (ahead = 0): StreamMark => ({
+      const mark = (ahead = 0): StreamRecoveryPoint => ({
         time: new Date(Date.now() + ahead).toISOString(),
         lsn: sql("SELECT pg_current_wal_flush_lsn()"),
       });

@@ -1,7 +1,7 @@
 /** Restores of damaged backups, with a real Postgres and restic. stream-fixture.ts names the doubles. */
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { StreamMark } from "../../../contracts/backup-stream";
+import type { StreamRecoveryPoint } from "../../../contracts/backup-stream";
 import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
 import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
 import { makeBackup } from "./support/backup-fixture";
@@ -24,7 +24,7 @@ async function restoreDamaged(kinds: string, ...args: string[]): Promise<Restore
 }
 
 suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not mirrored${missing}`, () => {
-  let mark: StreamMark;
+  let mark: StreamRecoveryPoint;
   let base: string;
   let snapshot: string;
   const BOTH = "unmarked-wal,missing-objects";

@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
-import type { StreamMark } from "../../../contracts/backup-stream";
+import type { StreamRecoveryPoint } from "../../../contracts/backup-stream";
 import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch/fetch";
 import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
 import { makeBackup, POSTGRES_BIN, type RunningServer } from "./support/backup-fixture";
@@ -28,7 +28,7 @@ jest.setTimeout(300_000);
 
 let manifest: BackupManifest;
 let base: string;
-let mark: StreamMark;
+let mark: StreamRecoveryPoint;
 /** Points in the server's history, declared in chronological order. */
 let afterBase: Date;
 let beforeDrop: Date;

@@ -1,4 +1,7 @@
-import { selectObjectVersions, applyVersionsToInventory } from "../../../scripts/data/restore/verify/object-overlay";
+import {
+  selectObjectVersions,
+  mergeObjectVersionsIntoInventory,
+} from "../../../scripts/data/restore/verify/object-overlay";
 import { planRestore } from "../../../scripts/data/restore/plan/plan";
 import {
   inPlaceRestoreCommandLine,
@@ -70,7 +73,7 @@ describe("restoring objects from the object store's mirror", () => {
     const old = { bucket: "convex-files", size: 1, sha256: "0".repeat(64) };
     const chosen = choose(version(0, "b"), version(-1, "a"), version(1, "c"), version(1, "d", "i/later"));
     expect(
-      applyVersionsToInventory(
+      mergeObjectVersionsIntoInventory(
         [
           { ...old, key: "i/a" },
           { ...old, key: "i/b" },

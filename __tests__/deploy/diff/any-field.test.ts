@@ -1,7 +1,7 @@
 /** After a change to any one field of a job, the diff names that field, and states no wrong operator or value. */
 import { JOB_BUILDERS } from "../../../constructs/jobs/catalog";
 import { renderJob } from "../../../constructs/nomad/render";
-import { JOB_KEYS, JOBS, jobsOf } from "../../../contracts/services";
+import { JOB_KEYS, JOBS, listDeployedJobNames } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { describeJobChanges, type JsonObject } from "../../../scripts/deploy/diff/job-changes";
 import { environment, pinned } from "../../jobs/support/example-environment";
@@ -25,7 +25,7 @@ const listFields = (job: JsonObject, holder = job, path: string[] = []): Field[]
       ? listFields(job, value as JsonObject, [...path, key])
       : [{ job, holder, path: [...path, key] }],
   );
-const fields = JOB_KEYS.filter((key) => jobsOf(environment).includes(JOBS[key])).flatMap((key) =>
+const fields = JOB_KEYS.filter((key) => listDeployedJobNames(environment).includes(JOBS[key])).flatMap((key) =>
   listFields({ ...renderJob(JOB_BUILDERS[key](environment, pinned)) }),
 );
 const withField = (value: JsonObject, [key, ...rest]: string[], next: unknown): JsonObject =>

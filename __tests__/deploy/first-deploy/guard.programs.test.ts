@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { objectstoreJob } from "../../../constructs/jobs/objectstore";
 import { postgresJob } from "../../../constructs/jobs/postgres";
 import type { JobSpec } from "../../../constructs/nomad/spec";
-import { SILO } from "../../../contracts/images";
+import { MINIO_FORK_IMAGE } from "../../../contracts/images";
 import { FIRST_BOOT_PERMIT } from "../../../contracts/volumes";
 import { environment, pinned } from "../../jobs/support/example-environment";
 import { describeUnless } from "../../systems/terraform/support/terraform";
@@ -25,7 +25,7 @@ const SERVERS: readonly Server[] = [
     interrupt: "mkdir pgdata.first-boot && echo 17 >pgdata.first-boot/PG_VERSION",
   },
   {
-    image: `${SILO.image}:${SILO.tag}`,
+    image: `${MINIO_FORK_IMAGE.image}:${MINIO_FORK_IMAGE.tag}`,
     job: objectstoreJob(environment, pinned),
     ready: 'mc alias set s3 http://127.0.0.1:9000 "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD" && mc mb -p s3/bucket',
     interrupt: "mkdir .minio.sys",

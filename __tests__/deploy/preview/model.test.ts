@@ -1,5 +1,5 @@
 import { SECRETS } from "../../../contracts/secrets";
-import { JOBS, jobsOf } from "../../../contracts/services";
+import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import { tailnetPolicy, hasTailnet } from "../../../constructs/tailnet/policy";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
@@ -80,7 +80,7 @@ describe("the stacks in the preview model", () => {
 
 describe("the jobs in the preview model", () => {
   test("every job of the platform is deployed by a stack", () => {
-    expect(model.jobs.map(({ id }) => id).sort()).toEqual([...jobsOf(production)].sort());
+    expect(model.jobs.map(({ id }) => id).sort()).toEqual([...listDeployedJobNames(production)].sort());
     expect(job(JOBS.worker).stack).toBe("app");
     expect(job(JOBS.postgres).stack).toBe("data-plane");
   });
@@ -227,7 +227,7 @@ test("the model lists each secret with its path under the KV mount, the jobs tha
   const supplied = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY", "ALERT_TOKEN"];
   for (const { path, readers, field, origin, ...secret } of SECRETS) {
     const required = origin === "operator" ? supplied.includes(field) : secret.required;
-    const deployed = readers.filter((job) => jobsOf(production).includes(job));
+    const deployed = readers.filter((job) => listDeployedJobNames(production).includes(job));
     expect(fields).toContainEqual({ path: `gvfx/${path}`, readers: deployed, field, origin, required });
   }
 });

@@ -7,7 +7,7 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
-import type { DescribedChange } from "../../../scripts/deploy/diff/describe";
+import type { ResourceChangeDescription } from "../../../scripts/deploy/diff/describe";
 import { countCodePoints, MAX_COMMENT_LENGTH } from "../../../scripts/deploy/diff/markdown";
 import { reviewCommand } from "../../../scripts/deploy/review/command";
 import { describeConfigurationChanges } from "../../../scripts/deploy/review/configuration-changes";
@@ -64,7 +64,7 @@ async function diff(before: Stacks, after: Stacks, env: Environment = environmen
   };
 }
 
-const compare = (before: unknown, after: unknown): readonly DescribedChange[] =>
+const compare = (before: unknown, after: unknown): readonly ResourceChangeDescription[] =>
   describeConfigurationChanges({ stack: "app", before: before as TerraformJson, after: after as TerraformJson })
     .changes;
 const replaceText = <T>(value: T, from: string | RegExp, to: string): T =>

@@ -8,7 +8,7 @@ import type {
   ExpectationResult,
   LeasePhase,
   SkippedRun,
-  WorkerJobPolicy,
+  WorkerJobVariant,
   WorkerRunningInterval,
 } from "../../../scripts/drill/result";
 
@@ -25,7 +25,7 @@ interface Made {
   readonly after: number;
   readonly events: readonly (readonly [number, DrillEvent["kind"], string])[];
   /** Policy, node, instance, from, to. */
-  readonly ran: readonly (readonly [WorkerJobPolicy, string, string, number, number])[];
+  readonly ran: readonly (readonly [WorkerJobVariant, string, string, number, number])[];
   readonly phases?: readonly (readonly [number, string, string, string, string | null])[];
   readonly expectations: (run: Pick<DrillCaseRun, "measures">) => readonly ExpectationResult[];
   readonly recoveredMs?: number | null;

@@ -1,7 +1,7 @@
 /** A double of a lab whose time passes only during a wait, with one worker that a fault stops for a while. */
 import type { Duration } from "../../../contracts/units";
 import type { CasePreconditions, CaseStep } from "../../../scripts/drill/case";
-import type { DuplicateCounts, WorkerRunningInterval } from "../../../scripts/drill/result";
+import type { DuplicateWorkCounts, WorkerRunningInterval } from "../../../scripts/drill/result";
 import type {
   DrillCaseEvidence,
   TimelineEventRecorder,
@@ -10,7 +10,7 @@ import type {
 } from "../../../scripts/drill/drill-lab";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 
-export const NO_DUPLICATES: DuplicateCounts = {
+export const NO_DUPLICATES: DuplicateWorkCounts = {
   orders: 0,
   ordersSent: 40,
   ordersInOverlap: 0,
@@ -36,7 +36,7 @@ export class SceneDouble implements DrillLab {
   failsIn: "arrange" | "perform" | "observe" | "end" | undefined;
   /** When the operator presses Ctrl-C. */
   interruptedAt = Infinity;
-  duplicates: DuplicateCounts = NO_DUPLICATES;
+  duplicates: DuplicateWorkCounts = NO_DUPLICATES;
   /** Period in which the exchange receives no orders from the worker, which otherwise sends one a second. */
   cutOff: { readonly from: number; readonly to: number } | undefined;
   overlapBeforeMs = 0;

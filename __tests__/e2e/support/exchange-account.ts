@@ -1,18 +1,18 @@
 /** Changes the account of the lab's exchange double, and compares it with the app's books. */
-import { APP_BOOKS_SQL, type AppBooks } from "../../../contracts/positions";
+import { APP_TRADING_STATE_SQL, type AppTradingState } from "../../../contracts/positions";
 import { APP_DATABASE } from "../../../constructs/jobs/postgres";
 import type { AccountReport } from "../../../lab/doubles/exchange/account";
 import type { AccountChanges, ApiKey } from "../../../lab/doubles/exchange/account-switches";
 import { comparePositions } from "../../../runtime/shared/position-comparison";
 import { request } from "../../../scripts/systems/http";
-import { findPostgresServerCommand } from "../../../scripts/systems/platform-postgres";
+import { buildPostgresContainerIdCommand } from "../../../scripts/systems/platform-postgres";
 import { environment, eventually, inMachine } from "./lab-fixture";
 
 const ACCOUNT = "http://127.0.0.1:18080/lab/account";
 
 /** Queries the app's database without Nomad, whose address is lost with the data node. */
 export async function queryPostgres(node: string, sql: string): Promise<string> {
-  const findServer = findPostgresServerCommand({ ...environment, dataPlane: { ...environment.dataPlane, node } });
+  const findServer = buildPostgresContainerIdCommand({ ...environment, dataPlane: { ...environment.dataPlane, node } });
   const script = `docker exec $(${findServer}) psql -U postgres -d ${APP_DATABASE} -XAtqc "$0"`;
   return (await inMachine(node, "sh", "-c", script, sql)).output.trim();
 }
@@ -30,7 +30,7 @@ export async function addExchangeKey(key: ApiKey): Promise<void> {
 
 /** Asserts that the app has open positions, and that they are the exchange's. No order may be in flight. */
 export async function expectEqualBooks(dataNode = environment.dataPlane.node): Promise<void> {
-  const books: AppBooks = JSON.parse(await queryPostgres(dataNode, APP_BOOKS_SQL));
+  const books: AppTradingState = JSON.parse(await queryPostgres(dataNode, APP_TRADING_STATE_SQL));
   const { positions }: AccountReport = JSON.parse((await request(ACCOUNT)).text);
   const exchange = { positions, isOneWay: false };
   const compared = comparePositions({ hasKey: true, at: Date.now(), app: [books, books], exchange }).positions;

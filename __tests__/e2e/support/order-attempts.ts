@@ -1,7 +1,7 @@
 /** Tries to open positions without pause, by every route, and reads what the exchange's double received. */
 import { randomUUID } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
 import { allocationServiceName } from "../../../contracts/services";
 import type { Order } from "../../../lab/doubles/exchange/orders";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
@@ -24,7 +24,7 @@ export async function requestApi(path: string, method: RequestOptions["method"] 
     headers: { authorization: `Bearer ${await apiToken()}`, "content-type": "application/json" },
     body: body && JSON.stringify(body),
   });
-  return { status, body: JSON.parse(text), side: headers[SIDE_HEADER] };
+  return { status, body: JSON.parse(text), side: headers[SERVED_BY_HEADER] };
 }
 
 export async function readOrders(): Promise<Order[]> {

@@ -4,7 +4,7 @@
  */
 import { JOB_BUILDERS } from "../../../constructs/jobs/catalog";
 import type { leaseSettings } from "../../../constructs/jobs/worker-lease";
-import type { ReadJob } from "../../../constructs/guardrails/rule";
+import type { UnvalidatedJob } from "../../../constructs/guardrails/rule";
 import { renderJob } from "../../../constructs/nomad/render";
 import type { JobKey } from "../../../contracts/services";
 import { environment, pinned } from "../../jobs/support/example-environment";
@@ -12,12 +12,12 @@ import { environment, pinned } from "../../jobs/support/example-environment";
 /** Values by path ("TaskGroups.0.Count"); undefined removes the field. */
 export type Edits = Readonly<Record<string, unknown>>;
 
-export function rendered(key: JobKey): ReadJob {
+export function rendered(key: JobKey): UnvalidatedJob {
   return renderJob(JOB_BUILDERS[key](environment, pinned));
 }
 
 /** A rendered job with some values replaced. */
-export function planted(key: JobKey, edits: Edits): ReadJob {
+export function planted(key: JobKey, edits: Edits): UnvalidatedJob {
   const job = structuredClone(rendered(key)) as unknown;
   for (const [path, value] of Object.entries(edits)) {
     const parts = path.split(".");
@@ -29,7 +29,7 @@ export function planted(key: JobKey, edits: Edits): ReadJob {
     if (value === undefined) delete parent[last];
     else parent[last] = value;
   }
-  return job as ReadJob;
+  return job as UnvalidatedJob;
 }
 
 export const GROUP = "TaskGroups.0";

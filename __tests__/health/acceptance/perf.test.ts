@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import {
   compareWithBaseline,
-  measureWorkloads,
+  measureWorkloadLatencies,
   type LatencyBaseline,
   type LatencyTestWorkload,
 } from "../../../scripts/health/acceptance/perf";
@@ -41,7 +41,7 @@ test("median, 95th percentile and rate exclude each client's first request; fail
   // 500 ms for the connection, then 10 ms, and one of twenty 100 ms.
   const slow = workload("read", () => [500][number++] ?? (number === 11 ? 100 : 10), clock);
   expect(
-    await measureWorkloads(
+    await measureWorkloadLatencies(
       [slow],
       { concurrency: 1, iterations: 20 },
       { now: () => clock.time, signal, say: () => undefined },
@@ -53,7 +53,7 @@ test("median, 95th percentile and rate exclude each client's first request; fail
     sendRequest: () => Promise.reject(new Error("500")),
   };
   expect(
-    await measureWorkloads(
+    await measureWorkloadLatencies(
       [failing],
       { concurrency: 2, iterations: 6 },
       { now: () => 0, signal, say: () => undefined },

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { onTailnet } from "../../../constructs/tailnet/policy";
+import { requireTailnetEnvironment } from "../../../constructs/tailnet/policy";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { listDoctorChecks, doctorCommand, type DoctorDependencies } from "../../../scripts/health/doctor/command";
@@ -69,7 +69,7 @@ beforeAll(async () => {
   const vultrDouble = await start((request) => vultr(states.vultr)(request), false);
   resolver = await startResolver(0);
   const host = new URL(registryDouble.url).host;
-  const doubled = onTailnet(
+  const doubled = requireTailnetEnvironment(
     doubledEnvironment({ consul: consulDouble.url, vault: vaultDouble.url, registry: host, files }),
   );
   env = { ...doubled, tailnet: { ...doubled.tailnet, oauthClientTag: "tag:automation" } };

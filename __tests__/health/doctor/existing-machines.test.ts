@@ -6,7 +6,7 @@ import { checkNoUnmanagedNomadOrConsul } from "../../../scripts/health/doctor/ch
 import { checkRequiredPortsFree } from "../../../scripts/health/doctor/checks/node-ports";
 import type { ListeningSocket } from "../../../scripts/health/doctor/probe/facts";
 import { needsConsulGossipKeyAndCa, buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
-import { parseNomadSurveys } from "../../../scripts/deploy/adopt/plan";
+import { planAdoptionFromNodeReports } from "../../../scripts/deploy/adopt/plan";
 import { colocated } from "../../environments/support/colocated";
 import { dataNode, env as separate, facts, otherNode } from "./doubles/facts";
 
@@ -50,12 +50,12 @@ test("a Nomad agent that the platform does not manage fails the check, and the f
 
 test("the check for adopting an existing Nomad cluster lists its jobs, and fails with the cause and fix if a node reports a problem", () => {
   const survey = ["agent\t2.0.5\tnomad.service\tserver-1", "job\tdefault/reports"];
-  expect(checkNomadAdoptionPlan(parseNomadSurveys(env, { "server-1": survey }))).toMatchObject({
+  expect(checkNomadAdoptionPlan(planAdoptionFromNodeReports(env, { "server-1": survey }))).toMatchObject({
     verdict: "pass",
     detail: expect.stringContaining("default/reports"),
   });
   expect(
-    checkNomadAdoptionPlan(parseNomadSurveys(env, { witness: [...survey, "problem\tno leader\tStart it"] })),
+    checkNomadAdoptionPlan(planAdoptionFromNodeReports(env, { witness: [...survey, "problem\tno leader\tStart it"] })),
   ).toMatchObject({
     verdict: "fail",
     detail: expect.stringContaining("witness: no leader"),

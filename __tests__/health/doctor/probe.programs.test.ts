@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hostKeyFingerprint, runScript, sshArguments, SshFailure } from "../../../scripts/systems/ssh";
+import { hostKeyFingerprint, runScript, buildSshArguments, SshFailure } from "../../../scripts/systems/ssh";
 import { failedOutcome } from "../../../scripts/command/outcome";
 import { checkNodeSshLogin } from "../../../scripts/health/doctor/checks/nodes";
 import { PROBE_SCRIPT_BODY } from "../../../scripts/health/doctor/probe/body";
@@ -296,7 +296,7 @@ test.each([
 
 describe("ssh", () => {
   test("the ssh arguments pin the host key under the node's name, and disable connection sharing", () => {
-    const args = sshArguments(node, "/tmp/known");
+    const args = buildSshArguments(node, "/tmp/known");
     expect(args).toEqual(
       expect.arrayContaining([
         "StrictHostKeyChecking=yes",
@@ -309,7 +309,7 @@ describe("ssh", () => {
         "ConnectTimeout=5",
       ]),
     );
-    expect(sshArguments({ ...node, hostKey: "ssh-rsa AAAA" }, "/tmp/known")).toContain(
+    expect(buildSshArguments({ ...node, hostKey: "ssh-rsa AAAA" }, "/tmp/known")).toContain(
       "HostKeyAlgorithms=rsa-sha2-512,rsa-sha2-256",
     );
     expect(args.slice(-3, -1)).toEqual(["--", "server-1"]);

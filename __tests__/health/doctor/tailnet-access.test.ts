@@ -1,5 +1,5 @@
 /** The tailnet of three existing machines and a laptop before the first deploy, against a double of Tailscale's API. */
-import { onTailnet } from "../../../constructs/tailnet/policy";
+import { requireTailnetEnvironment } from "../../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
 import { parseEnvironment } from "../../../environments/parse";
 import { checkTailscaleSshLockout } from "../../../scripts/health/doctor/checks/tailnet-access";
@@ -9,7 +9,7 @@ import { runCheck } from "./doubles/run-check";
 import { startDouble, type Double } from "./doubles/server";
 import { device, SECRETS, tailscale, tailscaleState, type TailscaleState } from "./doubles/services";
 
-const parsed = onTailnet(parseEnvironment("production", colocated));
+const parsed = requireTailnetEnvironment(parseEnvironment("production", colocated));
 const withTailnet = (change: Partial<TailnetEnvironment["tailnet"]>): TailnetEnvironment => ({
   ...parsed,
   tailnet: { ...parsed.tailnet, oauthClientTag: "tag:automation", ...change },
@@ -74,7 +74,10 @@ test.each<[string, string, (s: TailscaleState) => unknown, RegExp]>([
 test("a headscale policy is parsed as HuJSON, and headscale's key expiry of 0001-01-01 means that the key does not expire", async () => {
   state.policy =
     '{ // "grants"\r\n "note": "a, } // b", /* c, */ "acls": [{ "src": ["*"], "dst": ["*:*"], }, // d\n ], }';
-  expect(await check("policy")).toMatchObject({ verdict: "fail", detail: expect.stringContaining("has an allow-all rule") });
+  expect(await check("policy")).toMatchObject({
+    verdict: "fail",
+    detail: expect.stringContaining("has an allow-all rule"),
+  });
   state.devices[3].expires = "0001-01-01T00:00:00Z";
   expect(await check("legacy.key")).toEqual({ verdict: "pass", detail: "does not expire" });
 });

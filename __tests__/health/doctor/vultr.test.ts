@@ -1,5 +1,5 @@
 /** Checks of Vultr, against a double that lists one operating system per page. */
-import { checkOperatingSystemOffered } from "../../../scripts/health/doctor/checks/vultr";
+import { checkVultrOffersOperatingSystem } from "../../../scripts/health/doctor/checks/vultr";
 import { listDoctorChecks } from "../../../scripts/health/doctor/command";
 import { doubledEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
@@ -101,7 +101,7 @@ test("doctor runs no Vultr checks for an environment that does not use Vultr", (
 });
 
 test("the operating system check fails unless the configured name exactly matches one that Vultr offers", () => {
-  expect(checkOperatingSystemOffered("Debian 12 x64", ["Debian 12 x64 (bookworm)"])).toMatchObject({
+  expect(checkVultrOffersOperatingSystem("Debian 12 x64", ["Debian 12 x64 (bookworm)"])).toMatchObject({
     verdict: "fail",
     fix: expect.stringContaining("Debian 12 x64 (bookworm)"),
   });

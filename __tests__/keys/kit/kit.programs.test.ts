@@ -5,7 +5,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { restoreCutoverRecords } from "../../../scripts/keys/kit/cutover";
 import { readSecrets } from "../../../scripts/keys/kit/secrets";
-import { readKitStatus } from "../../../scripts/keys/kit/status";
+import { readRecoveryKitStatus } from "../../../scripts/keys/kit/status";
 import { fillMissingSecrets } from "../../../scripts/keys/secrets/fill";
 import { openConsulOnlyClaimClient } from "../../../scripts/procedure/open-claims";
 import { connect } from "../../../scripts/systems/connect";
@@ -129,7 +129,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
   });
 
   test("is reported as stale when the Terraform state, the secrets or the cutover ledger change after its creation", async () => {
-    const status = (role = "operator") => readKitStatus(as(role));
+    const status = (role = "operator") => readRecoveryKitStatus(as(role));
     expect(await status()).toMatchObject({ state: "missing", fix: expect.stringContaining("kit create") });
     await create();
     put(FOUNDATION, stateText(8));
@@ -170,7 +170,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
       status: role === "reader" ? 2 : 1,
       errorOutput: expect.stringContaining(reason),
     });
-    expect([existsSync("../kit.age"), (await readKitStatus(as("operator"))).state]).toEqual([false, "missing"]);
+    expect([existsSync("../kit.age"), (await readRecoveryKitStatus(as("operator"))).state]).toEqual([false, "missing"]);
   });
 
   test("no kit is written while a deploy is running, or if the output file already exists", async () => {

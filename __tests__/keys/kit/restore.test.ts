@@ -5,8 +5,8 @@ import { buffer } from "node:stream/consumers";
 import { ZipFile } from "yazl";
 import { parseEnvironment } from "../../../environments/parse";
 import { decryptWithAge, encryptWithAge } from "../../../scripts/keys/kit/age";
-import { unpackKit, type RecoveryKit } from "../../../scripts/keys/kit/archive";
-import { writeKit } from "../../../scripts/keys/kit/create";
+import { unzipRecoveryKit, type RecoveryKit } from "../../../scripts/keys/kit/archive";
+import { writeRecoveryKit } from "../../../scripts/keys/kit/create";
 import { restoreFiles } from "../../../scripts/keys/kit/restore-files";
 import { readSecrets, restoreSecrets } from "../../../scripts/keys/kit/secrets";
 import { problem } from "../../command/support/problem";
@@ -42,7 +42,7 @@ beforeEach(async () => {
   const age = await import("age-encryption");
   identity = await age.generateIdentity();
   put("../key.txt", `# created: today\n${identity}\n`);
-  await writeKit("../kit.age", KIT, { recipients: [await age.identityToRecipient(identity)] });
+  await writeRecoveryKit("../kit.age", KIT, { recipients: [await age.identityToRecipient(identity)] });
 });
 
 describe("restoring files from a recovery kit", () => {
@@ -164,7 +164,7 @@ describe("bad input", () => {
   test.each(["../x", "a/../../x", ".git/config", ".GIT/config", "node_modules/x", "a\\b", "a/", "."])(
     "a kit whose manifest lists the unsafe file path %s is refused",
     async (path) =>
-      expect(unpackKit("kit", await archive({ files: [path] }))).rejects.toEqual(
+      expect(unzipRecoveryKit("kit", await archive({ files: [path] }))).rejects.toEqual(
         problem("kit-invalid", { why: `it names the path ${JSON.stringify(path)}` }),
       ),
   );
@@ -173,7 +173,7 @@ describe("bad input", () => {
     for (const content of [await archive({ version: 2 }), await archive({ files: ["x"] }), Buffer.from("a letter")]) {
       const { sealed, key } = await encryptWithAge(content, { recipients: [] });
       const plain = await decryptWithAge("kit", Buffer.from(sealed), async () => key);
-      await expect(unpackKit("kit", plain)).rejects.toEqual(problem("kit-invalid"));
+      await expect(unzipRecoveryKit("kit", plain)).rejects.toEqual(problem("kit-invalid"));
     }
   });
 });

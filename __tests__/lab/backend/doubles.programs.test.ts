@@ -7,7 +7,7 @@ import {
   type IngestionRun,
 } from "../../../lab/doubles/backend/ingestion-faults";
 import { FEEDS, type Feed } from "../../../contracts/markets";
-import { APP_BOOKS_SQL } from "../../../contracts/positions";
+import { APP_TRADING_STATE_SQL } from "../../../contracts/positions";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { buildLabImage, docker, Engine, imagesMissing, POSTGRES } from "./support/engine";
 import { eventually } from "../../support/wait";
@@ -124,7 +124,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
       port: 5432,
     });
     const readBooks = async () =>
-      JSON.parse(await engine.exec("postgres", "psql", "-U", "app", "-XAtc", APP_BOOKS_SQL));
+      JSON.parse(await engine.exec("postgres", "psql", "-U", "app", "-XAtc", APP_TRADING_STATE_SQL));
     await eventually(60, async () => expect(await readBooks()).toEqual({ isLive: false, positions: [], orders: [] }));
 
     const post = <T>(path: string, body: object) =>

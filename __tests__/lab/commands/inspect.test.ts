@@ -8,7 +8,7 @@ import { expectTranscript } from "../../command/support/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { LabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
 import { DockerClient, DockerError } from "../../../scripts/systems/docker";
-import { dockerExecArguments, registerExecCommand } from "../../../scripts/lab/exec";
+import { buildDockerExecArguments, registerExecCommand } from "../../../scripts/lab/exec";
 import { registerLogsCommand, printLabLogs } from "../../../scripts/lab/logs";
 import { registerOpenCommand } from "../../../scripts/lab/open";
 import { listLabMachines } from "../../../scripts/systems/lab/machines";
@@ -205,7 +205,7 @@ describe("lab logs", () => {
 describe("lab exec", () => {
   const allocations = [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")];
   const args = (name: string, choice: object = {}) =>
-    dockerExecArguments(name, ["ls", "-l"], { terminal: false, ...choice }, machines, allocations).join(" ");
+    buildDockerExecArguments(name, ["ls", "-l"], { terminal: false, ...choice }, machines, allocations).join(" ");
 
   test("runs docker exec on a machine, and a nested docker exec through the node for a job's container", () => {
     expect(args("device")).toBe("exec -i gvfx-lab-device ls -l");

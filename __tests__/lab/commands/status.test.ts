@@ -8,7 +8,7 @@ import { registerLabStatusCommand } from "../../../scripts/lab/status/command";
 import type { NomadAllocation, NomadJob } from "../../../scripts/systems/nomad/client";
 import { evaluateJobHealth } from "../../../scripts/health/status/report";
 import { deriveLabStatus, type LabObservation } from "../../../scripts/lab/status/report";
-import { leaseCommandHints } from "../../../scripts/worker/lease-access";
+import { buildLeaseCommandHints } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
 import type { LeaseObservation } from "../../../scripts/worker/read-lease";
 import { parseAllocationId } from "../../../scripts/systems/consul/client";
@@ -49,7 +49,7 @@ const lease = (more: Partial<LeaseObservation> = {}): LabObservation["lease"] =>
       workers: [worker("active", "5e551011-0000")],
       ...more,
     },
-    leaseCommandHints(env),
+    buildLeaseCommandHints(env),
   ),
 });
 const worker = (phase: string, session: string | null) => ({

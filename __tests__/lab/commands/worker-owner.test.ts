@@ -1,14 +1,14 @@
 import { connect } from "../../../scripts/systems/connect";
 import { loadEnvironment } from "../../../environments/load";
 import { Duration } from "../../../contracts/units";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { handWorkerToNomadOnFirstLabUp } from "../../../scripts/lab/worker-owner";
 import { problem } from "../../command/support/problem";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/support/consul-double";
 import { environment } from "../../jobs/support/example-environment";
 
-const commands = leaseCommandHints(loadEnvironment("lab"));
+const commands = buildLeaseCommandHints(loadEnvironment("lab"));
 
 let consul: ConsulDouble;
 /** Number of times that legacy's unleased worker was stopped. */

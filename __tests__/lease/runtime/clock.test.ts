@@ -1,5 +1,5 @@
 import fs, { readFileSync } from "node:fs";
-import { suspendAwareClock, createEstimatedUptimeClock } from "../../../runtime/worker-lease/clock";
+import { createSuspendAwareClock, createEstimatedUptimeClock } from "../../../runtime/worker-lease/clock";
 import { replace } from "../../support/replace-export";
 
 /**
@@ -8,7 +8,7 @@ import { replace } from "../../support/replace-export";
 function machine(boot = true) {
   let monotonic = 5_000;
   let suspended = 70_000;
-  const clock = suspendAwareClock({
+  const clock = createSuspendAwareClock({
     monotonic: () => monotonic,
     boot: () => (boot ? Math.floor((monotonic + suspended) / 10) * 10 : undefined),
   });
@@ -61,7 +61,7 @@ test("uses only the monotonic clock if the time since boot is unavailable", () =
 
 test("without /proc, a forward jump of the wall clock counts as a suspend, even after the clock was set back", () => {
   let [monotonic, wall] = [5_000, 1_700_000_000_000];
-  const clock = suspendAwareClock({
+  const clock = createSuspendAwareClock({
     monotonic: () => monotonic,
     boot: createEstimatedUptimeClock({ monotonic: () => monotonic, wall: () => wall }),
   });
@@ -78,7 +78,7 @@ const linux = process.platform === "linux";
   `on this machine it keeps pace with the time since boot${linux ? "" : " (not run: no /proc/uptime)"}`,
   async () => {
     const uptime = () => Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000;
-    const clock = suspendAwareClock();
+    const clock = createSuspendAwareClock();
     const [startedAt, start] = [uptime(), clock()];
     await new Promise((resolve) => setTimeout(resolve, 300));
     const wall = Date.now;
@@ -91,11 +91,11 @@ const linux = process.platform === "linux";
 
 test("the lease clock tolerates a missing uptime reading, and does not go back when the monotonic clock or the uptime does", () => {
   let [monotonic, boot]: [number, number | undefined] = [0, 1_000];
-  const clock = suspendAwareClock({ monotonic: () => monotonic, boot: () => boot });
+  const clock = createSuspendAwareClock({ monotonic: () => monotonic, boot: () => boot });
   const read = (...sources: [number, number | undefined]) => (([monotonic, boot] = sources), clock());
   expect([read(100, undefined), read(90, 1_090), read(200, 6_200), read(300, 1_300)]).toEqual([100, 100, 5_200, 5_300]);
   boot = undefined;
-  const unbooted = suspendAwareClock({ monotonic: () => monotonic, boot: () => boot });
+  const unbooted = createSuspendAwareClock({ monotonic: () => monotonic, boot: () => boot });
   [monotonic, boot] = [400, 9_000];
   expect(unbooted()).toBe(100);
 });
@@ -126,7 +126,7 @@ test.each([
     replace(fs, "readSync", (fd: number, into: Buffer, ...rest: [number, number, number]) =>
       fd === descriptor ? into.write(text.slice(rest[2]), rest[0]) : readSync(fd, into, ...rest),
     );
-    const clock = suspendAwareClock();
+    const clock = createSuspendAwareClock();
     [text, wall] = [uptime, 5_000];
     expect(clock()).toBe(passed);
   },

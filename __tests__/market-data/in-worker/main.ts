@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { WORKER_INGESTION_TRIGGERS } from "../../../runtime/shared/ingest-locks";
-import { readWorkReport, WORK_REPORT_DIR_ENV_VARIABLE } from "../../../runtime/shared/work-report";
+import { readAppStatusReport, APP_STATUS_DIR_ENV_VARIABLE } from "../../../runtime/shared/work-report";
 import { ConvexDouble } from "./convex-double";
 import { SimulatedNetwork } from "./network";
 import { PLAN_VARIABLE, type IngestionRunRow, type Outcome, type Plan } from "./plan";
@@ -53,9 +53,9 @@ for (const { at, everyMs, code } of plan.scripts) {
 }
 
 const reports: Outcome["reports"][number][] = [];
-const workFolder = process.env[WORK_REPORT_DIR_ENV_VARIABLE];
+const workFolder = process.env[APP_STATUS_DIR_ENV_VARIABLE];
 function recordReport(): void {
-  if (workFolder) reports.push({ at: Date.now(), ...readWorkReport(workFolder) });
+  if (workFolder) reports.push({ at: Date.now(), ...readAppStatusReport(workFolder) });
 }
 setInterval(recordReport, 60_000);
 

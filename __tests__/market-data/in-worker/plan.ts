@@ -1,7 +1,7 @@
 /** The JSON files between a test and the simulation inside the worker's process. Times are simulated epoch ms. */
 import type { Behavior } from "../../../lab/doubles/exchange/behavior";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
-import type { WorkReport } from "../../../runtime/shared/work-report";
+import type { AppStatusReport } from "../../../runtime/shared/work-report";
 
 /** Environment variable that names the file of the plan. */
 export const PLAN_VARIABLE = "GVFX_SIMULATION_PLAN";
@@ -62,7 +62,7 @@ export interface Outcome {
   /** The rows of `ingestion_runs` that this process added for the exchange. */
   readonly runs: readonly IngestionRunRow[];
   /** The preload's report, once a minute and at the end. */
-  readonly reports: readonly (WorkReport & { readonly at: number })[];
+  readonly reports: readonly (AppStatusReport & { readonly at: number })[];
   /** The lines that the plan's scripts logged, and their errors. */
   readonly scriptOutput: readonly string[];
   readonly scriptErrors: readonly string[];

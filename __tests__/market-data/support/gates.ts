@@ -1,5 +1,5 @@
 /** The platform's own judgements of the stored market data, with production's thresholds and at a simulated time. */
-import { questions } from "../../../constructs/metrics/queries";
+import { listExporterSqlQueries } from "../../../constructs/metrics/queries";
 import type { MarketDataReport } from "../../../contracts/market-data-report";
 import type { Feed } from "../../../contracts/markets";
 import type { CheckOutcome } from "../../../scripts/command/outcome";
@@ -13,7 +13,7 @@ import { ENVIRONMENT, type Simulation } from "./simulation";
 const { coverage } = ENVIRONMENT;
 
 /** The exporter's query for the age of each pair's feeds, which the alert FeedsSilent reads. */
-const FEED_AGES = questions(ENVIRONMENT).find(({ name }) => name === "gvfx_feed")!.sql;
+const FEED_AGES = listExporterSqlQueries(ENVIRONMENT).find(({ name }) => name === "gvfx_feed")!.sql;
 const LIMITS = Object.entries(coverage.maxSilence).map(([feed, { seconds }]) => `('${feed}', ${seconds})`);
 /** Selects the pairs and feeds for which the condition of FeedsSilent is true. */
 export const SILENT_FEEDS =

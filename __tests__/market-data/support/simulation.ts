@@ -8,7 +8,7 @@ import { appEnvironment, serviceUrl } from "../../../constructs/jobs/app-environ
 import { programText } from "../../../constructs/jobs/program";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
-import { WORK_REPORT_DIR_ENV_VARIABLE, WORKER_ENTRY_POINT_ENV_VARIABLE } from "../../../runtime/shared/work-report";
+import { APP_STATUS_DIR_ENV_VARIABLE, WORKER_ENTRY_POINT_ENV_VARIABLE } from "../../../runtime/shared/work-report";
 import { PostgresServer, postgresMissing } from "../../data/backup/support/postgres-server";
 import { APP_SOURCE, AppCopy, type Edit } from "./app-copy";
 import {
@@ -128,7 +128,7 @@ export class Simulation {
       env: {
         ...this.settings,
         ...(preload && {
-          [WORK_REPORT_DIR_ENV_VARIABLE]: file("work"),
+          [APP_STATUS_DIR_ENV_VARIABLE]: file("work"),
           [WORKER_ENTRY_POINT_ENV_VARIABLE]: ENTRY_POINT,
         }),
         BUN_OPTIONS: preloads.map((path) => `--preload=${path}`).join(" "),

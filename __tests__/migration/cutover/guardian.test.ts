@@ -5,30 +5,30 @@
 import fc from "../../support/properties";
 import { Duration } from "../../../contracts/units";
 import {
-  parseGuardianEntry,
+  parseGuardianLedgerEntry,
   computeGuardianStatus,
   judgeRollbackTriggers,
 } from "../../../scripts/migration/cutover/guardian";
-import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian-entry";
+import type { GuardianLedgerEntry } from "../../../scripts/migration/cutover/guardian-entry";
 
 const TRIGGERS = ["duplicateIngestionRuns", "apiErrorRatio"];
 const SILENT = Duration.minutes(15);
 const minute = (n: number): string => new Date(Date.UTC(2026, 0, 1, 12, n)).toISOString();
-const verdict = (n: number, trigger: string, value: string): GuardianEntry => ({
+const verdict = (n: number, trigger: string, value: string): GuardianLedgerEntry => ({
   kind: "verdict",
   at: minute(n),
   trigger,
   verdict: value,
   reason: `${value} at ${n}`,
 });
-const summary = (n: number, values: Readonly<Record<string, string>> = {}): GuardianEntry => ({
+const summary = (n: number, values: Readonly<Record<string, string>> = {}): GuardianLedgerEntry => ({
   kind: "summary",
   at: minute(n),
   verdict: "",
   ...Object.fromEntries(TRIGGERS.map((trigger) => [trigger, `${values[trigger] ?? "pass"}: reason ${n}`])),
 });
-const start = (n: number): GuardianEntry => ({ kind: "start", at: minute(n) });
-const read = (entries: readonly GuardianEntry[], now: number) =>
+const start = (n: number): GuardianLedgerEntry => ({ kind: "start", at: minute(n) });
+const read = (entries: readonly GuardianLedgerEntry[], now: number) =>
   computeGuardianStatus(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
 
 test("when the guardian has written no ledger entries, its status has no verdict and the rollback trigger check is inconclusive", () => {
@@ -82,8 +82,8 @@ test("right after the guardian restarts, its verdict is inconclusive and the hea
 
 test("a guardian summary that lacks the verdict of one rollback trigger makes the overall verdict inconclusive", () => {
   expect(read([{ kind: "summary", at: minute(0), apiErrorRatio: "pass: x" }], 1).verdict).toBe("inconclusive");
-  expect(parseGuardianEntry({ kind: "summary" })).toBeUndefined();
-  expect(parseGuardianEntry({ kind: "start", at: minute(0), mode: "act" })).toMatchObject({ kind: "start" });
+  expect(parseGuardianLedgerEntry({ kind: "summary" })).toBeUndefined();
+  expect(parseGuardianLedgerEntry({ kind: "start", at: minute(0), mode: "act" })).toMatchObject({ kind: "start" });
 });
 
 test("healthySince is always later than the last failure, for entries in any order and failures at any time", () => {

@@ -1,5 +1,5 @@
 import { loadEnvironment } from "../../../environments/load";
-import { exchangeHosts } from "../../../scripts/migration/cutover/adapters/exchange";
+import { listExchangeHosts } from "../../../scripts/migration/cutover/adapters/exchange";
 import { findWorkers } from "../../../scripts/migration/cutover/adapters/machines";
 
 const healthy = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
@@ -34,6 +34,6 @@ test("a machine that returns an empty process list is reported as not inspected,
 });
 
 test("the exchange's hosts are the app's defaults, or those configured for the worker", () => {
-  expect(exchangeHosts({})).toEqual(["open-api.bingx.com", "open-api-swap.bingx.com"]);
-  expect(exchangeHosts(loadEnvironment("lab").tuning.worker)).toEqual(["100.127.0.51"]);
+  expect(listExchangeHosts({})).toEqual(["open-api.bingx.com", "open-api-swap.bingx.com"]);
+  expect(listExchangeHosts(loadEnvironment("lab").tuning.worker)).toEqual(["100.127.0.51"]);
 });

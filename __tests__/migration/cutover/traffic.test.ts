@@ -1,4 +1,4 @@
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
 import { countGatewayResponsesBySide } from "../../../scripts/migration/cutover/adapters/traffic";
 import { createServer, type AddressInfo, type Server } from "node:net";
 
@@ -14,7 +14,7 @@ function gateway(
       if (answer === "nothing") return socket.destroy();
       const [status, side] = answer;
       socket.end(
-        `HTTP/1.1 ${status} x\r\ncontent-length: 0\r\nconnection: close\r\n${side ? `${SIDE_HEADER}: ${side}\r\n` : ""}\r\n`,
+        `HTTP/1.1 ${status} x\r\ncontent-length: 0\r\nconnection: close\r\n${side ? `${SERVED_BY_HEADER}: ${side}\r\n` : ""}\r\n`,
       );
     });
   }).listen(0, "127.0.0.1");

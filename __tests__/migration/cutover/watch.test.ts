@@ -1,10 +1,10 @@
 /**
  * The watch over the clients' double and its clock. `Operator` has a 2 min watch, no longer than the failover budget.
  */
-import { LONGEST_GAP } from "../../../contracts/singleton";
+import { MAX_WORKER_DOWNTIME } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
-import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian-entry";
+import type { GuardianLedgerEntry } from "../../../scripts/migration/cutover/guardian-entry";
 import {
   WORKER_DOWNTIME_BUDGET,
   computePostCutoverHealthProgress,
@@ -113,7 +113,7 @@ test("a cutover killed in the retire-legacy step checks the worker again on resu
 test("the smoke test includes the observation period's freshness checks, and the worker's downtime budget covers a failover", () => {
   const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
   expect(ids).toEqual(expect.arrayContaining(FRESH_DATA_CHECK_IDS));
-  expect(WORKER_DOWNTIME_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);
+  expect(WORKER_DOWNTIME_BUDGET.isLongerThan(MAX_WORKER_DOWNTIME)).toBe(true);
 });
 
 /** Entries by their second: a trading verdict, or a start of the guardian. */
@@ -144,7 +144,7 @@ test.each<readonly [string, Record<number, string>, number, number | undefined]>
 ])(
   "the observation period's healthy time is computed from the guardian's verdicts and a budget for unhealthy gaps (case: %s)",
   (_, timeline, healthy, breachAt) => {
-    const entries = Object.entries(timeline).map(([second, verdict]): GuardianEntry => ({
+    const entries = Object.entries(timeline).map(([second, verdict]): GuardianLedgerEntry => ({
       at: new Date(Number(second) * 1_000).toISOString(),
       ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
     }));

@@ -1,8 +1,8 @@
 /** Tests how a cutover uses the lease, on the same Consul double as the lease commands' tests. */
 import { connect } from "../../../scripts/systems/connect";
-import { createWorkerLease } from "../../../scripts/migration/cutover/adapters/worker-lease";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
-import type { WorkerLease } from "../../../scripts/migration/cutover/clients";
+import { createCutoverLeaseClient } from "../../../scripts/migration/cutover/adapters/worker-lease";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../../scripts/worker/lease-access";
+import type { CutoverLeaseClient } from "../../../scripts/migration/cutover/clients";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/support/consul-double";
 import { environment as production } from "../../jobs/support/example-environment";
@@ -10,14 +10,14 @@ import { environment as production } from "../../jobs/support/example-environmen
 const signal = new AbortController().signal;
 
 let consul: ConsulDouble;
-let lease: WorkerLease;
+let lease: CutoverLeaseClient;
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
   consul.set(OWNER, "nomad");
-  lease = createWorkerLease(
+  lease = createCutoverLeaseClient(
     createWorkerLeaseClients(connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""))
       .sources,
-    leaseCommandHints(production),
+    buildLeaseCommandHints(production),
   );
 });
 afterEach(() => consul.close());
@@ -58,7 +58,7 @@ test("assigning the worker to legacy sets the owner key without waiting for the 
   const { sources } = createWorkerLeaseClients(
     connect(production, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
-  const raced = createWorkerLease(
+  const raced = createCutoverLeaseClient(
     {
       ...sources,
       readKeys: () => sources.readKeys(),
@@ -67,7 +67,7 @@ test("assigning the worker to legacy sets the owner key without waiting for the 
         return Promise.resolve(false);
       },
     },
-    leaseCommandHints(production),
+    buildLeaseCommandHints(production),
   );
   await expect(raced.assign("nomad")).rejects.toThrow(/nobody.*npm run gvfx -- lease status$/);
 });

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
 import { createTradingHaltAnnouncer } from "../../../scripts/migration/data-move/adapters/announce";
 import { createLegacyApiClient, TradingDatabaseUnavailable } from "../../../scripts/systems/app/trading";
-import { createMoveConsulKeys } from "../../../scripts/migration/data-move/adapters/keys";
+import { createDataMoveConsulClient } from "../../../scripts/migration/data-move/adapters/keys";
 import { problem } from "../../command/support/problem";
 
 interface Heard {
@@ -91,7 +91,7 @@ test("the legacy API's health check throws when the API is unreachable or answer
 
 describe("Consul", () => {
   const value = (text: string): unknown => [{ Value: Buffer.from(text).toString("base64"), ModifyIndex: 7 }];
-  const keys = (...addresses: string[]) => createMoveConsulKeys(addresses, "tok", kvPaths("gvfx"));
+  const keys = (...addresses: string[]) => createDataMoveConsulClient(addresses, "tok", kvPaths("gvfx"));
 
   test("the client reads the worker owner, traffic and data move verdict keys, and skips a server without a leader", async () => {
     const lost = await serve({

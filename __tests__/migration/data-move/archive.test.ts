@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { STORE_SWITCHES } from "../../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
 import { copySnapshotWithEmptiedTables } from "../../../scripts/data/snapshot/reduce";
@@ -11,7 +11,7 @@ import { performMove, undoMove } from "../../../scripts/migration/data-move/proc
 import { MemoryJournal, options, problems, revive } from "./support/run-move";
 import { ClientsDouble, SETTINGS } from "./support/clients-double";
 
-const SWITCH = STORE_SWITCHES.marketData;
+const SWITCH = POSTGRES_STORAGE_FLAGS.marketData;
 const settings = { ...SETTINGS, archiveMarketData: true, switchesOn: [SWITCH] };
 
 function setUp(overrides = {}) {

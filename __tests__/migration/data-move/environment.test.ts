@@ -5,7 +5,7 @@ import { EnvironmentError, parseEnvironment } from "../../../environments/parse"
 import { lab } from "../../../environments/lab";
 import { production } from "../../../environments/example";
 import type { EnvironmentInput } from "../../../environments/schema";
-import { moveSettings } from "../../../scripts/migration/data-move/settings";
+import { buildDataMoveSettings } from "../../../scripts/migration/data-move/settings";
 import { edited } from "../../environments/support/edit";
 
 function findings(edits: Readonly<Record<string, unknown>>, input: EnvironmentInput = production): string[] {
@@ -51,11 +51,11 @@ test("the tailnet policy lets the legacy host reach the platform's Postgres only
 });
 
 test("the data move commands suggested to the operator start with GVFX_ENV in the lab, but not in production", () => {
-  expect(moveSettings(parseEnvironment("lab", lab)).commands).toMatchObject({
+  expect(buildDataMoveSettings(parseEnvironment("lab", lab)).commands).toMatchObject({
     move: "GVFX_ENV=lab npm run gvfx -- data move",
     undo: "GVFX_ENV=lab npm run gvfx -- data move undo",
   });
-  expect(moveSettings(parseEnvironment("production", production))).toMatchObject({
+  expect(buildDataMoveSettings(parseEnvironment("production", production))).toMatchObject({
     apiStartsAlone: false,
     hostAddress: "100.64.0.31",
     commands: { resume: "npm run gvfx -- data move --resume" },

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { port } from "../../../contracts/units";
 import { createTimescaleMover } from "../../../scripts/migration/data-move/adapters/timescale";
 import { createLegacyTradeStore } from "../../../scripts/migration/data-move/adapters/trade-store";
-import { libpqVariables } from "../../../scripts/systems/legacy/psql";
+import { formatLibpqEnvAssignments } from "../../../scripts/systems/legacy/psql";
 import { MACOS_PATH, runLegacyScript } from "../support/macos-tools";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
@@ -24,10 +24,10 @@ const hasTimescale =
 const described = programs === undefined ? describe.skip : describe;
 
 test("a Postgres URL is converted to shell-quoted libpq variables, and any other URL is refused", () => {
-  expect(libpqVariables("postgres://us%40er:p'%20w@db.example:6000/name?sslmode=require")).toBe(
+  expect(formatLibpqEnvAssignments("postgres://us%40er:p'%20w@db.example:6000/name?sslmode=require")).toBe(
     "PGHOST='db.example' PGPORT='6000' PGUSER='us@er' PGPASSWORD='p'\\'' w' PGDATABASE='name' PGSSLMODE='require'",
   );
-  expect(() => libpqVariables("http://x")).toThrow("TIMESCALE_URL");
+  expect(() => formatLibpqEnvAssignments("http://x")).toThrow("TIMESCALE_URL");
 });
 
 described("with a Postgres of this machine", () => {

@@ -1,5 +1,5 @@
 /** Doubles of Consul, both gateways and the app's APIs on loopback, for the CLI's and the guardian's side of a halt. */
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
 import { POSITIONS_PATH } from "../../../contracts/positions";
 import { TRADING_STATE_PATH } from "../../../contracts/trading";
 import type { Environment } from "../../../environments/schema";
@@ -95,12 +95,12 @@ export class PlatformDouble {
       const trading = this.stuck.get(name) ?? (this.record()?.state === "halted" ? "halted" : "open");
       return { status: 200, body: { trading, inFlight: this.inFlight } };
     }
-    if (request.path === POSITIONS_PATH && request.headers[SIDE_HEADER.toLowerCase()] === "nomad") {
+    if (request.path === POSITIONS_PATH && request.headers[SERVED_BY_HEADER.toLowerCase()] === "nomad") {
       this.positionRequests++;
       return this.positions;
     }
     const api = this.traffic === "nomad" ? this.app : this.legacy;
-    return { ...api.answer(request), headers: { [SIDE_HEADER]: this.traffic } };
+    return { ...api.answer(request), headers: { [SERVED_BY_HEADER]: this.traffic } };
   }
 
   private health(): Answer {

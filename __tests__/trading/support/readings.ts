@@ -1,5 +1,5 @@
 /** Builds readings of the positions. */
-import type { AppBooks, PendingOrder, Position, PositionsReading } from "../../../contracts/positions";
+import type { AppTradingState, PendingOrder, Position, PositionsReading } from "../../../contracts/positions";
 
 type Reading = Extract<PositionsReading, { hasKey: true }>;
 
@@ -13,7 +13,7 @@ export const order = (position: Position, ageMs: number, kind: PendingOrder["kin
   clientOrderId: "c1",
   ageMs,
 });
-export const books = (positions: Position[] = [], orders: PendingOrder[] = []): AppBooks => ({
+export const books = (positions: Position[] = [], orders: PendingOrder[] = []): AppTradingState => ({
   isLive: true,
   positions,
   orders,

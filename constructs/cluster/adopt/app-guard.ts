@@ -5,7 +5,7 @@
 import { DataNomadAllocations } from "@cdktf/provider-nomad/lib/data-nomad-allocations";
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
-import { APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "./app-jobs";
+import { APP_JOB_ID, APP_JOBS_FIX, DUPLICATE_WORKER_WARNING } from "./app-jobs";
 
 export interface ForeignAppGuardProps {
   /**
@@ -32,7 +32,7 @@ export class ForeignAppGuard extends Construct {
     found.addOverride("lifecycle.postcondition", [
       {
         condition: "${length(self.allocations) == 0}",
-        error_message: `The app already runs as Nomad jobs: \${${jobs}}. ${APP_JOBS_RISK}. Fix: ${APP_JOBS_FIX}.`,
+        error_message: `The app already runs as Nomad jobs: \${${jobs}}. ${DUPLICATE_WORKER_WARNING}. Fix: ${APP_JOBS_FIX}.`,
       },
     ]);
   }

@@ -14,13 +14,18 @@ export const APP_JOB_ID =
  * Recognizes a job that runs the trading app under another job ID: its specification names one of the app's images, or
  * the worker's entry point.
  */
-export const APP_JOB_CONTENT = "tv-goldviewfx-(backend|frontend|rl-service)|jobs/(binance_)?worker[.]ts";
+export const APP_JOB_SPEC_PATTERN = "tv-goldviewfx-(backend|frontend|rl-service)|jobs/(binance_)?worker[.]ts";
 
 /** Part of an error message: why the platform refuses to adopt a Nomad cluster that already runs the trading app. */
-export const APP_JOBS_RISK = "The platform's worker would run beside theirs";
+export const DUPLICATE_WORKER_WARNING = "The platform's worker would run beside theirs";
 
 /** Part of an error message: what to do about a cluster that already runs the app. */
 export const APP_JOBS_FIX =
   "Deploy to other machines, because the platform does not migrate from these jobs. " +
   "Keep their Convex, Postgres and object store running: they hold the app's data. " +
   "If a job is only a leftover of an app that now runs elsewhere, see docs/guides/adopt.md#adopt-a-nomad-cluster";
+
+/** @deprecated Use {@link APP_JOB_SPEC_PATTERN}. */
+export { APP_JOB_SPEC_PATTERN as APP_JOB_CONTENT };
+/** @deprecated Use {@link DUPLICATE_WORKER_WARNING}. */
+export { DUPLICATE_WORKER_WARNING as APP_JOBS_RISK };

@@ -9,7 +9,7 @@ import { loadShellScript } from "../../shell-script";
  * Comment that marks the /etc/hosts entry for Nomad's JWKS host name, so that the entry can be found and removed.
  * Nomad's systemd unit adds the entry where `needsJwksHostsEntry` is true.
  */
-export const HOSTS_MARK = "# gvfx-jwks";
+export const JWKS_HOSTS_ENTRY_COMMENT = "# gvfx-jwks";
 
 /**
  * Defines the shell function `kill_agent UNIT`, which stops a Nomad agent with SIGKILL. A normal stop could also kill
@@ -24,6 +24,9 @@ export const KILL_AGENT = loadShellScript("constructs/cluster/adopt/kill-agent.s
  */
 export const ROLLBACK = loadShellScript("constructs/cluster/adopt/rollback.sh", {
   KILL_AGENT,
-  HOSTS_MARK,
+  HOSTS_MARK: JWKS_HOSTS_ENTRY_COMMENT,
   HTTP_PORT: CLUSTER_PORTS.nomadHttp,
 });
+
+/** @deprecated Use {@link JWKS_HOSTS_ENTRY_COMMENT}. */
+export { JWKS_HOSTS_ENTRY_COMMENT as HOSTS_MARK };

@@ -11,7 +11,7 @@ import { formatRewrites, type Rewrite } from "./config-reader";
  * A rule that overwrites a setting of the operator's Nomad agent during adoption, because it conflicts with the
  * platform's configuration.
  */
-export interface Reset extends Rewrite {
+export interface SettingOverride extends Rewrite {
   /** Why the setting is reset. Shown in the adoption plan. */
   readonly reason: string;
 }
@@ -22,7 +22,7 @@ const LEFTOVER_VAULT_REASON = "it would apply to the platform's Vault";
 const METRIC_NAMES_REASON = "the rollout and the alerts read Nomad's metrics by their default names";
 
 /** Nomad 2.1 rejects these keys even when they are empty (hashicorp/nomad#28554). */
-const OBSOLETE: Reset = {
+const OBSOLETE: SettingOverride = {
   match: /^server\.(start_join|retry_join|retry_interval|retry_max)=/,
   value: "remove",
   reason: JOIN_CONFLICT_REASON,
@@ -32,7 +32,7 @@ const OBSOLETE: Reset = {
  * Resets that adoption applies to its copies of the operator's Nomad configuration files. The originals are not
  * changed.
  */
-export const RESETS: readonly Reset[] = [
+export const SETTING_OVERRIDES: readonly SettingOverride[] = [
   { match: /^leave_on_(interrupt|terminate)=/, value: "false", reason: "a restart must not remove a voter" },
   OBSOLETE,
   { match: /^(server|client)\.server_join\.start_join=/, value: "[]", reason: JOIN_CONFLICT_REASON },
@@ -62,7 +62,7 @@ export const RESETS: readonly Reset[] = [
 /**
  * Placeholder that replaces a secret value when the shell function `survey` lists an existing Nomad agent's settings.
  */
-export const HIDDEN = "(hidden)";
+export const REDACTED_SETTING_VALUE = "(hidden)";
 
 /** Lowest accepted `node_max_allocs`: enough for all services on one node, plus their replacements during a rollout. */
 const MIN_ALLOCATIONS = 30;
@@ -70,15 +70,24 @@ const { min: FIRST_PORT, max: LAST_PORT } = NOMAD_DYNAMIC_PORTS;
 
 /**
  * Defines the shell functions `survey_settings`, which prints a "setting" line for each Nomad setting and a "problem"
- * line for each refused one, and `copy_config FILE`, which prints a file with RESETS applied. Requires CONFIG_READER
- * and the other functions of SURVEY.
+ * line for each refused one, and `copy_config FILE`, which prints a file with SETTING_OVERRIDES applied. Requires CONFIG_READER
+ * and the other functions of ADOPTION_SURVEY_SCRIPT.
  */
-export const SETTINGS = loadShellScript("constructs/cluster/adopt/settings.sh", {
-  RESETS: formatRewrites(RESETS),
+export const AGENT_SETTINGS_FUNCTIONS = loadShellScript("constructs/cluster/adopt/settings.sh", {
+  RESETS: formatRewrites(SETTING_OVERRIDES),
   OBSOLETE: formatRewrites([OBSOLETE]),
   WITNESS_CLASS: NODE_CLASS.witness,
   FIRST_PORT,
   LAST_PORT,
   MIN_ALLOCATIONS,
-  HIDDEN,
+  HIDDEN: REDACTED_SETTING_VALUE,
 });
+
+/** @deprecated Use {@link SettingOverride}. */
+export type { SettingOverride as Reset };
+/** @deprecated Use {@link SETTING_OVERRIDES}. */
+export { SETTING_OVERRIDES as RESETS };
+/** @deprecated Use {@link REDACTED_SETTING_VALUE}. */
+export { REDACTED_SETTING_VALUE as HIDDEN };
+/** @deprecated Use {@link AGENT_SETTINGS_FUNCTIONS}. */
+export { AGENT_SETTINGS_FUNCTIONS as SETTINGS };

@@ -6,9 +6,9 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
 import { ADOPTION_STATE, adoptedConfigDir } from "../paths";
-import { APP_JOB_CONTENT, APP_JOB_ID, APP_JOBS_FIX, APP_JOBS_RISK } from "./app-jobs";
+import { APP_JOB_SPEC_PATTERN, APP_JOB_ID, APP_JOBS_FIX, DUPLICATE_WORKER_WARNING } from "./app-jobs";
 import { CONFIG_READER } from "./config-reader";
-import { SETTINGS } from "./settings";
+import { AGENT_SETTINGS_FUNCTIONS } from "./settings";
 
 /**
  * Oldest Nomad version that can be adopted. Nomad upgrades in place across two feature releases, and 1.10 removed
@@ -23,7 +23,7 @@ const OLDEST_VERSION = "1.10.0";
 const REPLACED_FLAGS = "config|server|bootstrap-expect|data-dir|bind|dc|region|node|log-level|join|retry-join|encrypt";
 
 /**
- * Returns the shell variables for the script that checks whether an existing Nomad cluster can be adopted (SURVEY).
+ * Returns the shell variables for the script that checks whether an existing Nomad cluster can be adopted (ADOPTION_SURVEY_SCRIPT).
  * That script also needs the variables from `ownershipSettings`. Returns none unless `nomad.adopt` is set.
  * @param root prefix of every path, for tests
  */
@@ -72,8 +72,8 @@ const ADOPTION_CHECK_FUNCTIONS = loadShellScript("constructs/cluster/adopt/surve
   RPC_PORT: nomadRpc,
   SERF_PORT: nomadSerf,
   APP_JOB_ID: APP_JOB_ID.replace("$", "\\$"),
-  APP_JOB_CONTENT,
-  APP_JOBS_RISK,
+  APP_JOB_CONTENT: APP_JOB_SPEC_PATTERN,
+  APP_JOBS_RISK: DUPLICATE_WORKER_WARNING,
   APP_JOBS_FIX,
 });
 
@@ -81,11 +81,12 @@ const ADOPTION_CHECK_FUNCTIONS = loadShellScript("constructs/cluster/adopt/surve
  * Defines the read-only shell function `survey`, which reports whether the existing Nomad cluster can be adopted.
  * Requires root, and the former agent's PID in `$former` (see `former_agent`).
  */
-export const SURVEY = FORMER_AGENT_API_FUNCTIONS + CONFIG_READER + SETTINGS + ADOPTION_CHECK_FUNCTIONS;
+export const ADOPTION_SURVEY_SCRIPT =
+  FORMER_AGENT_API_FUNCTIONS + CONFIG_READER + AGENT_SETTINGS_FUNCTIONS + ADOPTION_CHECK_FUNCTIONS;
 
 /**
  * Defines the shell function `refuse_unadoptable`, which exits with an error if the node's Nomad agent cannot be
- * adopted. Requires SURVEY and `fail`.
+ * adopted. Requires ADOPTION_SURVEY_SCRIPT and `fail`.
  */
 export const REFUSE_UNADOPTABLE = String.raw`
 refuse_unadoptable() {
@@ -94,3 +95,6 @@ refuse_unadoptable() {
   [ -z "$problems" ] || fail "cannot be adopted, so Nomad was not changed:$problems"
 }
 `;
+
+/** @deprecated Use {@link ADOPTION_SURVEY_SCRIPT}. */
+export { ADOPTION_SURVEY_SCRIPT as SURVEY };

@@ -20,9 +20,12 @@ const WATCHDOG = loadShellScript("constructs/cluster/adopt/watchdog.sh", {
 
 /**
  * Defines the shell function `switch_agents`, which replaces a node's Nomad agent with the platform's, and rolls back
- * on failure. Requires SURVEY, BUNDLE_FILES, KILL_AGENT, `assign` and the variables of `applySettings`.
+ * on failure. Requires ADOPTION_SURVEY_SCRIPT, BUNDLE_FILES, KILL_AGENT, `assign` and the variables of `renderApplyScriptVariables`.
  */
-export const SWITCH = loadShellScript("constructs/cluster/adopt/switch.sh", {
+export const AGENT_SWITCH_FUNCTIONS = loadShellScript("constructs/cluster/adopt/switch.sh", {
   WATCHDOG_UNIT,
   WATCHDOG: WATCHDOG.trim(),
 });
+
+/** @deprecated Use {@link AGENT_SWITCH_FUNCTIONS}. */
+export { AGENT_SWITCH_FUNCTIONS as SWITCH };

@@ -19,6 +19,11 @@ const ISOLATION: readonly Rewrite[] = [
  * Defines the shell functions `check_before_restart` and `check_merged_config`. `nomad config validate` omits the
  * checks that an agent makes at startup, such as those of the join settings, so `check_merged_config` also starts a
  * test server without a network, and with a private, empty data directory and /run. Requires CONFIG_READER,
- * BUNDLE_FILES and the variables of `applySettings`.
+ * BUNDLE_FILES and the variables of `renderApplyScriptVariables`.
  */
-export const TRIAL = loadShellScript("constructs/cluster/adopt/trial.sh", { ISOLATION: formatRewrites(ISOLATION) });
+export const CONFIG_TEST_FUNCTIONS = loadShellScript("constructs/cluster/adopt/trial.sh", {
+  ISOLATION: formatRewrites(ISOLATION),
+});
+
+/** @deprecated Use {@link CONFIG_TEST_FUNCTIONS}. */
+export { CONFIG_TEST_FUNCTIONS as TRIAL };

@@ -3,6 +3,6 @@ import { loadShellScript } from "../../shell-script";
 
 /**
  * Defines the shell functions `add_consul_trust`, `apply_consul` and `await_existing_consul`. Requires BUNDLE_FILES,
- * INSTALL_PROGRAMS and the variables of `applySettings`.
+ * INSTALL_PROGRAMS and the variables of `renderApplyScriptVariables`.
  */
 export const CONSUL_AGENT = loadShellScript("constructs/cluster/apply/consul.sh");

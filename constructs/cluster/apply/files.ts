@@ -5,10 +5,13 @@
 import { loadShellScript } from "../../shell-script";
 
 /** Prefix of the header line that precedes each file in a node's bundle of configuration files. */
-export const FILE_MARK = "@@file";
+export const BUNDLE_FILE_HEADER_PREFIX = "@@file";
 
 /**
  * Defines the shell functions that unpack and install a node's configuration bundle. A bundle is text: for each file, a
  * header line `@@file UNIT MODE GROUP PATH` followed by its content. Requires `$work`, `$bundle`, `$state` and `say`.
  */
 export const BUNDLE_FILES = loadShellScript("constructs/cluster/apply/files.sh");
+
+/** @deprecated Use {@link BUNDLE_FILE_HEADER_PREFIX}. */
+export { BUNDLE_FILE_HEADER_PREFIX as FILE_MARK };

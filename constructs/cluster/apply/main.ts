@@ -9,4 +9,7 @@ import { loadShellScript } from "../../shell-script";
  *   cluster. Starting a server cannot break quorum, and the first start of all three would otherwise wait forever.
  * - `turn` applies every other change, one node at a time, and requires a healthy cluster before and after.
  */
-export const MAIN = loadShellScript("constructs/cluster/apply/main.sh");
+export const APPLY_MAIN_SCRIPT = loadShellScript("constructs/cluster/apply/main.sh");
+
+/** @deprecated Use {@link APPLY_MAIN_SCRIPT}. */
+export { APPLY_MAIN_SCRIPT as MAIN };

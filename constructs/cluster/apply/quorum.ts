@@ -10,4 +10,7 @@ import { loadShellScript } from "../../shell-script";
  * `$settle_wait`, `$answer_wait`, `$consul_wait`, `$consul_http_port`, `$nomad_service`, `$nomad_secrets`, `say` and
  * `fail`.
  */
-export const QUORUM = loadShellScript("constructs/cluster/apply/quorum.sh");
+export const QUORUM_CHECK_FUNCTIONS = loadShellScript("constructs/cluster/apply/quorum.sh");
+
+/** @deprecated Use {@link QUORUM_CHECK_FUNCTIONS}. */
+export { QUORUM_CHECK_FUNCTIONS as QUORUM };

@@ -7,20 +7,20 @@ import { Duration } from "../../../contracts/units";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
-import { adoptionSettings, REFUSE_UNADOPTABLE, SURVEY } from "../adopt/survey";
+import { adoptionSettings, REFUSE_UNADOPTABLE, ADOPTION_SURVEY_SCRIPT } from "../adopt/survey";
 import { WATCHDOG_UNIT } from "../adopt/switch";
-import { TAKEOVER } from "../adopt/takeover";
+import { AGENT_TAKEOVER_FUNCTIONS } from "../adopt/takeover";
 import { EGRESS_PROGRAM, EGRESS_UNIT } from "../egress";
 import { dockerSettings, volumeFolder } from "../nomad-agent";
 import type { ClusterNode } from "../node";
-import { consulPaths, nomadPaths, PROGRAM_CACHE, PROGRAMS, STAGING, UNITS } from "../paths";
+import { consulPaths, nomadPaths, PROGRAM_CACHE, NODE_BIN_DIR, BUNDLE_UPLOAD_DIR, SYSTEMD_UNIT_DIR } from "../paths";
 import { CONSUL_USER } from "../units";
 import { CONSUL_AGENT } from "./consul";
 import { BUNDLE_FILES } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
-import { MAIN } from "./main";
+import { APPLY_MAIN_SCRIPT } from "./main";
 import { ownershipSettings, REFUSE_FOREIGN_NODE } from "./ownership";
-import { QUORUM } from "./quorum";
+import { QUORUM_CHECK_FUNCTIONS } from "./quorum";
 
 /** @deprecated Import from contracts/shell.ts. */
 export { quoted };
@@ -93,7 +93,7 @@ export function formatSettings(settings: Readonly<Record<string, string>>): stri
 }
 
 /** Returns the first lines of the apply script. Terraform appends the node's settings and APPLY_BODY. */
-export function applyHead(mode: ApplyMode): string {
+export function renderApplyScriptHeader(mode: ApplyMode): string {
   return `#!/bin/sh\nset -eu\nmode=${mode}`;
 }
 
@@ -104,7 +104,7 @@ export function applyHead(mode: ApplyMode): string {
  * @param root prefix of every path on the node, for tests.
  * @default ""
  */
-export function applySettings(
+export function renderApplyScriptVariables(
   env: Environment,
   node: ClusterNode,
   nodes: readonly ClusterNode[],
@@ -118,15 +118,15 @@ export function applySettings(
     node: node.name,
     address: node.address,
     servers: `${nodes.length}`,
-    staging: `${root ? `${root}/` : ""}${STAGING}`,
-    programs: root + PROGRAMS,
+    staging: `${root ? `${root}/` : ""}${BUNDLE_UPLOAD_DIR}`,
+    programs: root + NODE_BIN_DIR,
     cache: root + PROGRAM_CACHE,
     ...ownershipSettings(env, root, node.name),
     ...adoptionSettings(env, node.name, root),
     ...(env.nomad.adopt && {
       nomad_certificate: root + nomad.certificate,
       nomad_key: root + nomad.key,
-      watchdog_unit: `${root}${UNITS}/${WATCHDOG_UNIT}`,
+      watchdog_unit: `${root}${SYSTEMD_UNIT_DIR}/${WATCHDOG_UNIT}`,
       switch_wait: `${timings.switchWait?.seconds ?? 60}`,
       switch_grace: `${timings.switchGrace?.seconds ?? 15}`,
       stray_config:
@@ -155,7 +155,7 @@ export function applySettings(
     consul_ca_copy: root + consul.ca,
     egress_program: root + EGRESS_PROGRAM,
     egress_unit: root + EGRESS_UNIT,
-    tailscaled_drop_in: `${root}${UNITS}/tailscaled.service.d/10-gvfx-priority.conf`,
+    tailscaled_drop_in: `${root}${SYSTEMD_UNIT_DIR}/tailscaled.service.d/10-gvfx-priority.conf`,
     tailscale_version: node.role === "witness" && env.vultr.enabled ? env.versions.tailscale : "",
     platform_services: PLATFORM_SERVICES.join(" "),
     http_port: `${CLUSTER_PORTS.nomadHttp}`,
@@ -199,12 +199,17 @@ export const APPLY_BODY = [
   REFUSE_FOREIGN_NODE,
   INSTALL_PROGRAMS,
   BUNDLE_FILES,
-  QUORUM,
+  QUORUM_CHECK_FUNCTIONS,
   loadShellScript("constructs/cluster/apply/jobs.sh"),
   loadShellScript("constructs/cluster/apply/tailscale.sh"),
   CONSUL_AGENT,
-  SURVEY,
+  ADOPTION_SURVEY_SCRIPT,
   REFUSE_UNADOPTABLE,
-  TAKEOVER,
-  MAIN,
+  AGENT_TAKEOVER_FUNCTIONS,
+  APPLY_MAIN_SCRIPT,
 ].join("");
+
+/** @deprecated Use {@link renderApplyScriptHeader}. */
+export { renderApplyScriptHeader as applyHead };
+/** @deprecated Use {@link renderApplyScriptVariables}. */
+export { renderApplyScriptVariables as applySettings };

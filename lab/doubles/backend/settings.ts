@@ -3,7 +3,7 @@
  * a value.
  */
 import { randomBytes } from "node:crypto";
-import { isOn, STORE_SWITCHES } from "../../../contracts/app-store";
+import { isOn, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
 import { isBackendFault, type BackendFault } from "./faults";
 import { readPairsFromEnv } from "./pairs";
@@ -112,7 +112,10 @@ export function readBackendSettings(service: "api" | "worker", env: ProcessEnv):
   return {
     convexUrl: text("CONVEX_URL").replace(/\/$/, ""),
     postgres: { url: text("TIMESCALE_URL"), connections: number("TIMESCALE_POOL_MAX") },
-    inPostgres: { marketData: isOn(env[STORE_SWITCHES.marketData]), trading: isOn(env[STORE_SWITCHES.trading]) },
+    inPostgres: {
+      marketData: isOn(env[POSTGRES_STORAGE_FLAGS.marketData]),
+      trading: isOn(env[POSTGRES_STORAGE_FLAGS.trading]),
+    },
     apiToken: env.API_TOKEN,
     port: number("PORT", 8787),
     corsOrigin: text("CORS_ORIGIN", "*"),

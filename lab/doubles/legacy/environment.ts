@@ -2,7 +2,7 @@
  * Builds the legacy checkout's env files from the container's environment: LEGACY_ENV_<KEY> for the app,
  * LEGACY_CONVEX_ENV_<KEY> for Convex, and LEGACY_PORT_<PROCESS> for ports.
  */
-import { STORE_SWITCHES } from "../../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { APP_SERVICES, DEFAULT_PORTS } from "../../../contracts/services";
 import { catalogBuildArguments, catalogEnv, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { entriesFor } from "../../../contracts/env";
@@ -37,7 +37,7 @@ const BACKEND_DEFAULTS: EnvValues = {
   NODE_ENV: "production",
   DISABLE_TEST_DATA_IN_DB: "true",
   TIMESCALE_URL: "postgres://legacy@127.0.0.1:5433/legacy",
-  ...Object.fromEntries(Object.values(STORE_SWITCHES).map((key) => [key, "true"])),
+  ...Object.fromEntries(Object.values(POSTGRES_STORAGE_FLAGS).map((key) => [key, "true"])),
   // Must equal the Nomad worker's interval in the lab: the guardian detects a second worker only if both run the data
   // source monitor at the same interval.
   DATA_SOURCE_MONITOR_INTERVAL_MIN: "1",

@@ -4,7 +4,7 @@ import { FEED_NAMES } from "../../../contracts/markets";
 /**
  * Intentional states, such as planned downtime. They send no alert, and suppress the alert conditions that they cause.
  */
-export type AlertSuppressingPlannedState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
+export type PlannedDisruption = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
 
 export interface InhibitionRule {
   /**

@@ -14,7 +14,7 @@ import {
   type OpenPage,
   type PageOptions,
 } from "./conditions";
-import { Inhibitor, type AlertSuppressingPlannedState } from "./inhibition";
+import { Inhibitor, type PlannedDisruption } from "./inhibition";
 import { Page, type StoredPage, type TrackedCondition } from "./page";
 import { isSilenceActive, type Silence } from "./silences";
 
@@ -40,7 +40,7 @@ export interface MessageSink {
 export class PageStore {
   private readonly pages = new Map<string, Page>();
   private readonly inhibitor = new Inhibitor();
-  private planned: readonly AlertSuppressingPlannedState[] = [];
+  private planned: readonly PlannedDisruption[] = [];
   private readonly now: () => number;
   private readonly startedAt: number;
   silences: readonly Silence[] = [];
@@ -100,7 +100,7 @@ export class PageStore {
       this.send([page], "update", { kind: page.record.kind, ...message });
   }
 
-  setPlannedStates(states: readonly AlertSuppressingPlannedState[]): void {
+  setPlannedStates(states: readonly PlannedDisruption[]): void {
     this.planned = states;
     this.inhibit(this.now());
   }

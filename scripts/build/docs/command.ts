@@ -8,7 +8,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
-import { DRILL_PAGE_PATH, copyPreviousDrillMeasurements, readDrillRecord, renderDrillPage } from "./drill";
+import { DRILL_PAGE_PATH, copyPreviousDrillMeasurements, readLastDrillResults, renderDrillPage } from "./drill";
 import { renderFoundationPage, type TerraformStackJson } from "./foundation";
 import { renderGuardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE_PATH, renderCommandsPage } from "./reference-commands";
@@ -39,7 +39,7 @@ export async function generateDocsPages(
   const { ENVIRONMENT_PAGE_PATH: ENVIRONMENT_PAGE, renderEnvironmentPage: environmentPage } =
     await import("./reference-environment");
   const env = productionExample();
-  const record = readDrillRecord();
+  const record = readLastDrillResults();
   const worker = renderWorkerPage(env);
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-docs-"));
   try {

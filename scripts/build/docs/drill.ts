@@ -15,7 +15,7 @@ export const DRILL_PAGE_PATH = "docs/reference/drill.md";
  * @returns undefined if no drill was recorded in this checkout
  * @throws Error if the record has another format version
  */
-export function readDrillRecord(file = DRILL_SUMMARY_PATH): SummarizedDrillReport | undefined {
+export function readLastDrillResults(file = DRILL_SUMMARY_PATH): SummarizedDrillReport | undefined {
   if (!existsSync(file)) return undefined;
   const record = JSON.parse(readFileSync(file, "utf8")) as SummarizedDrillReport;
   if (record.format !== JSON_FORMAT_VERSION)

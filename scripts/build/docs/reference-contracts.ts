@@ -4,7 +4,7 @@
  */
 import { appEnvironment } from "../../../constructs/jobs/app-environment";
 import { ENV_CONTRACT } from "../../../contracts/env";
-import { LONG_ROUTES, WRITES } from "../../../contracts/http";
+import { LONG_ROUTES, WRITE_ROUTES_BY_SERVICE } from "../../../contracts/http";
 import { servicesOf, vaultRole } from "../../../contracts/identity";
 import { kvPaths } from "../../../contracts/kv";
 import { SECRETS, secretVariable } from "../../../contracts/secrets";
@@ -71,8 +71,10 @@ export function renderContractsPage(env: Environment): string {
     "",
     "### Write requests",
     "",
-    `The gateway never retries a write request (${GATEWAY_SERVICES.filter((service) => WRITES[service].length > 0)
-      .map((service) => `${WRITES[service].length} routes of ${serviceName(service)}`)
+    `The gateway never retries a write request (${GATEWAY_SERVICES.filter(
+      (service) => WRITE_ROUTES_BY_SERVICE[service].length > 0,
+    )
+      .map((service) => `${WRITE_ROUTES_BY_SERVICE[service].length} routes of ${serviceName(service)}`)
       .join(", ")}). These routes time out after ${LONG_ROUTES[0].timeout.toString()}:`,
     "",
     "| request | waits for | routes |",

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { z } from "zod";
-import { PROMISES } from "../../../contracts/singleton";
+import { WORKER_FAILOVER_GUARANTEES } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { LEASE_TIMING_INEQUALITIES, inequalityMarginMs } from "../../../environments/singleton/inequalities";
@@ -59,7 +59,12 @@ export function renderWorkerPageTables(environments: readonly Environment[], mar
   return {
     promises: formatMarkdownTable(
       ["id", "interval", "limit", "longest measured"],
-      PROMISES.map(({ id, what, most }) => [`\`${id}\``, what, `${most}`, formatMeasurement(margins[id])]),
+      WORKER_FAILOVER_GUARANTEES.map(({ id, what, most }) => [
+        `\`${id}\``,
+        what,
+        `${most}`,
+        formatMeasurement(margins[id]),
+      ]),
     ),
     margins: formatMarkdownTable(
       ["id", "from", "until", "compared with", "longest measured"],

@@ -1,5 +1,12 @@
 /** Runbook for the loss of both app nodes and their disks, when only the quorum tie-breaker node (witness) is left. */
-import { DATA_PLANE_JOBS, JOBS, jobsOf, listAppWriters, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
+import {
+  DATA_PLANE_JOBS,
+  JOBS,
+  listDeployedJobNames,
+  listAppWriters,
+  servicesOf,
+  SYSTEM_JOBS,
+} from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import {
   firstDeployCredentialsInstruction,
@@ -17,7 +24,7 @@ import { inlineCode } from "./shell";
  */
 function listUnrestoredJobs(env: Environment): string[] {
   const excluded = [...DATA_PLANE_JOBS, ...listAppWriters(env), ...SYSTEM_JOBS];
-  return jobsOf(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));
+  return listDeployedJobNames(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));
 }
 
 export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {

@@ -1,5 +1,5 @@
 /** Connects the operator's machine to the app's API and market data, for a backfill or a coverage check. */
-import { inPostgres, STORE_SWITCHES } from "../../../contracts/app-store";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { entriesFor } from "../../../contracts/env";
 import { ingestedPairs } from "../../../contracts/markets";
 import { ProblemError } from "../../../contracts/problem";
@@ -51,7 +51,7 @@ export function createBackfillConnections(
     convex.adminKey(),
   );
   const pairs = ingestedPairs(markets);
-  const stored = inPostgres(tuning.worker, STORE_SWITCHES.marketData)
+  const stored = inPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)
     ? createPostgresMarketDataReader(connectToMarketDataDatabase(connection, side, signal), pairs, inConvex)
     : inConvex;
   return {

@@ -22,7 +22,7 @@ import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
 import { formatCoverageGapAdvice, describeMarketDataStore, formatCoverage } from "./format-coverage";
 import { listExchangeCandleGaps } from "./worker-report";
-import { numericWorkerSetting } from "../../../environments/worker-tuning";
+import { readNumericWorkerSetting } from "../../../environments/worker-tuning";
 
 /**
  * Default limit on batches of 500 candles per ingest call. It matches the app's limit for filling a gap
@@ -144,7 +144,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
               maxBatches,
               maxCalls,
               runTimeout: ingestionRunTimeout(env),
-              workerInterval: Duration.minutes(numericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN")),
+              workerInterval: Duration.minutes(readNumericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN")),
               progress,
               say,
               clock,

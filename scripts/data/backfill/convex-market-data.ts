@@ -8,7 +8,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { ConvexQueryClient } from "../../systems/convex/queries";
-import { INGEST_LOCK_FEED, type CandleTimeRange, type IngestionRun, type MarketDataReader } from "./market-data";
+import { INGEST_LOCK_PSEUDO_FEED, type CandleTimeRange, type IngestionRun, type MarketDataReader } from "./market-data";
 
 /** Rows per page: a quarter of Convex's read limit per function, so that wide rows fit too. */
 const PAGE_SIZE = 4_000;
@@ -155,7 +155,7 @@ export function createConvexMarketDataReader(
       const { data } = runsSchema.parse(
         await calls.query("ingestion_runs:list", {
           source_type: "bingx",
-          feed: INGEST_LOCK_FEED,
+          feed: INGEST_LOCK_PSEUDO_FEED,
           page_size: RUNS_PAGE_SIZE,
         }),
       );

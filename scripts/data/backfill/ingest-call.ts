@@ -9,7 +9,7 @@ import {
   waitForIngestOutcome,
   findRunStartedByIngestCall,
   waitForIngestLock,
-  type IngestionRunsBeforeCall,
+  type StateBeforeIngestCall,
   type IngestionRunPollingOptions,
 } from "./run-polling";
 import type { BackfillJournal, PairBackfillOutcome } from "./journal";
@@ -75,7 +75,7 @@ export async function ingestWhenLockIsFree(
     signal?.throwIfAborted();
     const runs = await waitForIngestLock(sources.data, now, waiting);
     if (runs) {
-      const made: IngestionRunsBeforeCall = { at: now(), known: runs.map(({ id }) => id) };
+      const made: StateBeforeIngestCall = { at: now(), known: runs.map(({ id }) => id) };
       const result = await sendIngestCall(call, number, made, sources, waiting, signal);
       if (result !== "skipped") return result;
     }
@@ -94,7 +94,7 @@ export async function ingestWhenLockIsFree(
 async function sendIngestCall(
   call: IngestRequest,
   number: number,
-  made: IngestionRunsBeforeCall,
+  made: StateBeforeIngestCall,
   { api, data, journal }: BackfillClients,
   waiting: IngestionRunPollingOptions,
   signal?: AbortSignal,
@@ -127,7 +127,7 @@ async function sendIngestCall(
 
 async function resolveCallResult(
   answer: IngestResult,
-  made: IngestionRunsBeforeCall,
+  made: StateBeforeIngestCall,
   pair: string,
   api: IngestionClient,
   data: MarketDataReader,

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { JsonLinesFile } from "../../procedure/json-lines";
 import { acquireLockFile } from "../../procedure/lock";
-import type { IngestionRunsBeforeCall } from "./run-polling";
+import type { StateBeforeIngestCall } from "./run-polling";
 
 const PAIR_BACKFILL_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
 /**
@@ -57,7 +57,7 @@ export interface BackfillProgress {
   /** Backfill requests sent and rows written so far, for each trading pair that is not complete. */
   readonly begun: ReadonlyMap<string, { readonly calls: number; readonly rows: number }>;
   /** The ingest API call that was sent but has no recorded outcome, if any. */
-  readonly open: (IngestionRunsBeforeCall & { readonly pair: string }) | undefined;
+  readonly open: (StateBeforeIngestCall & { readonly pair: string }) | undefined;
 }
 
 export interface BackfillJournal {

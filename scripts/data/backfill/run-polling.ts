@@ -44,7 +44,7 @@ type IngestOutcome =
   | { readonly outcome: "never-began" };
 
 /** State recorded just before an ingest call, used to identify the run that the call starts. */
-export interface IngestionRunsBeforeCall {
+export interface StateBeforeIngestCall {
   /** Time just before the ingest call, in epoch milliseconds by Convex's clock. */
   readonly at: number;
   /** Ids of the ingestion runs that existed before the call. */
@@ -57,7 +57,7 @@ export interface IngestionRunsBeforeCall {
  */
 export function findRunStartedByIngestCall(
   runs: readonly IngestionRun[],
-  { at, known }: IngestionRunsBeforeCall,
+  { at, known }: StateBeforeIngestCall,
 ): IngestionRun | undefined {
   return runs
     .filter(
@@ -69,7 +69,7 @@ export function findRunStartedByIngestCall(
 /** Waits until the ingestion run that a call started has ended, and returns its outcome. */
 export async function waitForIngestOutcome(
   data: MarketDataReader,
-  call: IngestionRunsBeforeCall,
+  call: StateBeforeIngestCall,
   { runTimeout, wait, clock, say }: IngestionRunPollingOptions,
 ): Promise<IngestOutcome> {
   const began = clock();

@@ -103,7 +103,7 @@ export const findCapacityProblems = ({ fileSystems }: ImportCapacity): string[] 
         `${formatDemand(demand)}: the import or its backup would fill that disk. Fix: free disk space there, or enlarge the disk`,
     );
 
-export const describeUnreadableCapacity = (error: Error): string =>
+export const describeFreeSpaceReadError = (error: Error): string =>
   `the nodes' free disk space cannot be read (${error.message}), so the import might fill a disk. Fix: check SSH to both app nodes, and that Postgres runs`;
 
 export function formatCapacity({ fileSystems, walBytes, mayBreakWalChain }: ImportCapacity): string[] {

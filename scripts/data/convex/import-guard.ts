@@ -2,7 +2,7 @@
 import { UserError } from "../../command/errors";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import type { SnapshotValidationReport } from "../snapshot/types";
-import { describeUnreadableCapacity, findCapacityProblems, formatCapacity, planImportCapacity } from "./capacity";
+import { describeFreeSpaceReadError, findCapacityProblems, formatCapacity, planImportCapacity } from "./capacity";
 import type { PlatformStorage } from "./platform-storage";
 import { computeDataSize, readIndexCounts } from "./size";
 
@@ -28,8 +28,8 @@ export async function requireImportCapacity(
   if ((await instance.imports()).some(({ state }) => state === "in_progress")) return undefined;
   const size = computeDataSize(tables, files, await readIndexCounts(instance));
   const inspected = await Promise.all([storage.usage(), storage.backupState()]).catch((error: Error) => {
-    if (!yes) throw new UserError(`Nothing was imported: ${describeUnreadableCapacity(error)}; or add --yes`);
-    say(describeUnreadableCapacity(error));
+    if (!yes) throw new UserError(`Nothing was imported: ${describeFreeSpaceReadError(error)}; or add --yes`);
+    say(describeFreeSpaceReadError(error));
   });
   if (!inspected) return undefined;
   const [usage, { stream }] = inspected;

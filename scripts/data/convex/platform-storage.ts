@@ -4,7 +4,12 @@
 import { z } from "zod";
 import { CONVEX_ROLE, convexDatabase } from "../../../constructs/jobs/postgres";
 import { loadShellScript } from "../../../constructs/shell-script";
-import { CURRENT_STREAM_FILE, IMPORT_UNTIL_FILE, STREAM_FILES, STREAMS_FOLDER } from "../../../contracts/backup-stream";
+import {
+  CURRENT_STREAM_FILE,
+  IMPORT_LAG_DEADLINE_FILE,
+  STREAM_FILES,
+  STREAMS_FOLDER,
+} from "../../../contracts/backup-stream";
 import { imageReference } from "../../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, type JobName } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
@@ -94,7 +99,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
   const dataNode = env.nodes.find(({ name }) => name === env.dataPlane.node)!;
   const backupNode = nodeWithoutData(env);
   const backupVolume = volumePath(backupNode, JOBS.backup);
-  const importUntil = quoted(`${backupVolume}/${STREAMS_FOLDER}/${IMPORT_UNTIL_FILE}`);
+  const importUntil = quoted(`${backupVolume}/${STREAMS_FOLDER}/${IMPORT_LAG_DEADLINE_FILE}`);
   const database = convexDatabase(env.dataPlane.convexInstance);
   const run = ({ name }: AppNode, script: string): Promise<string[]> =>
     runScript(connection.machine(name), wrapRemoteShellScript(script), {

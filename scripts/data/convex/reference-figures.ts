@@ -36,7 +36,7 @@ const GB = 1e9;
 const secondsPerGb = (seconds: number): Cost => ({ perDocumentByte: seconds / GB, perFileByte: seconds / GB });
 
 /** Seconds per operation, fitted to the real backend on two cores (docs/reference/measured.md#the-data-move). */
-export const OPERATION_SECONDS_COEFFICIENTS = {
+export const CONVEX_DURATION_COEFFICIENTS = {
   export: { ...secondsPerGb(40), perDocument: 110e-6 },
   validateSnapshot: secondsPerGb(25),
   validateImport: secondsPerGb(30),
@@ -65,7 +65,7 @@ export const CONVEX_WRITE_LIMIT_BYTES_PER_SECOND = Number(
 
 /**
  * Bytes that an import writes to disk with `max_wal_size` raised. `database` and `wal` are fitted to the same
- * measurements as OPERATION_SECONDS_COEFFICIENTS, with a margin on the WAL. The snapshot's compression ratio is assumed.
+ * measurements as CONVEX_DURATION_COEFFICIENTS, with a margin on the WAL. The snapshot's compression ratio is assumed.
  */
 export const IMPORT_DISK_BYTES_COEFFICIENTS = {
   database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 510 },

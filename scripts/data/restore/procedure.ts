@@ -7,7 +7,7 @@ import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lo
 import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
-import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsBeforeTrading } from "./actions/advice";
+import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsToResumeTrading } from "./actions/advice";
 import { formatAcceptDamageOption, type RestoredDataDefect, type DamageKind } from "./verify/damage";
 import { findRestoredServerProblems } from "./verify/fingerprint";
 import type {
@@ -23,7 +23,7 @@ import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from ".
  * Id of the claim (lock in Consul) that an in-place restore takes. All restores share one id, because there is only one
  * data plane to restore.
  */
-export const RESTORE_CLAIM_ID = "restore";
+export const RESTORE_CLAIM_LOCK_ID = "restore";
 /**
  * End state of an unfinished restore that left no volume partly swapped. It permits a deploy of the data plane, but not
  * of the app, because that would start the worker.
@@ -122,7 +122,7 @@ export async function runRestore(
   const deploy = reached("start-jobs")
     ? []
     : [`to start the data plane on ${request.target}: ${gvfx} deploy data-plane --alone`];
-  const next = request.mode === "in-place" ? [...deploy, ...listStepsBeforeTrading(environment, gvfx)] : [];
+  const next = request.mode === "in-place" ? [...deploy, ...listStepsToResumeTrading(environment, gvfx)] : [];
   return { outcome: "done", steps: records, ...found, error: undefined, next, halfDone: isHalfDone(), ...failure };
 
   async function recover(step: RestoreStep["kind"], error: Error): Promise<void> {

@@ -8,7 +8,7 @@ import { buildRunCleanupScript } from "./node/owner";
 import type { SshDependencies } from "./node/ssh-target";
 import { createFetchOperations } from "./fetch/fetch-operations";
 import { createVerifyOperations } from "./verify/verify-operations";
-import { createSwapOperations } from "./swap/swap-operations";
+import { createVolumeSwapOperations } from "./swap/swap-operations";
 
 export function createSshRestoreOperations(dependencies: SshDependencies): RestoreOperations {
   const { plan, run, machine, variables } = dependencies;
@@ -16,7 +16,7 @@ export function createSshRestoreOperations(dependencies: SshDependencies): Resto
   return {
     ...createFetchOperations(dependencies),
     ...createVerifyOperations(dependencies),
-    ...createSwapOperations(dependencies),
+    ...createVolumeSwapOperations(dependencies),
     async cleanUp() {
       // Contact the node that holds the backups only if this run fetched from it. If an earlier run fetched and
       // verified the data, that node may be down by now.

@@ -1,5 +1,5 @@
 /** Plans how the platform takes over (adopts) an existing Nomad cluster. Only inspects the nodes, over SSH. */
-import { adoptionSettings, SURVEY } from "../../../constructs/cluster/adopt/survey";
+import { adoptionSettings, ADOPTION_SURVEY_SCRIPT } from "../../../constructs/cluster/adopt/survey";
 import { FOREIGN_AGENTS, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
 import { formatSettings } from "../../../constructs/cluster/apply/script";
 import type { Environment } from "../../../environments/schema";
@@ -59,23 +59,24 @@ export async function planAdoption(
   if (!env.nomad.adopt) return undefined;
   const surveys = await Promise.all(
     [...env.nodes, env.witness].map(
-      async ({ name }) => [name, await runScript(machine(name), buildNomadSurveyScript(env, name), options)] as const,
+      async ({ name }) =>
+        [name, await runScript(machine(name), buildInspectNomadAgentScript(env, name), options)] as const,
     ),
   );
-  return parseNomadSurveys(env, Object.fromEntries(surveys));
+  return planAdoptionFromNodeReports(env, Object.fromEntries(surveys));
 }
 
 /**
  * Returns the shell script that reports a node's existing Nomad agent and its cluster.
  * @param root prefix of every path, for tests
  */
-export function buildNomadSurveyScript(env: Environment, name: string, root: string = ""): string {
+export function buildInspectNomadAgentScript(env: Environment, name: string, root: string = ""): string {
   return [
     "set -eu",
     "export LC_ALL=C",
     ...formatSettings({ ...ownershipSettings(env, root, name), ...adoptionSettings(env, name, root) }),
     FOREIGN_AGENTS,
-    SURVEY,
+    ADOPTION_SURVEY_SCRIPT,
     "former=$(former_agent)",
     'if [ "$(id -u)" -ne 0 ]; then problem "$(id -un) may not use sudo without a password" "Allow it in /etc/sudoers.d"',
     'elif [ -n "$former" ]; then survey; fi',
@@ -85,9 +86,9 @@ export function buildNomadSurveyScript(env: Environment, name: string, root: str
 
 /**
  * Builds the plan for taking over an existing Nomad cluster from what each node reported.
- * @param surveys output lines of `buildNomadSurveyScript`, by node
+ * @param surveys output lines of `buildInspectNomadAgentScript`, by node
  */
-export function parseNomadSurveys(
+export function planAdoptionFromNodeReports(
   env: Environment,
   surveys: Readonly<Record<string, readonly string[]>>,
 ): AdoptionPlan | undefined {

@@ -1,5 +1,5 @@
 /** Finds the operator's Nomad agent settings that change when the platform takes over (adopts) the cluster. */
-import { HIDDEN, RESETS } from "../../../constructs/cluster/adopt/settings";
+import { REDACTED_SETTING_VALUE, SETTING_OVERRIDES } from "../../../constructs/cluster/adopt/settings";
 import type { ClusterNode } from "../../../constructs/cluster/node";
 import { nomadAgentConfig, nomadAgentSecrets } from "../../../constructs/cluster/nomad-agent";
 import type { Environment } from "../../../environments/schema";
@@ -36,7 +36,7 @@ export function findReplacedSettings(
   return settings.flatMap(([path, from]): ReplacedSetting[] => {
     // Skip unset values, and `client.enabled = true`: the platform never disables an existing Nomad client.
     if (UNSET_VALUES.includes(from) || (path === "client.enabled" && from === "true")) return [];
-    const reset = RESETS.find(({ match }) => match.test(`${path}=${from}`));
+    const reset = SETTING_OVERRIDES.find(({ match }) => match.test(`${path}=${from}`));
     const block = NAMED_BLOCK.exec(path)?.[0];
     const isDropped = block !== undefined && [...platform.keys()].some((own) => own.startsWith(block));
     const to = platform.get(path) ?? reset?.value.replace("remove", "") ?? (isDropped ? "" : from);
@@ -51,7 +51,7 @@ export function findReplacedSettings(
 }
 
 export function formatReplacedSetting({ path, from, to, reason }: ReplacedSetting): string {
-  const change = to === "" ? "is removed" : to === HIDDEN ? "is replaced" : `becomes ${to}`;
+  const change = to === "" ? "is removed" : to === REDACTED_SETTING_VALUE ? "is replaced" : `becomes ${to}`;
   return `${path} = ${from} ${change}${reason ? `: ${reason}` : ""}`;
 }
 
@@ -63,7 +63,7 @@ function readPlatformSettings(env: Environment, name: string): Map<string, strin
   ] as ClusterNode[];
   const node = nodes.find((one) => one.name === name)!;
   return new Map(
-    [nomadAgentConfig(env, node, nodes), nomadAgentSecrets({ consulToken: HIDDEN })].flatMap((file) =>
+    [nomadAgentConfig(env, node, nodes), nomadAgentSecrets({ consulToken: REDACTED_SETTING_VALUE })].flatMap((file) =>
       flatten(file, ""),
     ),
   );

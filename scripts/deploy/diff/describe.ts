@@ -27,7 +27,7 @@ const changeSchema = z.object({
   /** How the rollout affects running allocations and users. */
   effect: z.string().optional(),
 });
-export type DescribedChange = Readonly<z.output<typeof changeSchema>>;
+export type ResourceChangeDescription = Readonly<z.output<typeof changeSchema>>;
 
 export const stackPlanDescriptionSchema = z.object({
   stack: z.string(),
@@ -39,7 +39,7 @@ export const stackPlanDescriptionSchema = z.object({
 
 export interface StackPlanDescription {
   readonly stack: string;
-  readonly changes: readonly DescribedChange[];
+  readonly changes: readonly ResourceChangeDescription[];
   readonly outputs: readonly string[];
   /** Warnings to read before applying the plan, one sentence each. @default none */
   readonly notes?: readonly string[];
@@ -95,7 +95,7 @@ function findImageChange(before: JsonObject | undefined, after: JsonObject | und
   return findChangedLeaves(before, after).find(({ path }) => path.slice(-2).join() === "Config,image");
 }
 
-function describeChange(change: PlannedChange, path: string, versions: ImageSourceByDigest): DescribedChange {
+function describeChange(change: PlannedChange, path: string, versions: ImageSourceByDigest): ResourceChangeDescription {
   const { address, type, action } = change;
   const { words, danger, effect } =
     type === "nomad_job"
@@ -189,7 +189,7 @@ function parseJobspec({ jobspec }: Readonly<Record<string, unknown>>): JsonObjec
 function describeJobResource(
   { action, before, after, unknown, sensitive }: PlannedChange,
   versions: ImageSourceByDigest,
-): Pick<DescribedChange, "words" | "danger" | "effect"> {
+): Pick<ResourceChangeDescription, "words" | "danger" | "effect"> {
   const [was, is] = [parseJobspec(before), parseJobspec(after)];
   const hidden =
     action === "update" || action === "replace"

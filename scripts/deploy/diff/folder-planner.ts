@@ -6,7 +6,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { parseJson } from "../../command/json";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 import type { StackPlanner } from "./planner";
 
 /**
@@ -28,7 +28,7 @@ export function createSavedPlanReader(folder: string): StackPlanner {
         );
       return undefined;
     }
-    const plan = parseJson(decoded(readFileSync(file)));
+    const plan = parseJson(decodeTextBytes(readFileSync(file)));
     // The parser's error is not reported, because it may quote a secret.
     if (plan === undefined) throw new Error(`${file} is not JSON.\nFix: ${write(stack)}`);
     return plan;

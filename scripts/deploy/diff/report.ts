@@ -3,7 +3,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { joinWithAnd } from "../preview/descriptions";
 import { pluralize } from "../../command/format";
 import { z } from "zod";
-import { stackPlanDescriptionSchema, type DescribedChange, type StackPlanDescription } from "./describe";
+import { stackPlanDescriptionSchema, type ResourceChangeDescription, type StackPlanDescription } from "./describe";
 import { escapeMarkdown, formatCodeBlock, truncateLinesToFit, countCodePoints, MAX_COMMENT_LENGTH } from "./markdown";
 import { PLANNED_ACTIONS, type PlannedAction } from "./plan";
 
@@ -97,7 +97,7 @@ function formatChangeCounts({ changes, outputs }: StackPlanDescription): string 
   return [...counts, ...ofOutputs].join(", ") || "no change";
 }
 
-function sortDestructiveFirst(changes: readonly DescribedChange[]): DescribedChange[] {
+function sortDestructiveFirst(changes: readonly ResourceChangeDescription[]): ResourceChangeDescription[] {
   return [...changes].sort(
     (a, b) =>
       Number(b.danger !== undefined) - Number(a.danger !== undefined) ||
@@ -141,7 +141,7 @@ export function formatChangeLines(diff: EnvironmentDiff): string[] {
   ];
 }
 
-function changeDetailLines({ words, effect }: DescribedChange): string[] {
+function changeDetailLines({ words, effect }: ResourceChangeDescription): string[] {
   return [...words, ...(effect === undefined ? [] : [`→ ${effect}`])];
 }
 

@@ -8,7 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import { kitCreateCommandLine } from "../../keys/kit/status";
+import { createRecoveryKitCommandLine } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
 import { describeDotenvSettingDifferences, initSecrets, type OperatorSuppliedSecrets } from "../../keys/secrets/init";
 import { readSecretPaths, type SecretPathReadResult } from "../../keys/secrets/state";
@@ -27,7 +27,7 @@ import { pinMissingImages, type RegistryClientFactory } from "./pin-images";
 import { firstDeployMarkerPath } from "./progress";
 import { untaintProtectedJobs } from "./protected-jobs";
 import { collectSecrets } from "./secrets";
-import { permitVolumeInitialization, type FirstBootClients } from "./volumes";
+import { permitVolumeInitialization, type VolumeInitializationClients } from "./volumes";
 
 /**
  * Waits until the platform is confirmed healthy.
@@ -42,7 +42,7 @@ export interface FirstDeployOptions {
   readonly connect: (nomadToken?: string) => Connection;
   readonly secrets: OperatorSuppliedSecrets;
   readonly openRegistry: RegistryClientFactory;
-  readonly volumes: (connection: Connection) => FirstBootClients;
+  readonly volumes: (connection: Connection) => VolumeInitializationClients;
   readonly checkHealth: PlatformHealthCheck;
 }
 
@@ -99,7 +99,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
       `Commit ${imageLockPath(env)} and ${env.nomad.caFile}.`,
-      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${kitCreateCommandLine(env)}`,
+      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${createRecoveryKitCommandLine(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${DISABLE_VOLUME_INIT_INSTRUCTION}.`] : []),
       ...(differences.length > 0
         ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]

@@ -14,7 +14,7 @@ import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
 import type { Terraform } from "../../systems/terraform/terraform";
 
-export interface FirstBootClients {
+export interface VolumeInitializationClients {
   /** Runs a script as root on the data node, and returns its output lines. */
   readonly onDataNode: (script: string) => Promise<readonly string[]>;
   readonly consul: () => Pick<ConsulCluster, "read" | "write">;
@@ -25,7 +25,7 @@ export interface FirstBootClients {
 export function createFirstBootClients(
   connection: Connection,
   terraform: Pick<Terraform, "deployed">,
-): FirstBootClients {
+): VolumeInitializationClients {
   return {
     onDataNode: (script) => runScript(connection.machine(connection.env.dataPlane.node), script),
     consul() {
@@ -63,7 +63,7 @@ const VOLUME_STATES = ["data", "permitted", "empty"];
  */
 export async function permitVolumeInitialization(
   env: Environment,
-  systems: FirstBootClients,
+  systems: VolumeInitializationClients,
   { resumed = false }: { readonly resumed?: boolean } = {},
 ): Promise<string> {
   const { node, initializeEmptyVolumes } = env.dataPlane;
@@ -98,7 +98,7 @@ export async function permitVolumeInitialization(
 
 async function inspectVolumes(
   env: Environment,
-  { onDataNode }: FirstBootClients,
+  { onDataNode }: VolumeInitializationClients,
 ): Promise<{ readonly folder: string; readonly state: string }[]> {
   const { volumesRoot, name } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
   const folders = VOLUMES.map(({ job }) => volumeFolder(volumesRoot, hostVolume(job)));
@@ -128,7 +128,7 @@ else echo ${job}=empty; fi`,
  * Returns evidence that the platform has run before if the cutover stack's Consul key exists. Needed for environments
  * deployed by earlier platform releases or by cdktf alone, which did not record their first boot in Consul.
  */
-async function findCutoverKey(env: Environment, { consul }: FirstBootClients): Promise<string | undefined> {
+async function findCutoverKey(env: Environment, { consul }: VolumeInitializationClients): Promise<string | undefined> {
   const { workerOwner } = kvPaths(env.nomad.namespace);
   return (await consul().read(workerOwner)) && `Consul has the cutover stack's key ${workerOwner}`;
 }
@@ -137,7 +137,7 @@ async function findCutoverKey(env: Environment, { consul }: FirstBootClients): P
  * Returns evidence that the platform has run before if a stateless job exists in Nomad or in the data-plane stack's
  * Terraform state. Stateless jobs are deployed after the two jobs with volumes.
  */
-async function findDeployedStatelessJob({ knownJobs }: FirstBootClients): Promise<string | undefined> {
+async function findDeployedStatelessJob({ knownJobs }: VolumeInitializationClients): Promise<string | undefined> {
   const known = await knownJobs();
   const later = Object.values(JOBS).find((job) => !STATEFUL_JOBS.includes(job) && known.includes(job));
   return later && `${later} was deployed`;

@@ -55,7 +55,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
     engine = new DockerClient(),
     tagOf = deriveImageTagFromCommit,
     wait = async (ms) => void (await pause(ms)),
-    registry = openRegistryAsOperator,
+    registry = createOperatorRegistryClient,
     build = runImageBuild,
   } = io;
   const run = createCommandActionFactory(environment, io);
@@ -231,7 +231,7 @@ function parseRoleAndTag(text: string): { readonly role: ImageRole; readonly tag
   return { role: role as ImageRole, tag };
 }
 
-export function openRegistryAsOperator(connection: Connection, host: string): RegistryClient {
+export function createOperatorRegistryClient(connection: Connection, host: string): RegistryClient {
   const { env, credentials, variables, translateAddress } = connection;
   return openRegistry(env, credentials(), variables, translateAddress(host));
 }

@@ -6,7 +6,7 @@ import { Size } from "../../../contracts/units";
 import { DEFAULT_RESERVED } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";
 import type { ConsulAgent, NodeFacts, NomadAgent } from "../../systems/node-agents";
-import { matchDevices } from "./devices";
+import { findDevicesByNameOrAddress } from "./devices";
 import type { TailscaleStatusDevice, DiscoveredTailnet } from "./tailnet";
 
 export interface DiscoveredNode extends NodeFacts {
@@ -102,7 +102,7 @@ export function listRequiredConsulChanges(nodes: readonly DiscoveredNode[], agen
 
 type NomadNode = DiscoveredNode & { readonly nomad: NomadAgent };
 
-export function filterNomadNodes(nodes: readonly DiscoveredNode[]): NomadNode[] {
+export function selectNodesRunningNomad(nodes: readonly DiscoveredNode[]): NomadNode[] {
   return nodes.filter((node): node is NomadNode => node.nomad !== undefined);
 }
 
@@ -136,7 +136,7 @@ export function findNomadCluster(
   nodes: readonly DiscoveredNode[],
   tailnet: DiscoveredTailnet,
 ): DiscoveredNomadCluster | undefined {
-  const found = filterNomadNodes(nodes);
+  const found = selectNodesRunningNomad(nodes);
   if (found.length === 0) return undefined;
   const common = (what: string, key: "Region" | "DataDir"): string =>
     requireSameValueOnNodes(
@@ -146,7 +146,7 @@ export function findNomadCluster(
   const others = found[0].nomad.clients
     .filter(({ Name }) => !found.some(({ nomad, device }) => Name === (nomad.NodeName || device.hostName)))
     .map(({ Name, Address }) => {
-      const devices = matchDevices(tailnet, Name.replace(/\.local$/, "")).filter(
+      const devices = findDevicesByNameOrAddress(tailnet, Name.replace(/\.local$/, "")).filter(
         ({ expired, shared }) => !expired && !shared,
       );
       return {

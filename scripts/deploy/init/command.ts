@@ -9,7 +9,7 @@ import {
 } from "../../../environments/load";
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import { EnvironmentError } from "../../../environments/parse";
-import { IN_CHECKOUT, rejectCheckoutSubdirectory } from "../../../environments/source-root";
+import { RUNS_IN_SOURCE_CHECKOUT, rejectCheckoutSubdirectory } from "../../../environments/source-root";
 import type { Environment, EnvironmentFile } from "../../../environments/schema";
 import { dnsLabel } from "../../../environments/schema/fields";
 import { runAction } from "../../command/action";
@@ -26,7 +26,7 @@ import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./
 import { InitQuestionnaire, INIT_QUESTIONS, type InitAnswers, type TerminalPrompt } from "./questions";
 import { downloadText } from "./releases";
 import { renderEnvironmentFileCode } from "./source";
-import { formatSummary } from "./summary";
+import { formatNewEnvironmentSummary } from "./summary";
 import { createTailscaleCli } from "./tailnet";
 
 /** Timeout of each SSH script. The slowest one searches a home folder for the app's checkout. */
@@ -88,7 +88,9 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
   );
   const example = `environments/${name}.ts`;
   const notes =
-    IN_CHECKOUT && existsSync(example) ? [`It replaces ${example}. Copy any setting that you added there.`] : [];
+    RUNS_IN_SOURCE_CHECKOUT && existsSync(example)
+      ? [`It replaces ${example}. Copy any setting that you added there.`]
+      : [];
   const { consulToken, consulCa } = readCredentials(variables, io.readFile);
   try {
     const { file: found, memoryMib } = await discoverEnvironment({
@@ -113,7 +115,7 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     });
     // When gvfx runs as an installed package, keep the image lock file in the operator's project, where it is not
     // deleted with node_modules.
-    const images = IN_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
+    const images = RUNS_IN_SOURCE_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
     const build = (changes: readonly EnvironmentFieldOverride[]): EnvironmentFile =>
       applyOverrides({ ...found, images }, changes);
     const limits = raiseMemoryLimitsToFitNodes(validate(name, build(overrides)), memoryMib);
@@ -121,11 +123,11 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     const environment = validate(name, file);
     const source = renderEnvironmentFileCode(
       file,
-      `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`,
+      `${RUNS_IN_SOURCE_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`,
     );
     writeFileSync(path, source, { flag: "wx" });
     const { checks } = await checkPrerequisites(environment, variables, dependencies.run);
-    io.write(formatSummary(path, environment, notes, checks, variables));
+    io.write(formatNewEnvironmentSummary(path, environment, notes, checks, variables));
   } catch (error) {
     const flags = interview.typedFlags();
     if (flags) io.logError(`To repeat without these questions, add: ${flags}\n`);

@@ -12,7 +12,7 @@ const isUsable = ({ expired, shared }: TailscaleStatusDevice): boolean => !expir
  * usable, host names match too, because a reinstalled machine keeps its host name but rejoins the tailnet as "name-1".
  * @param word a tailnet name, host name or address
  */
-export function matchDevices({ devices }: DiscoveredTailnet, word: string): TailscaleStatusDevice[] {
+export function findDevicesByNameOrAddress({ devices }: DiscoveredTailnet, word: string): TailscaleStatusDevice[] {
   const wanted = word.toLowerCase().replace(/\.$/, "");
   const unique = devices.filter(({ tailnetName, address }) => [tailnetName, address].includes(wanted));
   if (unique.length > 0) return unique;
@@ -23,7 +23,7 @@ export function matchDevices({ devices }: DiscoveredTailnet, word: string): Tail
 
 /** Finds a tailnet device by name or address. @throws UserError unless exactly one matches, and it is usable */
 export function findDevice(tailnet: DiscoveredTailnet, word: string): TailscaleStatusDevice {
-  const found = matchDevices(tailnet, word);
+  const found = findDevicesByNameOrAddress(tailnet, word);
   if (found.length === 0)
     throw new UserError(
       `No device in the tailnet is called "${word}".\nFix: use a name or an address from this list\n${formatDevices(tailnet.devices, word)}`,

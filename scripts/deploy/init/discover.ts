@@ -19,7 +19,7 @@ import {
   findNomadCluster,
   findNomadReservationsAboveDefaults,
   chooseNodeName,
-  filterNomadNodes,
+  selectNodesRunningNomad,
   type DiscoveredNode,
 } from "./clusters";
 import { findDevice, formatDevices } from "./devices";
@@ -222,7 +222,7 @@ async function discoverNomad(
     return undefined;
   }
   const { region, datacenter, dataDir, clients, unmatched } = found;
-  const where = filterNomadNodes(nodes).map(({ device }) => device.name);
+  const where = selectNodesRunningNomad(nodes).map(({ device }) => device.name);
   say(
     `Nomad: runs on ${where.join(", ")}; region ${region}, datacenter ${datacenter}; other clients: ${[...clients, ...unmatched].join(", ") || "none"}`,
   );
@@ -286,7 +286,7 @@ async function discoverVersions(
     const sha256 = set("sha256") ?? (await fetchReleaseChecksum(download, id, version, url));
     return { version, url: url === releaseUrl(id, version) ? undefined : url, sha256 };
   };
-  const running = sortVersions(filterNomadNodes(nodes).map(({ nomad }) => nomad.Version.Version));
+  const running = sortVersions(selectNodesRunningNomad(nodes).map(({ nomad }) => nomad.Version.Version));
   const [nomad, consul] = await Promise.all([
     // Choose the newest Nomad version, because Nomad cannot be downgraded, and the oldest running Consul version,
     // because a Consul client must not be newer than its servers.

@@ -6,7 +6,7 @@ import type { ProcessEnvVariables } from "../../command/io";
 import { formatImageBuildCommands } from "../first-deploy/pin-images";
 import type { PrerequisiteCheck } from "../preview/prerequisites";
 
-export function formatSummary(
+export function formatNewEnvironmentSummary(
   path: string,
   env: Environment,
   notes: readonly string[],

@@ -8,7 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import { buildTailnetAccessModel, type TailnetAccessModel } from "./model/access";
 import {
   deriveNetworkFlows,
-  listNonJobFlowParticipants,
+  listNonJobNetworkEndpoints,
   type NetworkFlow,
   type NetworkFlowEndpoint,
 } from "./model/flows";
@@ -64,7 +64,7 @@ export function buildPlatformModel(
     stacks: buildStackModels(stacks),
     nodes: buildNodeModels(environment),
     jobs,
-    parties: [...jobParties, ...listNonJobFlowParticipants(environment)],
+    parties: [...jobParties, ...listNonJobNetworkEndpoints(environment)],
     flows: deriveNetworkFlows(environment, ordered),
     access: buildTailnetAccessModel(environment),
     secretStore: secretStoreName(environment),

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { isStateOfAny, type Backend } from "../../../constructs/state/initialization";
+import { matchesAnyBackend, type Backend } from "../../../constructs/state/initialization";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { isRecord, parseJson } from "../../command/json";
 import type { TerraformJson } from "../../systems/terraform/manifest";
@@ -51,7 +51,7 @@ function readStackConfigurations(folder: string, others: readonly Backend[]): Ma
       if (!isRecord(text)) throw new Error(`${file} is not a synthesized stack; ${fix}`);
       const { backend, cloud } = isRecord(text.terraform) ? text.terraform : {};
       const state = isRecord(backend) ? { type: "local", config: backend.local } : { type: "cloud", config: cloud };
-      if (isStateOfAny(state, stack, others))
+      if (matchesAnyBackend(state, stack, others))
         throw new Error(
           `${folder} holds the stacks of another environment, so all would appear changed; ${fix}, and with the same GVFX_ENV`,
         );

@@ -14,7 +14,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseList } from "../../command/options";
 import { parseStackNames } from "../stack-names";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 import { upsertPullRequestComment } from "../../systems/github";
 import { mergeDiffs, parseDiffJson, type DiffMergeOptions, type ParsedDiff } from "./merge";
 import { findChangedStacks, type ChangedStack } from "./changed-stacks";
@@ -121,7 +121,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
         // Skip missing and empty files: a `gvfx diff` that was killed prints nothing.
         const printed = files
           .filter((file) => existsSync(file))
-          .map((file) => ({ file, text: decoded(readFileSync(file)) }))
+          .map((file) => ({ file, text: decodeTextBytes(readFileSync(file)) }))
           .filter(({ text }) => text.trim() !== "");
         const diffs = printed.map(({ file, text }) => parseDiffJson(text, file));
         const { marker, text, isEmpty } = composeComment(diffs, { ...flags, environment: name, expected });

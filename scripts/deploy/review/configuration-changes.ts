@@ -8,7 +8,7 @@ import { IMAGE_VERSIONS_OUTPUT } from "../../../contracts/images";
 import { pluralize } from "../../command/format";
 import { isRecord, parseJson } from "../../command/json";
 import type { TerraformJson } from "../../systems/terraform/manifest";
-import { describePlan, type DescribedChange, type StackPlanDescription } from "../diff/describe";
+import { describePlan, type ResourceChangeDescription, type StackPlanDescription } from "../diff/describe";
 import { describeJobChanges, type JsonObject } from "../diff/job-changes";
 import { isSameJson } from "../diff/json-diff";
 import type { PlannedAction, PlannedChange } from "../diff/plan";
@@ -38,7 +38,7 @@ interface ResourceVersions {
   readonly after: JsonObject | undefined;
 }
 
-type ChangeWithNotes = DescribedChange & Pick<StackPlanDescription, "notes">;
+type ChangeWithNotes = ResourceChangeDescription & Pick<StackPlanDescription, "notes">;
 
 export function describeConfigurationChanges(changed: ChangedStack): StackPlanDescription {
   const [before, after] = [changed.before, changed.after].map(
@@ -264,7 +264,7 @@ function describeNewJob(job: JsonObject, versions: ImageSourceByDigest): string[
 }
 
 /** Describes everything but resources, moves and outputs: the backend, providers, data sources, locals and checks. */
-function describeOtherBlocks(before: TerraformJson, after: TerraformJson): DescribedChange[] {
+function describeOtherBlocks(before: TerraformJson, after: TerraformJson): ResourceChangeDescription[] {
   const [was, is] = [before, after].map(indexOtherBlocks);
   return listChangedKeys(was, is).map((address) => ({
     address,

@@ -1,6 +1,6 @@
 /** `gvfx why`: summarizes why a job or its deployment fails, in one screen. */
 import { Command } from "commander";
-import { jobsOf } from "../../../contracts/services";
+import { listDeployedJobNames } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -30,7 +30,7 @@ export function explainFailedDeploymentCommand(environment: () => Environment, i
       run(async ({ env, connection, write }, jobs: readonly string[]) => {
         const endpoint = connection.nomad("reader");
         const nomad = new NomadApi(endpoint);
-        const requestedJobs: readonly string[] = jobs.length > 0 ? jobs : jobsOf(env);
+        const requestedJobs: readonly string[] = jobs.length > 0 ? jobs : listDeployedJobNames(env);
         const [deployments, deaths, allocations] = await Promise.all([
           Promise.all(requestedJobs.map((job) => findFailedDeployment(nomad, job))),
           Promise.all(

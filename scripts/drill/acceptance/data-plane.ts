@@ -2,7 +2,7 @@
  * `gvfx drill data-plane`: restarts Postgres, MinIO and Convex in turn under API, read and write load, and checks that
  * the load resumes and that no acknowledged write is lost.
  */
-import { JOBS, jobsOf } from "../../../contracts/services";
+import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { HeldClaim } from "../../procedure/claims";
 import { errorMessage } from "../../command/format";
@@ -20,7 +20,7 @@ import {
 } from "./availability-probes";
 import type { DrillCluster } from "./cluster";
 
-const RESTARTED_JOBS = jobsOf({}, ({ writes }) => writes === "stores");
+const RESTARTED_JOBS = listDeployedJobNames({}, ({ writes }) => writes === "stores");
 /** Time allowed for a restart. Covers Postgres's WAL recovery, MinIO, and Convex, which waits for both. */
 const RESTART_TIMEOUT_MS = 120_000;
 /** How long the load runs before the first restart, and how long every probe must succeed after each restart. */

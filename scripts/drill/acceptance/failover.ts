@@ -2,7 +2,7 @@
  * `gvfx drill failover`: drains an app node, then the worker's node. Each time, the jobs must move to the other node
  * and regain their replica counts.
  */
-import { JOBS, jobsOf } from "../../../contracts/services";
+import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage, formatDuration } from "../../command/format";
@@ -18,7 +18,7 @@ import {
 import type { HealthyAllocation, DrillCluster } from "./cluster";
 
 /** Jobs that can change nodes. The data plane is pinned to its node, and system jobs run on both. */
-const MOVABLE_JOBS: readonly string[] = jobsOf({}, ({ appImage }) => appImage !== null);
+const MOVABLE_JOBS: readonly string[] = listDeployedJobNames({}, ({ appImage }) => appImage !== null);
 /** Longest ingestion gap allowed: a planned worker handover, plus the normal one-second interval between rows. */
 const MAX_INGESTION_GAP_MS = 6_000;
 /**

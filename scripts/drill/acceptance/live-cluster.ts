@@ -9,7 +9,7 @@ import { createConvexQueryClient } from "../../systems/convex/queries";
 import { resolveAppApiUrls, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { convexAddress } from "../../systems/convex/access";
 import { createLabFaultInjector } from "../../lab/break/command";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
@@ -19,7 +19,7 @@ import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/o
 import { createGatewayApiLoadTargets } from "./api-load";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
-import type { DrillFileStore } from "./cluster";
+import type { TestFileStorageClient } from "./cluster";
 import { sendAppRequest } from "../../systems/app/request";
 import { callFunction, parseFunctionError } from "../../systems/convex/functions";
 
@@ -71,7 +71,7 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
     apiLoad: () => createGatewayApiLoadTargets(connection),
     healthyAllocations: () => nomad.running(),
     async workerNode() {
-      const { holder, verdict } = assessLease(await readLease(lease.sources), leaseCommandHints(env));
+      const { holder, verdict } = assessLease(await readLease(lease.sources), buildLeaseCommandHints(env));
       return verdict === "held" ? holder?.worker?.node : undefined;
     },
     drain: (node) => nomad.drain(node),
@@ -155,7 +155,7 @@ const sampleCandles = () =>
  * Returns a file store that uses the app's Convex functions (convex/storage.ts). Each file is a row in Postgres and an
  * object in MinIO.
  */
-function convexFiles(address: string, signal: AbortSignal): DrillFileStore {
+function convexFiles(address: string, signal: AbortSignal): TestFileStorageClient {
   const calls = createConvexQueryClient(address, signal);
   const call = async (kind: "action" | "mutation", path: string, args: object): Promise<unknown> => {
     const { status, text } = await callFunction(address, kind, path, args, { responseTimeout: RESPONSE_TIMEOUT });

@@ -1,11 +1,11 @@
 /** Lists the connections that the access drill attempts, and whether the tailnet policy grants each. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
-import type { Party } from "../../../constructs/tailnet/parties";
+import type { TailnetMachineIdentity } from "../../../constructs/tailnet/parties";
 import { mayReach } from "../../../constructs/tailnet/may-reach";
 import type { TailnetPolicy } from "../../../constructs/tailnet/policy-types";
 
 export interface ConnectionAttempt {
-  readonly to: Party;
+  readonly to: TailnetMachineIdentity;
   readonly port: number;
   readonly granted: boolean;
 }
@@ -30,14 +30,14 @@ export function listTailnetPortsToTest({ grants }: Pick<TailnetPolicy, "grants">
  */
 export function planConnectionAttempts(
   policy: Pick<TailnetPolicy, "grants" | "ownedTags" | "sharedTags">,
-  from: Party,
-  machines: readonly Party[],
+  from: TailnetMachineIdentity,
+  machines: readonly TailnetMachineIdentity[],
   people: readonly string[] = [],
 ): ConnectionAttempt[] {
   const tags = [...policy.ownedTags, ...policy.sharedTags];
-  const isOurs = ({ known }: Party): boolean => known.some((tag) => tags.includes(tag));
+  const isOurs = ({ known }: TailnetMachineIdentity): boolean => known.some((tag) => tags.includes(tag));
   const isPeer = machines.some(({ address }) => address === from.address) && !isOurs(from);
-  const reaches = (sources: readonly string[], to: Party, port: number): boolean =>
+  const reaches = (sources: readonly string[], to: TailnetMachineIdentity, port: number): boolean =>
     sources.some((src) => [...to.known, to.address].some((dst) => mayReach(policy, src, dst, "tcp", port)));
   const isUndecided = ({ to, port, granted }: ConnectionAttempt): boolean =>
     !granted && Boolean(to.keepsIdentity || (from.keepsIdentity && reaches(people, to, port)));
@@ -57,9 +57,9 @@ export function planConnectionAttempts(
  * If `host` represents the local machine, and that machine belongs to the environment (for example as the legacy host),
  * returns `host` with that machine's tailnet address and identity. Otherwise returns it unchanged.
  */
-export function identifyLocalHost<T extends Party>(
+export function identifyLocalHost<T extends TailnetMachineIdentity>(
   host: T,
-  machines: readonly Party[],
+  machines: readonly TailnetMachineIdentity[],
   ownAddresses: readonly string[],
 ): T {
   const same = host.address === "" ? machines.find(({ address }) => ownAddresses.includes(address)) : undefined;

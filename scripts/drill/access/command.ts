@@ -2,7 +2,7 @@
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
-import { onTailnet, tailnetPolicy } from "../../../constructs/tailnet/policy";
+import { requireTailnetEnvironment, tailnetPolicy } from "../../../constructs/tailnet/policy";
 import type { CommandActionFactory } from "../../systems/command-context";
 import { formatTable } from "../../command/format";
 import { EXIT_CODE } from "../../command/exit-codes";
@@ -46,7 +46,7 @@ Exit status: 0 access matches the policy, 1 it does not, or no connection succee
     )
     .action(
       run(async ({ env: given, connection, say, printResult, signal }) => {
-        const env = onTailnet(given);
+        const env = requireTailnetEnvironment(given);
         const policy = tailnetPolicy(env);
         const machines = tailnetMachines(env);
         const ownAddresses = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));

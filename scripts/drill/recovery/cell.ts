@@ -6,7 +6,7 @@ import { Duration } from "../../../contracts/units";
 import type { LoadTestResult } from "../../lab/load/tally";
 import { createProgressReporter } from "../progress";
 import { measureAlertDelivery, type AlertDeliveryMeasurements, type ReceivedAlerts } from "./paging";
-import type { RecoveryMatrixCell } from "./matrix";
+import type { FaultRecoveryScenario } from "./matrix";
 
 export interface LabHealth {
   /** Human-readable descriptions of what is unhealthy. */
@@ -19,9 +19,9 @@ export interface LabHealth {
 export interface RecoveryLab {
   readonly checkHealth: () => Promise<LabHealth>;
   /** Starts the operation that the fault interrupts. @returns a function that ends the operation */
-  readonly begin: (moment: RecoveryMatrixCell["moment"]) => Promise<() => Promise<void>>;
-  readonly injectFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
-  readonly healFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
+  readonly begin: (moment: FaultRecoveryScenario["moment"]) => Promise<() => Promise<void>>;
+  readonly injectFault: (fault: FaultRecoveryScenario["fault"]) => Promise<void>;
+  readonly healFault: (fault: FaultRecoveryScenario["fault"]) => Promise<void>;
   readonly traffic: (signal: AbortSignal) => Promise<readonly LoadTestResult[]>;
   /**
    * Returns the total time in which two of the platform's workers ran at once, and the longest time in which none ran.
@@ -80,7 +80,10 @@ const POLL_INTERVAL = Duration.seconds(1);
  * @throws Error if the lab is unhealthy before the fault, or the drill saw no successful request or no worker, because
  * the result would prove nothing
  */
-export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: RecoveryLab): Promise<RecoveryResult> {
+export async function runFaultRecoveryScenario(
+  cell: FaultRecoveryScenario,
+  scene: RecoveryLab,
+): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
   const before = await waitUntilHealthy(scene, scene.now());
   if (before.healthyAt === undefined)

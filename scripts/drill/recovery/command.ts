@@ -15,7 +15,7 @@ import { CommandInterrupted } from "../../command/errors";
 import {
   OUTAGE_ALERT_TIME_LIMIT,
   hasRecoveredInTime,
-  runRecoveryMatrixCell,
+  runFaultRecoveryScenario,
   isUnalertedOutage,
   RECOVERY_TIME_LIMIT,
   type RecoveryResult,
@@ -25,9 +25,9 @@ import {
   listQuickRecoveryScenarios,
   RECOVERY_FAULTS,
   INTERRUPTED_OPERATIONS,
-  sampleRecoveryMatrixCells,
+  sampleFaultRecoveryScenarios,
   findFaultSkipReason,
-  type RecoveryMatrixCell,
+  type FaultRecoveryScenario,
 } from "./matrix";
 
 interface RecoveryFlags {
@@ -118,7 +118,7 @@ ${EXIT_CODE.interrupted} interrupted.`,
             say(
               `\n${index + 1}/${cells.length} ${cell.fault.title} lost for ${cell.lasts}${cell.atMost ? ` to ${cell.atMost}` : ""}, during ${cell.moment.title}`,
             );
-            results.push(await runRecoveryMatrixCell(cell, scene));
+            results.push(await runFaultRecoveryScenario(cell, scene));
             saveResults(results, seed, startedAt);
             say(formatCellOutcome(results.at(-1)!));
             // Skip the remaining faults if the lab did not recover, because the damage would distort their results.
@@ -137,8 +137,8 @@ ${EXIT_CODE.interrupted} interrupted.`,
     );
 }
 
-function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryMatrixCell[] {
-  if (seed !== undefined) return sampleRecoveryMatrixCells(seed).filter(({ fault }) => faults.includes(fault.id));
+function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): FaultRecoveryScenario[] {
+  if (seed !== undefined) return sampleFaultRecoveryScenarios(seed).filter(({ fault }) => faults.includes(fault.id));
   return lasts.flatMap((time) =>
     RECOVERY_FAULTS.filter(({ id }) => faults.includes(id)).flatMap((fault) =>
       INTERRUPTED_OPERATIONS.filter(({ id }) => moments.includes(id)).map((moment) => ({ fault, moment, lasts: time })),

@@ -13,7 +13,7 @@ import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/mac
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { readSecretValue } from "../../systems/secrets";
 import { openDrillLab, publishedPortUrl } from "../local-lab";
-import { withoutDrillChanges, withForcedJobVersion } from "../job-variants";
+import { withoutDrillChanges, withMetaForcingNewJobVersion } from "../job-variants";
 import { errorMessage } from "../../command/format";
 import { retry } from "../../../runtime/shared/retry";
 import { RECOVERY_TIME_LIMIT, type RecoveryLab } from "./cell";
@@ -94,7 +94,7 @@ export async function openRecoveryLab(
           const job = await operator.job(moment.deploys);
           if (!job) throw new Error(`${moment.deploys} is not deployed; bring the lab up with: npm run lab`);
           versions.add(moment.deploys);
-          await operator.register(withForcedJobVersion(job, `${Date.now()}`));
+          await operator.register(withMetaForcingNewJobVersion(job, `${Date.now()}`));
           say(`${moment.deploys}: a new version is deployed`);
         }
         if ("restarts" in moment) await breaker.break("kill", [moment.restarts], {}, say);

@@ -128,7 +128,7 @@ export const INTERRUPTED_OPERATIONS = [
 ] as const;
 type InterruptedOperation = (typeof INTERRUPTED_OPERATIONS)[number];
 
-export interface RecoveryMatrixCell {
+export interface FaultRecoveryScenario {
   readonly fault: RecoveryFault;
   readonly moment: InterruptedOperation;
   readonly lasts: Duration;
@@ -167,7 +167,7 @@ const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
  * Returns a seeded random sample that pairs each fault with one operation to interrupt. Operations are drawn without
  * replacement, so that each occurs even in a lab that skips the tailnet faults.
  */
-export function sampleRecoveryMatrixCells(seed: number): RecoveryMatrixCell[] {
+export function sampleFaultRecoveryScenarios(seed: number): FaultRecoveryScenario[] {
   const random = new SeededRandom(seed);
   const undrawn: InterruptedOperation[] = [];
   return RECOVERY_FAULTS.map((fault) => {
@@ -182,7 +182,7 @@ export function sampleRecoveryMatrixCells(seed: number): RecoveryMatrixCell[] {
   });
 }
 
-export const listQuickRecoveryScenarios = (): RecoveryMatrixCell[] =>
+export const listQuickRecoveryScenarios = (): FaultRecoveryScenario[] =>
   QUICK_CELLS.map(([fault, moment, lasts]) => ({
     fault: RECOVERY_FAULTS.find(({ id }) => id === fault)!,
     moment: INTERRUPTED_OPERATIONS.find(({ id }) => id === moment)!,

@@ -1,9 +1,9 @@
 /** Formats times, commits and descriptions for the drill report. */
 import { formatDuration, pluralize } from "../../command/format";
-import type { RunsKeptOnResume, WorkerJobPolicy } from "../result";
+import type { ResultsReusedFromEarlierDrill, WorkerJobVariant } from "../result";
 
 /** One-line description of the two worker jobs that the drill compares: with and without a lease. */
-export const WORKER_POLICY_DESCRIPTIONS: Readonly<Record<WorkerJobPolicy, string>> = {
+export const WORKER_VARIANT_DESCRIPTIONS: Readonly<Record<WorkerJobVariant, string>> = {
   lease: "the platform's worker, which runs only while it holds the lease",
   plain:
     "the same program under the usual hand-written policy: no lease, no disconnect block, rescheduled without limit",
@@ -35,8 +35,8 @@ export function shortCommit(commit: string): string {
  * since.
  * @param code formats an identifier, for example with backticks
  */
-export function describeRunsKeptOnResume(
-  { commit, values, runs }: RunsKeptOnResume,
+export function describeReusedDrillResults(
+  { commit, values, runs }: ResultsReusedFromEarlierDrill,
   code: (text: string) => string = (text) => text,
 ): string {
   const count = runs.reduce((sum, { repetitions }) => sum + repetitions.length, 0);

@@ -5,7 +5,7 @@ import {
   HEARTBEAT_TICK_MS,
   type DrillCaseRun,
   type LeasePhase,
-  type WorkerJobPolicy,
+  type WorkerJobVariant,
   type WorkerRunningInterval,
 } from "../result";
 
@@ -22,7 +22,7 @@ export interface WorkerTimelineLane {
  * @param nodes in display order, including nodes without a worker, so that the lanes of both worker jobs match
  */
 export function assignTimelineLanes(
-  policy: WorkerJobPolicy,
+  policy: WorkerJobVariant,
   run: DrillCaseRun,
   nodes: readonly string[],
 ): WorkerTimelineLane[] {

@@ -1,8 +1,8 @@
 /** Renders a drill's results as Markdown for the docs. */
 import { pluralize } from "../../command/format";
-import { WORKER_JOB_POLICIES, HEARTBEAT_TICK_MS, type WorkerJobPolicy } from "../result";
+import { WORKER_JOB_VARIANTS, HEARTBEAT_TICK_MS, type WorkerJobVariant } from "../result";
 import type { SummarizedDrillReport } from "./json";
-import { describeRunsKeptOnResume, formatUtcTime, shortCommit, formatDurationMs } from "./format";
+import { describeReusedDrillResults, formatUtcTime, shortCommit, formatDurationMs } from "./format";
 
 const VERDICT_TEXTS: Readonly<Record<SummarizedDrillReport["verdict"], string>> = {
   held: "every expectation held",
@@ -26,7 +26,7 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
     "|---|---|---|---|---|---|---|",
     ...summary.map(({ caseId, policies, duplicates, passed, runs: of, measured }) => {
       const times = (["overlapMs", "longestGapMs"] as const).flatMap((what) =>
-        WORKER_JOB_POLICIES.map((policy: WorkerJobPolicy) =>
+        WORKER_JOB_VARIANTS.map((policy: WorkerJobVariant) =>
           policies ? formatTimeCell(policies[policy][what].worst, what === "overlapMs") : "not measured",
         ),
       );
@@ -37,7 +37,7 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
         `${passed} / ${of} |`
       );
     }),
-    ...earlier.flatMap((it) => ["", describeRunsKeptOnResume(it, (name) => `\`${name}\``)]),
+    ...earlier.flatMap((it) => ["", describeReusedDrillResults(it, (name) => `\`${name}\``)]),
     ...(notRun.length > 0 ? ["", "Not run:", "", ...notRun.map(({ title, why }) => `- ${title}: ${why}`)] : []),
   ].join("\n");
 }

@@ -4,7 +4,7 @@ import { html, type Html } from "../../deploy/preview/page/html";
 import { formatBytes, pluralize } from "../../command/format";
 import { countMissingRuns } from "../analysis-summary";
 import { WORKER_FROZEN_AFTER_MS, HEARTBEAT_TICK_MS, type DrillReport } from "../result";
-import { describeRunsKeptOnResume, formatUtcTime, WORKER_POLICY_DESCRIPTIONS } from "./format";
+import { describeReusedDrillResults, formatUtcTime, WORKER_VARIANT_DESCRIPTIONS } from "./format";
 
 /** The simulated parts of the lab that the drill depends on, each with a description. */
 const TEST_DOUBLES: readonly (readonly [string, string])[] = [
@@ -42,7 +42,7 @@ The start of its program before its first line is not counted.</li>
 The plain policy's worker connects and trades alike, but keeps nothing in the database: duplicate ingestion runs and \
 rows are the lease's alone.</li>
 </ul>
-<dl class="names"><dt>lease</dt><dd>${WORKER_POLICY_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${WORKER_POLICY_DESCRIPTIONS.plain}</dd></dl>`;
+<dl class="names"><dt>lease</dt><dd>${WORKER_VARIANT_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${WORKER_VARIANT_DESCRIPTIONS.plain}</dd></dl>`;
 }
 
 export function renderTestDoublesSection({ realConvex }: DrillReport): Html {
@@ -70,7 +70,7 @@ ${renderHtmlTable(
   ["setting", "value"],
   Object.entries(settings.values).map(([name, value]) => [html`<code>${name}</code>`, value]),
 )}
-${earlier.map((it) => html`<p>${describeRunsKeptOnResume(it)}</p>`)}`;
+${earlier.map((it) => html`<p>${describeReusedDrillResults(it)}</p>`)}`;
 }
 
 export function renderSkippedRunsSection(report: DrillReport): Html {

@@ -7,12 +7,12 @@ import { pluralize } from "../../command/format";
 import { countMissingRuns, computeDrillVerdict, type CaseSummary, type WorstAndMedian } from "../analysis-summary";
 import {
   hasRunPassed,
-  WORKER_JOB_POLICIES,
+  WORKER_JOB_VARIANTS,
   HEARTBEAT_TICK_MS,
   type DrillReport,
-  type WorkerJobPolicy,
+  type WorkerJobVariant,
 } from "../result";
-import { WORKER_POLICY_DESCRIPTIONS, formatDurationMs } from "./format";
+import { WORKER_VARIANT_DESCRIPTIONS, formatDurationMs } from "./format";
 
 export function verdictTitle(report: DrillReport): string {
   const { runs, notRun } = report;
@@ -33,17 +33,17 @@ export function verdictTitle(report: DrillReport): string {
 }
 
 /** Renders summary cards for the worker with a lease and the one without, side by side. */
-export function renderWorkerPolicyComparison(report: DrillReport): Html {
-  return html`<div class="policies">${WORKER_JOB_POLICIES.map((policy) => policyCard(policy, report))}</div>`;
+export function renderWorkerVariantComparison(report: DrillReport): Html {
+  return html`<div class="policies">${WORKER_JOB_VARIANTS.map((policy) => policyCard(policy, report))}</div>`;
 }
 
 /** Maximum number of drill cases to name on a worker's summary card. More are shown as a count. */
 const MAX_NAMED_CASES = 2;
 
-function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
+function policyCard(policy: WorkerJobVariant, { runs }: DrillReport): Html {
   const measured = runs.filter(({ error }) => error === null);
   if (measured.length === 0)
-    return html`<div class="card ${policy}"><h2>${policy}</h2><p>${WORKER_POLICY_DESCRIPTIONS[policy]}</p><p>Nothing was measured.</p></div>`;
+    return html`<div class="card ${policy}"><h2>${policy}</h2><p>${WORKER_VARIANT_DESCRIPTIONS[policy]}</p><p>Nothing was measured.</p></div>`;
   const measures = measured.map((run) => run.measures[policy]);
   const twice = measured.filter((run) => run.measures[policy].overlapMs > 0);
   // Some drill cases allow two of the platform's workers to run at once briefly. The lease-less comparison worker has
@@ -52,7 +52,7 @@ function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
   const where = [...new Set(twice.map(({ title }) => title))];
   const down = measures.filter(({ downForMs }) => downForMs === null).length;
   const most = (of: (m: (typeof measures)[number]) => number): number => Math.max(...measures.map(of));
-  return html`<div class="card ${policy}"><h2><span class="swatch ${policy}"></span>${policy}</h2><p>${WORKER_POLICY_DESCRIPTIONS[policy]}</p>
+  return html`<div class="card ${policy}"><h2><span class="swatch ${policy}"></span>${policy}</h2><p>${WORKER_VARIANT_DESCRIPTIONS[policy]}</p>
 <p class="figure${twice.length > 0 && !allowed ? " twice" : ""}">${formatDurationMs(most(({ overlapMs }) => overlapMs))}</p>
 <p class="of">longest overlap in a run, at most ${formatDurationMs(most(({ overlapAtMostMs }) => overlapAtMostMs))}; \
 overlap in ${twice.length} of ${pluralize(measured.length, "run")}\
@@ -76,7 +76,7 @@ export function renderCaseResultsTable(summaries: readonly CaseSummary[]): Html 
   const most = (of: "overlapMs" | "longestGapMs"): number =>
     Math.max(
       1,
-      ...summaries.flatMap(({ policies }) => WORKER_JOB_POLICIES.map((policy) => policies?.[policy][of].worst ?? 0)),
+      ...summaries.flatMap(({ policies }) => WORKER_JOB_VARIANTS.map((policy) => policies?.[policy][of].worst ?? 0)),
     );
   const scales = { overlapMs: most("overlapMs"), longestGapMs: most("longestGapMs") };
   const groups = [...new Set(summaries.map(({ group }) => group))];
@@ -100,7 +100,7 @@ function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; rea
   const cell = (index: number, body: Html): Html =>
     html`<td data-label="${CASE_TABLE_COLUMNS[index]}"><div>${body}</div></td>`;
   const nothing = html`<span class="quiet">not measured</span>`;
-  const time = (policy: WorkerJobPolicy, of: "overlapMs" | "longestGapMs"): Html =>
+  const time = (policy: WorkerJobVariant, of: "overlapMs" | "longestGapMs"): Html =>
     policies
       ? measureHtml(
           policies[policy][of],

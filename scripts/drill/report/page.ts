@@ -5,7 +5,7 @@ import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";
 import { summarizeCases, computeDrillVerdict } from "../analysis-summary";
 import type { DrillReport } from "../result";
 import { renderCaseSections } from "./cases";
-import { renderCaseResultsTable, renderWorkerPolicyComparison, verdictTitle } from "./overview";
+import { renderCaseResultsTable, renderWorkerVariantComparison, verdictTitle } from "./overview";
 import {
   renderTestDoublesSection,
   renderMethodologySection,
@@ -34,7 +34,7 @@ export function renderDrillReportPage(report: DrillReport): string {
 <h1 class="${computeDrillVerdict(report)}">${verdictTitle(report)}</h1>
 <p class="quiet">Environment ${report.settings.environment}, commit <code title="${report.commit}">${shortCommit(report.commit)}</code>, ${formatUtcTime(report.createdAt)}.
 The worker is the lab's double. The other doubles and the method are described below.</p>
-${renderWorkerPolicyComparison(report)}
+${renderWorkerVariantComparison(report)}
 </header>`,
     sections,
   });

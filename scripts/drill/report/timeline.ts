@@ -3,7 +3,7 @@ import { truncateToWidth } from "./text-width";
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { firstDisruptionTime, findWorkerOverlaps, findWorkerGaps } from "../analysis";
 import { intervalLength, type TimeInterval } from "../analysis-intervals";
-import { WORKER_JOB_POLICIES, type DrillCaseRun, type DrillEvent, type WorkerJobPolicy } from "../result";
+import { WORKER_JOB_VARIANTS, type DrillCaseRun, type DrillEvent, type WorkerJobVariant } from "../result";
 import { LABEL_OFFSET_PX, placeDurationLabels, placeEventLabels } from "./labels";
 import { assignTimelineLanes, workerNodeNames, type WorkerTimelineLane } from "./lanes";
 import { formatPercent, TimeScale } from "./scale";
@@ -23,7 +23,7 @@ const POLICY_WIDTH = 46;
 const MIN_NUMBERED_BAR_FRACTION = 0.035;
 
 interface PolicyBlock {
-  readonly policy: WorkerJobPolicy;
+  readonly policy: WorkerJobVariant;
   readonly top: number;
   readonly lanes: readonly WorkerTimelineLane[];
   /** The y coordinate below the timeline's last lane, where the markers for worker overlaps and gaps begin. */
@@ -41,7 +41,7 @@ export function timelineHtml(run: DrillCaseRun, id: string): Html {
   const labels = placeEventLabels(events.map(({ at, what }) => ({ share: scale.toFraction(at), text: what })));
   const rows = 1 + Math.max(-1, ...labels.map(({ row }) => row));
   let y = rows * LABEL_ROW_HEIGHT + 6;
-  const blocks = WORKER_JOB_POLICIES.map((policy): PolicyBlock => {
+  const blocks = WORKER_JOB_VARIANTS.map((policy): PolicyBlock => {
     const lanes = assignTimelineLanes(policy, run, nodes);
     const block = { policy, top: y, lanes, bottom: y + lanes.length * LANE_HEIGHT };
     y = block.bottom + DIMENSION_ROW_HEIGHT + POLICY_BLOCK_GAP;
@@ -64,7 +64,7 @@ ${events.map((event, index) => eventText(event, scale.x(event.at), (rows - label
 
 /** Returns the timeline's text alternative for screen readers. */
 function timelineAltText(run: DrillCaseRun): string {
-  return WORKER_JOB_POLICIES.map((policy) => {
+  return WORKER_JOB_VARIANTS.map((policy) => {
     const { overlapMs, longestGapMs, starts } = run.measures[policy];
     return `${policy}: overlap ${formatDurationMs(overlapMs)}, longest gap ${formatDurationMs(longestGapMs)}, ${starts} started`;
   }).join("; ");
@@ -117,7 +117,7 @@ ${formatDurationMs(intervalLength(overlap))} at once</title></rect>`,
 
 function laneSvg(
   { stretches, phases }: WorkerTimelineLane,
-  policy: WorkerJobPolicy,
+  policy: WorkerJobVariant,
   top: number,
   run: DrillCaseRun,
   scale: TimeScale,
@@ -164,7 +164,7 @@ function spanText(from: number, to: number, { zero }: TimeScale): string {
  * Renders the timeline's duration markers for worker overlaps and gaps. Overlaps get label space first, then gaps, each
  * longest first. A label without room appears only in its marker's tooltip.
  */
-function dimensionsSvg(policy: WorkerJobPolicy, run: DrillCaseRun, scale: TimeScale, top: number, y: number): Html {
+function dimensionsSvg(policy: WorkerJobVariant, run: DrillCaseRun, scale: TimeScale, top: number, y: number): Html {
   const byLength = (intervals: readonly TimeInterval[]): TimeInterval[] =>
     intervals.toSorted((a, b) => intervalLength(b) - intervalLength(a));
   const all = [

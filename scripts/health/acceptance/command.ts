@@ -10,13 +10,13 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import type { Connection } from "../../systems/connection";
-import { resolveSectionCheckOptions, resolveSmokeOptions } from "./options";
+import { resolveMarketSectionCheckOptions, resolveSmokeOptions } from "./options";
 import { createAcceptanceActionFactory, type AcceptanceDependencies } from "./action";
 import { runAcceptanceChecks, type AcceptanceCheck } from "./result";
 import {
   latencyBaselineSchema,
   compareWithBaseline,
-  measureWorkloads,
+  measureWorkloadLatencies,
   perfBaselinePath,
   DEFAULT_LOAD_TEST_SETTINGS,
   type LatencyBaseline,
@@ -41,7 +41,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
   const {
     smoke = async (connection, side, signal) => smokeChecks(await resolveSmokeOptions(connection, side, signal)),
     sections = async (connection, expected) =>
-      marketSectionChecks(await resolveSectionCheckOptions(connection, expected)),
+      marketSectionChecks(await resolveMarketSectionCheckOptions(connection, expected)),
   } = io;
   const { workloads = perfWorkloads, baseline: baselineFile = perfBaselinePath } = io;
   const perform = createAcceptanceActionFactory(environment, io);
@@ -88,7 +88,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
           const file = baselineFile(env);
           const known = record ? undefined : readBaseline(file);
           const selectedWorkloads = await workloads(connection, side);
-          const measured = await measureWorkloads(selectedWorkloads, DEFAULT_LOAD_TEST_SETTINGS, {
+          const measured = await measureWorkloadLatencies(selectedWorkloads, DEFAULT_LOAD_TEST_SETTINGS, {
             now: () => performance.now(),
             signal,
             say,

@@ -14,7 +14,7 @@ import { openClientIfCredentialsSet, type Connection } from "../../systems/conne
 import { createCommandHints } from "../../systems/connect";
 import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
 import { assessLease, type LeaseStatus } from "../../worker/assess";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import type { WorkerState } from "../../worker/sources";
 import { readLease } from "../../worker/read-lease";
 import type { ExpectedMarketSectionState, MarketSectionCheckOptions } from "./sections";
@@ -42,7 +42,7 @@ export async function resolveSmokeOptions(
   const lease = async () =>
     assessLease(
       await readLease(createWorkerLeaseClients(connection).sources, () => findWorkersWithoutLease(connection)),
-      leaseCommandHints(env),
+      buildLeaseCommandHints(env),
     );
   return {
     side,
@@ -85,7 +85,7 @@ export async function resolveSmokeOptions(
     commands: {
       why: createCommandHints(env).status,
       log: side === "nomad" ? createCommandHints(env).log(JOBS.worker) : "on the legacy host",
-      lease: leaseCommandHints(env).status,
+      lease: buildLeaseCommandHints(env).status,
     },
   };
 }
@@ -118,7 +118,7 @@ async function resolveConvexSide(connection: Connection, side: CutoverSide): Pro
  * Builds the options of the section checks.
  * @throws Error when the lab is not running, or a credential is missing
  */
-export async function resolveSectionCheckOptions(
+export async function resolveMarketSectionCheckOptions(
   connection: Connection,
   expected: ExpectedMarketSectionState,
 ): Promise<MarketSectionCheckOptions> {

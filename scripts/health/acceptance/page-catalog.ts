@@ -34,7 +34,7 @@ function findCatalogs(script: string): MarketCatalog[] {
 }
 
 /** Checks that a frontend page offers exactly the trading pairs of its section (Gold or Crypto), in order. */
-export function checkPageTradingPairs(
+export function checkFrontendTradingPairs(
   html: string,
   scripts: readonly string[],
   section: Section,

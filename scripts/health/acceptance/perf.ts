@@ -52,7 +52,7 @@ export const latencyBaselineSchema = z.object({
 export type LatencyBaseline = z.output<typeof latencyBaselineSchema>;
 
 /** Measures the workloads one at a time, so that they do not affect each other. */
-export async function measureWorkloads(
+export async function measureWorkloadLatencies(
   workloads: readonly LatencyTestWorkload[],
   { concurrency, iterations }: LoadTestSettings,
   {

@@ -8,7 +8,7 @@ import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
-import { checkPageTradingPairs, findPageScriptUrls } from "./page-catalog";
+import { checkFrontendTradingPairs, findPageScriptUrls } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
 import { sendAppRequest } from "../../systems/app/request";
 
@@ -182,7 +182,7 @@ async function checkSectionRoute(
       `/${section} cannot render: its script ${new URL(sources[broken]).pathname} answered ${scripts[broken].status}`,
       "check that all replicas of the frontend run the same image: gvfx why gvfx-frontend",
     );
-  return checkPageTradingPairs(
+  return checkFrontendTradingPairs(
     text,
     scripts.map((script) => script.text),
     section,

@@ -3,8 +3,8 @@
  * with zeros when its data store fails, so the checks also require recent rows, followed by new ones.
  */
 import { z } from "zod";
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
-import { FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
+import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
+import { FEEDS, isUnstreamedPair, type Feed } from "../../../contracts/markets";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
@@ -276,7 +276,7 @@ async function requestSide(
   signal: AbortSignal,
 ): Promise<HttpResponse> {
   const answer = await sendAppRequest(url, { side, token, signal, responseTimeout: RESPONSE_TIMEOUT });
-  const answeredBy = answer.headers[SIDE_HEADER];
+  const answeredBy = answer.headers[SERVED_BY_HEADER];
   if (side === "nomad" && answeredBy !== side)
     throw new Error(
       `the response (status ${answer.status}) came from ${answeredBy ?? "the gateway itself"}, not from ${side}`,
@@ -399,7 +399,7 @@ const workerLogHint = ({ commands }: SmokeOptions): string =>
 async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
   const now = await options.data.now();
   const stale: { pair: string; text: string }[] = [];
-  const pairs = options.pairs.filter((pair) => !mayBeEmpty(pair));
+  const pairs = options.pairs.filter((pair) => !isUnstreamedPair(pair));
   for (const pair of pairs) {
     for (const feed of CONTINUOUS_MARKET_DATA_FEEDS) {
       signal.throwIfAborted();
@@ -422,7 +422,7 @@ async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): P
 }
 
 async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
-  const streamed = options.pairs.filter((one) => !mayBeEmpty(one));
+  const streamed = options.pairs.filter((one) => !isUnstreamedPair(one));
   const faults = (await options.exchangeFaults?.()) ?? [];
   const pair = streamed.find((one) => !findExchangeFault(faults, one)) ?? streamed[0] ?? options.pairs[0];
   // Watch the order book and ticker, which are streamed. A polled feed, such as trades, gets new rows only every minute

@@ -15,7 +15,7 @@ import { parseDuration } from "../../command/options";
 import { pollUntil } from "../../command/poll";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
-import { formatSilenceEnd } from "../status/pages";
+import { formatAlertSilenceExpiry } from "../status/pages";
 import { readOpenPagesAndSilences, readSilences, updateSilences } from "../../systems/guardian";
 
 /** Maximum duration of an alert silence, so that a silenced alert is not forgotten. */
@@ -65,7 +65,7 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
         const silences = (await readSilences(io.store ?? context.connection)).filter((it) =>
           isSilenceActive(it, Date.now()),
         );
-        const rows = silences.map((silence) => [silence.id, `until ${formatSilenceEnd(silence.until)}`]);
+        const rows = silences.map((silence) => [silence.id, `until ${formatAlertSilenceExpiry(silence.until)}`]);
         context.printResult({ silences }, rows.length > 0 ? formatTable(rows).join("\n") : "No page is silenced.");
         return EXIT_CODE.ok;
       }),
@@ -135,7 +135,7 @@ async function changeSilence(
     );
   const obstacle = await pollUntil(findObstacle, (it) => !it, { ms: confirmWithin.milliseconds, everyMs: 1_000 });
   const done = silence
-    ? `${id} is silenced until ${formatSilenceEnd(silence.until)}. A new or worse condition still pages.`
+    ? `${id} is silenced until ${formatAlertSilenceExpiry(silence.until)}. A new or worse condition still pages.`
     : `The silence of ${id} has ended.`;
   const unconfirmed = `The change is stored, but the guardian has not confirmed it: ${obstacle}\nFix: ${gvfx} deploy foundation cutover`;
   printResult({ id, until: silence?.until ?? null, isConfirmed: !obstacle }, obstacle ? unconfirmed : done);

@@ -1,9 +1,9 @@
 /** Formats a platform's status for the terminal. */
 import { isInFuture } from "../../../runtime/shared/clock-skew";
 import { formatDuration, formatTable, pluralize } from "../../command/format";
-import type { KitFreshnessStatus } from "../../keys/kit/status";
+import type { RecoveryKitFreshness } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
-import { formatLeaseAlarm } from "../../worker/format-lease";
+import { formatWorkerCountWarning } from "../../worker/format-lease";
 import { formatContinuousBackupRows, type ContinuousBackupStatus } from "./continuous-backup";
 import {
   type DataFreshness,
@@ -102,7 +102,10 @@ export function formatJobsSection(jobs: readonly JobStatus[]): string[] {
   ];
 }
 
-export function formatRecoverySection(backup: QueryResult<ContinuousBackupStatus>, kit: KitFreshnessStatus): string[] {
+export function formatRecoverySection(
+  backup: QueryResult<ContinuousBackupStatus>,
+  kit: RecoveryKitFreshness,
+): string[] {
   return [
     "",
     "Recovery",
@@ -141,7 +144,7 @@ export function formatFreshnessAndExpiry(
 
 /** Returns the alarm line shown at the top of the status output if two trading workers are running, or none. */
 export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease">): string[] {
-  const alarm = "value" in lease && formatLeaseAlarm(lease.value);
+  const alarm = "value" in lease && formatWorkerCountWarning(lease.value);
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
@@ -164,7 +167,7 @@ function workerLine(status: LeaseStatus): string {
   const unleased =
     verdict === "unleased"
       ? "; the legacy worker runs without it"
-      : verdict === "nobody" && owner === "legacy" && !formatLeaseAlarm(status)
+      : verdict === "nobody" && owner === "legacy" && !formatWorkerCountWarning(status)
         ? "; a legacy worker without the lease would not be detected"
         : "";
   const standsBy =

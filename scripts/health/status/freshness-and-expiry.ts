@@ -1,7 +1,7 @@
 /** Collects the age of the newest backup and of the market data feeds, and the expiry dates of certificates. */
 import { X509Certificate } from "node:crypto";
 import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
-import { ingestedPairs, mayBeEmpty } from "../../../contracts/markets";
+import { ingestedPairs, isUnstreamedPair } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { CLOCK_SKEW_FIX_HINT, isInFuture } from "../../../runtime/shared/clock-skew";
@@ -56,7 +56,7 @@ export async function measureFeedAges(
   help: SuggestedCommandLines,
 ): Promise<DataFreshness[]> {
   const pairs = ingestedPairs(env.markets);
-  const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
+  const pair = pairs.find((one) => !isUnstreamedPair(one)) ?? pairs[0];
   const { maxSilence, intervals } = env.coverage;
   const [interval] = intervals;
   const rows = await readNewestRowTimes({ data, maxSilence, interval }, pair, CONTINUOUS_MARKET_DATA_FEEDS);

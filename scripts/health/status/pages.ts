@@ -4,7 +4,7 @@
  */
 import { JOBS } from "../../../contracts/services";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
-import { isFullSoon } from "../../../runtime/shared/disk-trend";
+import { isDiskFullSoon } from "../../../runtime/shared/disk-trend";
 import { formatTable, pluralize } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import type { SuggestedCommandLines } from "../../systems/connection";
@@ -44,19 +44,19 @@ export function findOpenAlertProblems(
   return { problems, unchecked: [] };
 }
 
-export const formatSilenceEnd = (until: string): string => `${until.slice(0, 19).replace("T", " ")} UTC`;
+export const formatAlertSilenceExpiry = (until: string): string => `${until.slice(0, 19).replace("T", " ")} UTC`;
 
 export function formatOpenAlertsSection({ pages, silences = [], environment }: PlatformStatus): string[] {
   const open = "value" in pages ? pages.value : [];
   const describeSilence = ({ id, silencedUntil }: OpenPage): string => {
-    if (silencedUntil) return `silenced until ${formatSilenceEnd(silencedUntil)}`;
+    if (silencedUntil) return `silenced until ${formatAlertSilenceExpiry(silencedUntil)}`;
     return silences.some((silence) => silence.id === id) ? "worse than when it was silenced" : "";
   };
   const rows = [
     ...open.map((page) => [page.id, page.severity, describeSilence(page)]),
     ...silences
       .filter(({ id }) => !open.some((page) => page.id === id))
-      .map(({ id, until }) => [id, "not open", `silenced until ${formatSilenceEnd(until)}`]),
+      .map(({ id, until }) => [id, "not open", `silenced until ${formatAlertSilenceExpiry(until)}`]),
   ];
   const advice = `  To silence one: ${gvfxInvocation(environment)} alerts silence ID --for 4h`;
   const isAudible = open.some(({ silencedUntil }) => !silencedUntil);
@@ -100,7 +100,9 @@ function listFoundConditions(status: PlatformStatus): string[] {
     ...("value" in storage
       ? storage.value.rehearsals.filter(({ problem }) => problem).map(({ repository }) => `storage:${repository}`)
       : []),
-    ...("value" in storage ? storage.value.disks.filter(isFullSoon).map(({ disk }) => `storage:${disk}:filling`) : []),
+    ...("value" in storage
+      ? storage.value.disks.filter(isDiskFullSoon).map(({ disk }) => `storage:${disk}:filling`)
+      : []),
     ...(agent && "runs" in agent
       ? agent.runs.filter(({ pause }) => pause?.by === "app").map(({ id }) => `agent:${id}`)
       : []),

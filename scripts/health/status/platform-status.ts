@@ -1,7 +1,7 @@
 /** The result of `gvfx status`. */
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import type { OpenPagesResponse } from "../../../runtime/guardian/paging/silences";
-import type { KitFreshnessStatus } from "../../keys/kit/status";
+import type { RecoveryKitFreshness } from "../../keys/kit/status";
 import type { PositionsStatus } from "../../trading/positions";
 import type { TradingHaltState } from "../../trading/state";
 import type { ObservedProcedureClaims } from "./claims";
@@ -22,7 +22,7 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly storage: QueryResult<StorageStatus>;
   /** Whether the recovery kit (encrypted Terraform states and secrets) is up to date. If not, it is only a warning. */
-  readonly kit: KitFreshnessStatus;
+  readonly kit: RecoveryKitFreshness;
   /**
    * State of an operator's order to halt trading; absent if Consul records none. A halt that has fully taken effect is
    * intended, so it is not reported as a problem.

@@ -3,10 +3,10 @@ import { UNPINNED_IMAGES, type ImageLock } from "../../../contracts/images";
 import { imageLock } from "../../../environments/files";
 import { formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import { describeImageAdvisory } from "../../deploy/image-advisory";
+import { describeMinioImageAdvisory } from "../../deploy/image-advisory";
 import {
   abbreviateCommit,
-  findServingRelease,
+  findLastDeployedRelease,
   formatRelease,
   formatResumeHint,
   openReleaseHistory,
@@ -65,7 +65,7 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
   return {
     release:
       deployed && assessRelease(deployed, "value" in lock ? lock.value : undefined, recorded, gvfxInvocation(env.name)),
-    ...("value" in lock && { imageAdvisory: describeImageAdvisory(lock.value, gvfxInvocation(env.name)) }),
+    ...("value" in lock && { imageAdvisory: describeMinioImageAdvisory(lock.value, gvfxInvocation(env.name)) }),
     ...("error" in lock && { appImagesError: `the pinned images: ${lock.error}` }),
     ...("error" in jobs && { appImagesError: `the running commit: ${jobs.error}` }),
     ...("error" in history && { releaseHistoryError: `unfinished releases: ${history.error}` }),
@@ -86,7 +86,7 @@ export function assessRelease(
   const recorded = [...releases, ...(pending ? [pending] : [])];
   // List the currently deployed release last. An image digest can appear in several releases, and the commit lookup
   // below uses the last match.
-  const current = [pending, history && findServingRelease(history)].flatMap((release) => release?.images ?? []);
+  const current = [pending, history && findLastDeployedRelease(history)].flatMap((release) => release?.images ?? []);
   const candidates = [...releases.map(({ images }) => images), lock ?? UNPINNED_IMAGES, ...current];
   const running = new Map<string | null, Set<string>>();
   for (const { job, role, allocations } of jobs)

@@ -4,7 +4,7 @@ import { JOBS } from "../../../contracts/services";
 import type { Duration } from "../../../contracts/units";
 import type { NomadAllocation, NomadJob, NomadNode, NomadServer } from "../../systems/nomad/client";
 import type { LeaseStatus } from "../../worker/assess";
-import { formatLeaseAlarm } from "../../worker/format-lease";
+import { formatWorkerCountWarning } from "../../worker/format-lease";
 import { formatDuration } from "../../command/format";
 
 /** A query's value, or the reason why it is unavailable. */
@@ -340,7 +340,7 @@ function leaseProblems({ consul, lease }: ObservedPlatform, help: SuggestedComma
   if ("error" in lease) return failedQueryProblems("the worker's lease", lease, help.lease);
   const { owner, healthy, verdict, mayRun, runs, next } = lease.value;
   if (owner === undefined) return [{ what: `the worker may be run by ${mayRun}`, help: help.deploy }];
-  if (healthy || (verdict === "nobody" && !formatLeaseAlarm(lease.value))) return [];
+  if (healthy || (verdict === "nobody" && !formatWorkerCountWarning(lease.value))) return [];
   return [
     {
       what: `${JOBS.worker}: may be run by ${mayRun}; runs: ${runs}`,
@@ -350,7 +350,7 @@ function leaseProblems({ consul, lease }: ObservedPlatform, help: SuggestedComma
 }
 
 /** Lists the reasons why it could not be verified that exactly one worker runs. */
-export function listWorkerCountCheckGaps({ lease }: Pick<ObservedPlatform, "lease">): string[] {
+export function explainUnverifiedWorkerCount({ lease }: Pick<ObservedPlatform, "lease">): string[] {
   if ("error" in lease) return [];
   const { verdict, holder, runs, seen } = lease.value;
   const { unleased = { problem: "it was not queried" } } = seen;

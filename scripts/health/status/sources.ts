@@ -1,12 +1,12 @@
 /** The services that `gvfx status` queries. */
-import { JOBS, jobsOf } from "../../../contracts/services";
+import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { Connection } from "../../systems/connection";
 import { ConsulClient } from "../../systems/consul/client";
 import { NomadClient } from "../../systems/nomad/client";
 import { VaultClient } from "../../systems/vault";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import type { PlatformStatusClients } from "./observation";
 
 /**
@@ -59,10 +59,10 @@ export function createPlatformStatusClients(connection: Connection): PlatformSta
       nomadServers: env.nodes.length + 1,
       nodes: env.nodes.map(({ name }) => name),
       ...(env.nomad.adopt && { otherClients: true }),
-      jobs: jobsOf(env),
+      jobs: listDeployedJobNames(env),
       consulServers: env.consul.servers.length,
       ...(env.rlServiceNode ? { together: [JOBS.rlService] } : {}),
     },
-    leaseCommands: leaseCommandHints(env),
+    leaseCommands: buildLeaseCommandHints(env),
   };
 }

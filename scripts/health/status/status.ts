@@ -5,9 +5,9 @@ import { readCaFile } from "../../../environments/files";
 import type { MarketDataReport } from "../../../contracts/market-data-report";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import { createBackfillConnections } from "../../data/backfill/backfill-access";
-import { readKitStatus, type KitFreshnessStatus } from "../../keys/kit/status";
+import { readRecoveryKitStatus, type RecoveryKitFreshness } from "../../keys/kit/status";
 import { openClientIfCredentialsSet, type Connection, type SuggestedCommandLines } from "../../systems/connection";
-import { nomadServers } from "../../systems/nomad/certificates";
+import { listAppNodeNomadUrls } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
@@ -34,7 +34,7 @@ import {
   findExpiryProblems,
   assessJobs,
   findPlatformProblems,
-  listWorkerCountCheckGaps,
+  explainUnverifiedWorkerCount,
   type DataFreshness,
   type ExpiringItem,
   type ObservedPlatform,
@@ -63,9 +63,9 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     tryQuery(async () => [await readBackupFreshness(env, sources.nomad(), help)]),
     tryQuery(() => readBackupReports(sources.nomad())),
     tryQuery(() => readStorageStatus(env, sources.nomad(), new Date())),
-    tryQuery(() => readCertificateExpiries(env, nomadServers(connection), nomadCaCertificate(connection))),
+    tryQuery(() => readCertificateExpiries(env, listAppNodeNomadUrls(connection), nomadCaCertificate(connection))),
     readClaims(connection),
-    readKitStatus(connection),
+    readRecoveryKitStatus(connection),
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readTradingAgentStatus(connection),
     readReleaseStatus(connection),
@@ -140,7 +140,7 @@ interface StatusQueryResults
   readonly backup: QueryResult<readonly DataFreshness[]>;
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly storage: QueryResult<StorageStatus>;
-  readonly kit: KitFreshnessStatus;
+  readonly kit: RecoveryKitFreshness;
   readonly trading?: TradingHaltState;
   readonly agent?: TradingAgentStatus;
   readonly positions?: PositionsStatus;
@@ -186,7 +186,7 @@ export function assembleStatus(
     .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
   const unchecked = [
     ...parts.flatMap((part) => ("error" in part && part.unchecked ? [part.error] : [])),
-    ...listWorkerCountCheckGaps(platform),
+    ...explainUnverifiedWorkerCount(platform),
     ...findTradingAgentProblems(agent).unchecked,
     ...(positions ? listPositionReadErrors(positions) : []),
     ...(nomadAnswers ? market.unchecked : []),

@@ -12,15 +12,15 @@ import {
   assessDiskTrends,
   describeDiskTrend,
   DISK_FULL_FIX_HINT,
-  DISK_TITLES,
-  isFullSoon,
+  DISK_DISPLAY_NAMES,
+  isDiskFullSoon,
   type DiskTrend,
 } from "../../../runtime/shared/disk-trend";
 import {
-  assessRehearsals,
-  REHEARSAL_GUIDE,
-  REHEARSAL_TITLES,
-  type RehearsalAssessment,
+  assessRestoreRehearsals,
+  RESTORE_REHEARSAL_DOCS_PATH,
+  RESTORE_REHEARSAL_LABELS,
+  type RestoreRehearsalAssessment,
 } from "../../../runtime/guardian/rehearsals";
 import { formatDuration, formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
@@ -30,7 +30,7 @@ import { type ObservedPlatform, type QueryResult, type StatusProblem } from "./r
 import { formatQueryError } from "./format-status";
 
 export interface StorageStatus {
-  readonly rehearsals: readonly RehearsalAssessment[];
+  readonly rehearsals: readonly RestoreRehearsalAssessment[];
   readonly disks: readonly DiskTrend[];
   /** Periodic jobs whose last run failed or is incomplete. @default none */
   readonly failedRuns?: readonly StatusProblem[];
@@ -65,7 +65,7 @@ export async function readStorageStatus(
       what: problem,
       help: `${gvfxInvocation(env.name)} logs ${job}`,
     })),
-    rehearsals: assessRehearsals(results, runs, rehearsals, +now),
+    rehearsals: assessRestoreRehearsals(results, runs, rehearsals, +now),
     disks: assessDiskTrends(usage, limits, +now),
   };
 }
@@ -78,11 +78,11 @@ export function findStorageProblems(
   const isDown = "value" in nomad && !nomad.value.nodes.some(({ name, status }) => name === node && status === "ready");
   const rehearsalFix = isDown
     ? `rehearsals resume when ${node} is up; see docs/runbooks/node-loss.md`
-    : REHEARSAL_GUIDE;
+    : RESTORE_REHEARSAL_DOCS_PATH;
   return [
     ...failedRuns,
     ...rehearsals.flatMap(({ problem }) => (problem ? [{ what: problem, help: rehearsalFix }] : [])),
-    ...disks.filter(isFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_FULL_FIX_HINT })),
+    ...disks.filter(isDiskFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_FULL_FIX_HINT })),
   ];
 }
 
@@ -97,13 +97,13 @@ export function formatStorageSection(storage: QueryResult<StorageStatus>, now: D
     "error" in storage
       ? [[formatQueryError(storage)]]
       : [
-          ...storage.value.rehearsals.map((it) => [REHEARSAL_TITLES[it.repository], formatRehearsal(it, +now)]),
-          ...storage.value.disks.map(({ disk, text }) => [DISK_TITLES[disk], text]),
+          ...storage.value.rehearsals.map((it) => [RESTORE_REHEARSAL_LABELS[it.repository], formatRehearsal(it, +now)]),
+          ...storage.value.disks.map(({ disk, text }) => [DISK_DISPLAY_NAMES[disk], text]),
         ];
   return ["", "Rehearsals and disk space", ...formatTable(rows)];
 }
 
-function formatRehearsal({ state, lastSuccess }: RehearsalAssessment, now: number): string {
+function formatRehearsal({ state, lastSuccess }: RestoreRehearsalAssessment, now: number): string {
   if (!lastSuccess) return state === "pending" ? "not yet" : `${state}; none has passed`;
   const age = now - parsePastTime(lastSuccess, now);
   const when = Number.isNaN(age) ? `at ${lastSuccess}` : `${formatDuration(Math.max(0, age))} ago`;

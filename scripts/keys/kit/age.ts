@@ -3,7 +3,7 @@
  * passphrase.
  */
 import { ProblemError } from "../../../contracts/problem";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 
 export type EncryptionKey = { readonly passphrase: string } | { readonly recipients: readonly string[] };
 type DecryptionKey = { readonly passphrase: string } | { readonly identities: readonly string[] };
@@ -70,7 +70,7 @@ export async function decryptWithAge(
       `${file} is truncated or damaged (${(error as Error).message}).\nFix: use another copy of the kit`,
     );
   };
-  const text = decoded(content).trim();
+  const text = decodeTextBytes(content).trim();
   const ciphertext = text.startsWith(ARMOR_HEADER)
     ? await (async () => Buffer.from(age.armor.decode(trimLines(text))))().catch(damaged)
     : content;

@@ -21,7 +21,7 @@ const manifestSchema = z.object({
 });
 
 /** Secret values, by their path in the secret catalog and then by field. */
-export type KitSecrets = Readonly<Record<string, Readonly<Record<string, string>>>>;
+export type RecoveryKitSecrets = Readonly<Record<string, Readonly<Record<string, string>>>>;
 /**
  * Saved state of the cutover from legacy: its Consul keys (traffic routing, worker owner, check results), and its event
  * log (ledger) entries by Nomad variable path.
@@ -35,13 +35,13 @@ export interface RecoveryKit {
   readonly revision?: string;
   /** File contents by path. A path is relative to the working directory, or absolute if the file is outside it. */
   readonly files: ReadonlyMap<string, Buffer>;
-  readonly secrets: KitSecrets;
+  readonly secrets: RecoveryKitSecrets;
   readonly cutover: CutoverRecords;
 }
 
 const zipEntryName = (path: string): string => (isAbsolute(path) ? `outside${path}` : `files/${path}`);
 
-export function packKit({ files, secrets, cutover, ...manifest }: RecoveryKit): Promise<Buffer> {
+export function zipRecoveryKit({ files, secrets, cutover, ...manifest }: RecoveryKit): Promise<Buffer> {
   const zip = new ZipFile();
   const add = (name: string, content: Buffer): void => zip.addBuffer(content, name, { mode: 0o100600 });
   const addJson = (name: string, value: unknown): void => add(name, Buffer.from(`${JSON.stringify(value, null, 2)}\n`));
@@ -57,7 +57,7 @@ export function packKit({ files, secrets, cutover, ...manifest }: RecoveryKit): 
  * Parses a decrypted kit archive.
  * @throws ProblemError if the kit is incomplete, or contains a path that is unsafe to write
  */
-export async function unpackKit(file: string, archive: Buffer): Promise<RecoveryKit> {
+export async function unzipRecoveryKit(file: string, archive: Buffer): Promise<RecoveryKit> {
   const invalid = (why: string, fix = "name a file that gvfx kit create wrote"): ProblemError =>
     new ProblemError("kit-invalid", { file, why }, `${file} is not a usable recovery kit: ${why}.\nFix: ${fix}`);
   const entries = await readEntries(archive).catch((error: Error) => {

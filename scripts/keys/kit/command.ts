@@ -14,17 +14,24 @@ import type { CommandIo } from "../../command/io";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { openConsulOnlyClaimClient } from "../../procedure/open-claims";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
-import { SecretValueSource, formatInputFileName, type ValueSourceDependencies } from "../secrets/value-source";
+import { SecretValueSource, formatInputFileName, type SecretValueSourceDependencies } from "../secrets/value-source";
 import { checkRecipients, decryptWithAge, parseIdentities, type EncryptionKey } from "./age";
-import { unpackKit, type RecoveryKit } from "./archive";
-import type { KitConflictPolicy } from "./conflict";
-import { collectKitContents, listUncommittedFiles, readGitRevision, requireUnusedOutputPath, writeKit } from "./create";
+import { unzipRecoveryKit, type RecoveryKit } from "./archive";
+import type { RecoveryKitConflictPolicy } from "./conflict";
+import {
+  collectRecoveryKitContents,
+  listUncommittedFiles,
+  readGitRevision,
+  requireUnusedOutputPath,
+  writeRecoveryKit,
+} from "./create";
 import { restoreCutoverRecords } from "./cutover";
 import { restoreFiles } from "./restore-files";
 import { restoreSecrets } from "./secrets";
-import { saveKitDigests } from "./status";
+import { saveRecoveryKitDigests } from "./status";
 
-export interface KitDependencies extends CommandIo, Pick<ValueSourceDependencies, "prompt" | "readInput"> {
+export interface RecoveryKitCommandDependencies
+  extends CommandIo, Pick<SecretValueSourceDependencies, "prompt" | "readInput"> {
   /** Whether output goes to a terminal, where `kit keys` refuses to print secrets. @default process.stdout.isTTY */
   readonly terminal?: boolean;
 }
@@ -54,7 +61,7 @@ const DATA_RESTORE_SECRETS = [
   "MINIO_ROOT_PASSWORD",
 ];
 
-export function kitCommand(environment: () => Environment, io: KitDependencies = {}): Command {
+export function recoveryKitCommand(environment: () => Environment, io: RecoveryKitCommandDependencies = {}): Command {
   const { variables = process.env, terminal = process.stdout.isTTY } = io;
   const given = new SecretValueSource({ prompt: process.stdin.isTTY ? promptOnStderr : undefined, ...io }, variables);
   const run = createCommandActionFactory(environment, io);
@@ -88,7 +95,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
       const text = given.readText(identity);
       return { identities: parseIdentities(formatInputFileName(identity), text) };
     });
-    return unpackKit(file, archive);
+    return unzipRecoveryKit(file, archive);
   }
 
   const command = new Command("kit")
@@ -116,9 +123,9 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
         requireUnusedOutputPath(file);
         const lock = await chooseEncryptionKey(flags.recipient ?? []);
         const claim = () => openConsulOnlyClaimClient(connection, logError).take("kit");
-        const kit = await withLocks({ claim }, () => collectKitContents(connection, now()));
-        await writeKit(file, kit, lock);
-        saveKitDigests(kit);
+        const kit = await withLocks({ claim }, () => collectRecoveryKitContents(connection, now()));
+        await writeRecoveryKit(file, kit, lock);
+        saveRecoveryKitDigests(kit);
         write(formatKitSummary(env, file, kit));
         const uncommitted = await listUncommittedFiles(kit);
         if (uncommitted.length > 0)
@@ -142,13 +149,17 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     .option("--overwrite", "on a conflict, replace the existing content and keep a copy")
     .action(
       run(async (context, file: string, flags: RestoreFlags) => {
-        const onConflict: KitConflictPolicy = flags.overwrite ? "overwrite" : flags.keepExisting ? "keep" : "refuse";
+        const onConflict: RecoveryKitConflictPolicy = flags.overwrite
+          ? "overwrite"
+          : flags.keepExisting
+            ? "keep"
+            : "refuse";
         const kit = await openKit(file, flags);
         context.write(`${file}: the kit of "${kit.environment}", created ${kit.createdAt}`);
         if (flags.secrets) return restoreToCluster(context, kit, onConflict);
         rejectCheckoutSubdirectory();
         context.write(restoreFiles(kit, onConflict, environment, context.now()).join("\n"));
-        saveKitDigests(kit);
+        saveRecoveryKitDigests(kit);
         if (kit.revision && kit.revision !== (await readGitRevision()))
           context.logError(
             `The kit was created at another revision. To deploy what ran then: git checkout ${kit.revision}`,
@@ -178,7 +189,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
 async function restoreToCluster(
   { env, connection, write }: CommandContext,
   kit: RecoveryKit,
-  onConflict: KitConflictPolicy,
+  onConflict: RecoveryKitConflictPolicy,
 ): Promise<void> {
   if (kit.environment !== env.name)
     throw new UserError(

@@ -1,9 +1,9 @@
 /** How `kit restore` handles a file or secret that already exists with different content. */
 import { UserError } from "../../command/errors";
 
-export type KitConflictPolicy = "refuse" | "keep" | "overwrite";
+export type RecoveryKitConflictPolicy = "refuse" | "keep" | "overwrite";
 
-export function createKitConflictError(conflicts: readonly string[]): UserError {
+export function createRecoveryKitConflictError(conflicts: readonly string[]): UserError {
   return new UserError(
     [
       "nothing was restored, because the following already exist with different content, which may be newer than the recovery kit:",

@@ -8,9 +8,9 @@ import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
 import { run } from "../../systems/run";
 import { decryptWithAge, encryptWithAge, type EncryptionKey } from "./age";
-import { packKit, unpackKit, type RecoveryKit } from "./archive";
+import { zipRecoveryKit, unzipRecoveryKit, type RecoveryKit } from "./archive";
 import { readCutoverRecords } from "./cutover";
-import { listStateFiles, parseTerraformState, readKitFiles } from "./files";
+import { listStateFiles, parseTerraformState, readFilesForRecoveryKit } from "./files";
 import { readSecrets } from "./secrets";
 
 /**
@@ -27,7 +27,7 @@ export function requireUnusedOutputPath(file: string): void {
 }
 
 /** Reads the files, secrets and cutover state for a new kit. @throws UserError if the kit would be incomplete */
-export async function collectKitContents(connection: Connection, now: Date): Promise<RecoveryKit> {
+export async function collectRecoveryKitContents(connection: Connection, now: Date): Promise<RecoveryKit> {
   const { env } = connection;
   const files = readCompleteFiles(env);
   const { secrets, lacking } = await readSecrets(env, connection.secrets("read every secret"));
@@ -63,7 +63,7 @@ function readCompleteFiles(env: Environment): Map<string, Buffer> {
       "Terraform has locked a state",
       `wait for it. If no Terraform runs: deploy again, or remove ${lock}`,
     );
-  const files = readKitFiles(env);
+  const files = readFilesForRecoveryKit(env);
   if (states.length > 0 && !files.has(states[0]))
     throw incompleteKitError(
       `${states[0]} is missing or empty`,
@@ -95,12 +95,12 @@ export async function listUncommittedFiles({ files }: RecoveryKit): Promise<stri
 }
 
 /** Encrypts and writes a kit. The file gets its final name only after it has been read back, decrypted and compared. */
-export async function writeKit(file: string, kit: RecoveryKit, lock: EncryptionKey): Promise<void> {
-  const { sealed, key } = await encryptWithAge(await packKit(kit), lock);
+export async function writeRecoveryKit(file: string, kit: RecoveryKit, lock: EncryptionKey): Promise<void> {
+  const { sealed, key } = await encryptWithAge(await zipRecoveryKit(kit), lock);
   const temporary = `${file}.${process.pid}.tmp`;
   try {
     writeFileSync(temporary, sealed, { mode: 0o600, flag: "wx", flush: true });
-    const readBack = await unpackKit(file, await decryptWithAge(file, readFileSync(temporary), async () => key));
+    const readBack = await unzipRecoveryKit(file, await decryptWithAge(file, readFileSync(temporary), async () => key));
     if (!isDeepStrictEqual(readBack, kit))
       throw new Error(`${file} did not read back as it was written.\nFix: write it to another disk`);
     requireUnusedOutputPath(file);

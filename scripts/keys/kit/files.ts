@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { z } from "zod";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 import { environmentFilePath } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
@@ -22,7 +22,7 @@ export const isTerraformStatePath = (path: string): boolean => path.endsWith(".t
 
 /** Parses a Terraform state file. Returns undefined for any other content. */
 export function parseTerraformState(content: Buffer): z.infer<typeof stateSchema> | undefined {
-  return stateSchema.safeParse(parseJson(decoded(content))).data;
+  return stateSchema.safeParse(parseJson(decodeTextBytes(content))).data;
 }
 
 /**
@@ -30,7 +30,7 @@ export function parseTerraformState(content: Buffer): z.infer<typeof stateSchema
  * after a destroy.
  */
 export function isEmptyTerraformState(content: Buffer): boolean {
-  return decoded(content).trim() === "" || parseTerraformState(content)?.resources.length === 0;
+  return decodeTextBytes(content).trim() === "" || parseTerraformState(content)?.resources.length === 0;
 }
 
 /**
@@ -42,7 +42,7 @@ export function listStateFiles({ backend }: Environment): string[] {
 }
 
 /** Returns the path of every file that this environment's kit may contain. */
-export function listKitPaths(env: Environment): string[] {
+export function listRecoveryKitPaths(env: Environment): string[] {
   const { name, nomad } = env;
   const moves = join(".gvfx", name, "data", "move");
   const journals = (existsSync(moves) ? readdirSync(moves) : []).map((id) => join(moves, id, "journal.jsonl"));
@@ -54,9 +54,9 @@ export function listKitPaths(env: Environment): string[] {
 }
 
 /** Reads the files that belong in a kit, skipping missing files and empty states. */
-export function readKitFiles(env: Environment): Map<string, Buffer> {
+export function readFilesForRecoveryKit(env: Environment): Map<string, Buffer> {
   return new Map(
-    listKitPaths(env)
+    listRecoveryKitPaths(env)
       .filter((path) => existsSync(path))
       .map((path) => [path, readFileSync(path)] as const)
       .filter(([path, content]) => !(isTerraformStatePath(path) && isEmptyTerraformState(content))),

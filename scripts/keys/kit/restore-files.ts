@@ -4,14 +4,14 @@ import { basename, isAbsolute } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
 import { errorMessage } from "../../command/format";
 import { replaceFile } from "../../systems/replace-file";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import type { RecoveryKit } from "./archive";
-import { createKitConflictError, type KitConflictPolicy } from "./conflict";
+import { createRecoveryKitConflictError, type RecoveryKitConflictPolicy } from "./conflict";
 import {
   isEmptyTerraformState,
   isTerraformStatePath,
-  listKitPaths,
+  listRecoveryKitPaths,
   listStateFiles,
   parseTerraformState,
 } from "./files";
@@ -24,7 +24,7 @@ import {
  */
 export function restoreFiles(
   kit: RecoveryKit,
-  onConflict: KitConflictPolicy,
+  onConflict: RecoveryKitConflictPolicy,
   environment: () => Environment,
   now: Date,
 ): string[] {
@@ -41,7 +41,7 @@ export function restoreFiles(
     attempt(path, () => ({ path, content, found: compareWithDisk(path, content) })),
   );
   const conflicts = files.flatMap(({ path, found }) => (typeof found === "object" ? `${path}: ${found.differs}` : []));
-  if (conflicts.length > 0 && onConflict === "refuse") throw createKitConflictError(conflicts);
+  if (conflicts.length > 0 && onConflict === "refuse") throw createRecoveryKitConflictError(conflicts);
 
   const stamp = now.toISOString().replace(/[-:]|\.\d+/g, "");
   // Write files outside the working directory last. Their paths must appear in the environment file, which may itself
@@ -91,7 +91,7 @@ function describeUnusedFiles(kit: RecoveryKit, paths: readonly string[], environ
     return [];
   }
   if (env.name !== kit.environment) return [];
-  const used = listKitPaths(env);
+  const used = listRecoveryKitPaths(env);
   return paths
     .filter((path) => !used.includes(path))
     .map((path) => {
@@ -104,7 +104,7 @@ function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { r
   if (!existsSync(path)) return "absent";
   const present = readFileSync(path);
   if (isTerraformStatePath(path) && isEmptyTerraformState(present)) return "absent";
-  const textOf = (bytes: Buffer): string => decoded(bytes).replaceAll("\r\n", "\n");
+  const textOf = (bytes: Buffer): string => decodeTextBytes(bytes).replaceAll("\r\n", "\n");
   if (textOf(present) === textOf(content)) return "same";
   const [here, kept] = [parseTerraformState(present), parseTerraformState(content)];
   if (!here || !kept || (here.lineage === kept.lineage && here.serial === kept.serial))
@@ -117,7 +117,7 @@ function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { r
 function requirePathInEnvironment(path: string, environment: () => Environment): void {
   let why = "the environment does not name it";
   try {
-    if (listKitPaths(environment()).includes(path)) return;
+    if (listRecoveryKitPaths(environment()).includes(path)) return;
   } catch (error) {
     why = `the environment cannot be loaded (${(error as Error).message.split("\n")[0]})`;
   }

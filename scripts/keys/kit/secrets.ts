@@ -5,8 +5,8 @@ import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import { secretDisplayPath, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { missingSecretsByJob, computeSecretsState, readSecretPaths } from "../secrets/state";
-import type { KitSecrets } from "./archive";
-import { createKitConflictError, type KitConflictPolicy } from "./conflict";
+import type { RecoveryKitSecrets } from "./archive";
+import { createRecoveryKitConflictError, type RecoveryKitConflictPolicy } from "./conflict";
 
 const listSecretPaths = (env: Environment): string[] => [...new Set(secretsOf(env).map(({ path }) => path))].sort();
 
@@ -21,7 +21,7 @@ const readAllSecretPaths = async (env: Environment, store: SecretStore) =>
 export async function readSecrets(
   env: Environment,
   store: SecretStore,
-): Promise<{ readonly secrets: KitSecrets; readonly lacking: readonly string[] }> {
+): Promise<{ readonly secrets: RecoveryKitSecrets; readonly lacking: readonly string[] }> {
   const stored = await readAllSecretPaths(env, store);
   const state = computeSecretsState(env, stored);
   const needed = missingSecretsByJob(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
@@ -47,7 +47,7 @@ type FieldsByPath = Map<string, Record<string, string>>;
  * Maps a recovery kit's secrets to the paths that the secret catalog currently assigns them. A field that is not in the
  * catalog, such as the previous backup encryption keys, keeps its saved path if that path is still in use.
  */
-function locateSecrets(env: Environment, secrets: KitSecrets): { located: FieldsByPath; undeclared: string[] } {
+function locateSecrets(env: Environment, secrets: RecoveryKitSecrets): { located: FieldsByPath; undeclared: string[] } {
   const catalog = secretsOf(env);
   const located: FieldsByPath = new Map(listSecretPaths(env).flatMap((path) => (secrets[path] ? [[path, {}]] : [])));
   const undeclared: string[] = [];
@@ -69,8 +69,8 @@ function locateSecrets(env: Environment, secrets: KitSecrets): { located: Fields
 export async function restoreSecrets(
   env: Environment,
   store: SecretStore,
-  secrets: KitSecrets,
-  onConflict: KitConflictPolicy,
+  secrets: RecoveryKitSecrets,
+  onConflict: RecoveryKitConflictPolicy,
 ): Promise<SecretRestoreResult> {
   const { located, undeclared } = locateSecrets(env, secrets);
   const failed = new Map<string, string[]>();
@@ -100,7 +100,7 @@ export async function restoreSecrets(
     // BACKUP_KEY goes first, in case the command is interrupted: nothing can replace it.
     .sort((a, b) => Number("BACKUP_KEY" in b.fields) - Number("BACKUP_KEY" in a.fields));
   const different = plans.flatMap((plan) => plan.different);
-  if (different.length > 0 && onConflict === "refuse") throw createKitConflictError(different);
+  if (different.length > 0 && onConflict === "refuse") throw createRecoveryKitConflictError(different);
 
   const written: string[] = [];
   for (const { path, fields, before, wanted } of plans) {

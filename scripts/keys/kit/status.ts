@@ -14,12 +14,12 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import type { Connection } from "../../systems/connection";
 import { replaceFile } from "../../systems/replace-file";
-import type { RecoveryKit, KitSecrets } from "./archive";
+import type { RecoveryKit, RecoveryKitSecrets } from "./archive";
 import { listCutoverLedgerPaths } from "./cutover";
-import { isTerraformStatePath, parseTerraformState, readKitFiles } from "./files";
+import { isTerraformStatePath, parseTerraformState, readFilesForRecoveryKit } from "./files";
 import { readSecrets } from "./secrets";
 
-export interface KitFreshnessStatus {
+export interface RecoveryKitFreshness {
   /** Freshness of the kit. "unknown" means that no change was found, but something could not be compared. */
   readonly state: "current" | "stale" | "missing" | "unknown";
   readonly createdAt?: string;
@@ -63,7 +63,7 @@ function digestFiles(files: RecoveryKit["files"]): KitRecord["files"] {
  * Hashes all secrets into one digest. Because the input includes random keys, the digest cannot be used to guess a weak
  * secret.
  */
-function digestSecrets(secrets: KitSecrets): string {
+function digestSecrets(secrets: RecoveryKitSecrets): string {
   const fields = Object.entries(secrets).flatMap(([path, values]) =>
     Object.entries(values).map((field) => JSON.stringify([path, ...field])),
   );
@@ -87,10 +87,10 @@ function readRecord(environment: string): KitRecord | undefined {
   return existsSync(file) ? recordSchema.safeParse(parseJson(readText(file))).data : undefined;
 }
 
-export const hasSavedKitDigests = ({ name }: Environment): boolean => readRecord(name) !== undefined;
+export const hasSavedRecoveryKitDigests = ({ name }: Environment): boolean => readRecord(name) !== undefined;
 
 /** Saves a kit's digests on this machine, unless those of a newer kit are already saved. */
-export function saveKitDigests({ environment, createdAt, files, secrets, cutover }: RecoveryKit): void {
+export function saveRecoveryKitDigests({ environment, createdAt, files, secrets, cutover }: RecoveryKit): void {
   if ((readRecord(environment)?.createdAt ?? "") > createdAt) return;
   const record: KitRecord = {
     createdAt,
@@ -101,14 +101,14 @@ export function saveKitDigests({ environment, createdAt, files, secrets, cutover
   replaceFile(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`, { secret: true });
 }
 
-export const kitCreateCommandLine = ({ name }: Pick<Environment, "name">): string =>
+export const createRecoveryKitCommandLine = ({ name }: Pick<Environment, "name">): string =>
   `${gvfxInvocation(name)} kit create FILE`;
 
 /**
  * Compares the last recovery kit's saved digests with the current files, secrets and cutover event log. Never throws:
  * unreadable items are reported as unchecked.
  */
-export async function readKitStatus(connection: Connection): Promise<KitFreshnessStatus> {
+export async function readRecoveryKitStatus(connection: Connection): Promise<RecoveryKitFreshness> {
   const { env } = connection;
   const unchecked: string[] = [];
   const attempt = <T>(what: string, read: () => Promise<T> | T): Promise<T | undefined> =>
@@ -116,11 +116,11 @@ export async function readKitStatus(connection: Connection): Promise<KitFreshnes
       (error: unknown) => void unchecked.push(`${what} (${errorMessage(error).split("\n")[0]})`),
     );
   const record = await attempt("its record", () => readRecord(env.name));
-  const fix = kitCreateCommandLine(env);
+  const fix = createRecoveryKitCommandLine(env);
   if (!record) return { state: "missing", changed: [], text: "none was created or restored on this machine", fix };
 
   const [files = record.files, secrets = record.secrets, ledger = record.ledger] = await Promise.all([
-    attempt("files", () => digestFiles(readKitFiles(env))),
+    attempt("files", () => digestFiles(readFilesForRecoveryKit(env))),
     attempt("secrets", async () =>
       digestSecrets((await readSecrets(env, connection.secrets("read the secrets"))).secrets),
     ),

@@ -1,9 +1,9 @@
 /** `gvfx rotate`: rotates the cluster's keys, certificates and ACL tokens. */
 import { Argument, Command } from "commander";
-import { nextOf, SHARED_KEYS, stepOf, type SharedKey } from "../../../contracts/rotation";
+import { planNextRotationStep, SHARED_KEYS, currentRotationStep, type SharedKey } from "../../../contracts/rotation";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
-import { kitCreateCommandLine } from "../kit/status";
+import { createRecoveryKitCommandLine } from "../kit/status";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { runProcedure } from "../../procedure/runner";
@@ -12,9 +12,9 @@ import { acquireDeployClaim, continueWithoutClaimOption } from "../../procedure/
 import type { Connection } from "../../systems/connection";
 import { Terraform, type TerraformDeployOperations } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
-import { readEarliestExpiry } from "../../systems/nomad/certificates";
+import { readEarliestCertificateExpiry } from "../../systems/nomad/certificates";
 import { planCertificateRotation } from "./certificates";
 import { isCaFileStale, syncCaFile, openKeyRotationStateFile, writeCaFile } from "./files";
 import { planManagementTokenRotation, type AclBootstrapClient } from "./management-token";
@@ -46,7 +46,7 @@ interface RotationDependencies extends CommandIo {
   readonly isCaFileStale?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
   /** Returns whether the trading worker on the legacy host holds the worker lease (a Consul lock). */
   readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
-  readonly certificateExpiry?: typeof readEarliestExpiry;
+  readonly certificateExpiry?: typeof readEarliestCertificateExpiry;
 }
 
 interface RotateFlags {
@@ -63,7 +63,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     isCaFileStale: stale = isCaFileStale,
     syncCaFile: follow = syncCaFile,
     legacyHolds = isLeaseHeldByLegacy,
-    certificateExpiry = readEarliestExpiry,
+    certificateExpiry = readEarliestCertificateExpiry,
   } = io;
   const deployed = async (
     env: Environment,
@@ -145,13 +145,13 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
           { trapInterrupt: say },
         );
         if (what.includes("management-token")) say(`commit ${rotations.path}`);
-        if (!writeOnly) say(`create a new recovery kit: ${kitCreateCommandLine(env)}`);
+        if (!writeOnly) say(`create a new recovery kit: ${createRecoveryKitCommandLine(env)}`);
 
         async function planKeys(): Promise<ProcedureStepSequence> {
           if (
             writeOnly &&
             keys.includes("authority") &&
-            nextOf(rotations.read().authority).step === "use" &&
+            planNextRotationStep(rotations.read().authority).step === "use" &&
             (await stale(env, deployer))
           )
             throw new Error(
@@ -174,7 +174,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
 
 async function isLeaseHeldByLegacy(connection: Connection): Promise<boolean> {
   const seen = await readLease(createWorkerLeaseClients(connection).sources);
-  return assessLease(seen, leaseCommandHints(connection.env)).holder?.side === "legacy";
+  return assessLease(seen, buildLeaseCommandHints(connection.env)).holder?.side === "legacy";
 }
 
 /**
@@ -209,7 +209,7 @@ function formatRotationStatus(file: KeyRotationStateFile): string {
   return [
     ...SHARED_KEYS.map((key) => {
       const { accepted, used } = rotation[key];
-      const step = stepOf(rotation[key]);
+      const step = currentRotationStep(rotation[key]);
       return (
         `${sharedKeyCliName(key).padEnd(16)} generation ` +
         `${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${sharedKeyCliName(key)}`}`

@@ -1,6 +1,6 @@
 /** Reads and writes the files that a key rotation updates: the key versions in use, and Nomad's CA certificate. */
 import { existsSync } from "node:fs";
-import { FIRST_GENERATIONS, parseRotation, pemOf } from "../../../contracts/rotation";
+import { FIRST_GENERATIONS, parseRotation, normalizePem } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
@@ -29,7 +29,7 @@ export async function writeCaFile(
     throw new Error(
       `foundation has no output nomad-ca, so nothing was written. Deploy it first: ${gvfxInvocation(name)} deploy foundation`,
     );
-  if (existsSync(caFile) && pemOf(readText(caFile)) === pemOf(pem)) return false;
+  if (existsSync(caFile) && normalizePem(readText(caFile)) === normalizePem(pem)) return false;
   replaceFile(caFile, pem);
   return true;
 }
@@ -40,7 +40,7 @@ export async function isCaFileStale(
   deployer: Pick<TerraformDeployOperations, "outputs">,
 ): Promise<boolean> {
   if (!existsSync(caFile)) return false;
-  return pemOf(readText(caFile)) !== pemOf((await deployer.outputs("foundation"))["nomad-ca"] ?? "");
+  return normalizePem(readText(caFile)) !== normalizePem((await deployer.outputs("foundation"))["nomad-ca"] ?? "");
 }
 
 /**

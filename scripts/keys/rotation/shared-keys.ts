@@ -3,7 +3,14 @@
  * so that a node only ever uses a key that all other nodes already accept. Progress is saved in the rotation file, so
  * the same command resumes after a crash, or after another operator's deploy.
  */
-import { nextOf, SHARED_KEYS, stepOf, type Rotation, type SharedKey, type Step } from "../../../contracts/rotation";
+import {
+  planNextRotationStep,
+  SHARED_KEYS,
+  currentRotationStep,
+  type Rotation,
+  type SharedKey,
+  type Step,
+} from "../../../contracts/rotation";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
 
@@ -42,7 +49,7 @@ export async function planSharedKeyRotation(
   keys: readonly SharedKey[],
   { deployer, file, say, writeOnly = false, deployed = async () => undefined }: SharedKeyRotationOptions,
 ): Promise<ProcedureStepSequence> {
-  const isRotating = (key: SharedKey): boolean => stepOf(file.read()[key]) !== undefined;
+  const isRotating = (key: SharedKey): boolean => currentRotationStep(file.read()[key]) !== undefined;
   const inProgress = SHARED_KEYS.filter(isRotating);
   const others = inProgress.filter((key) => !keys.includes(key));
   if (others.length > 0)
@@ -59,7 +66,9 @@ export async function planSharedKeyRotation(
     await requireNoUndeployedChanges(deployer, "foundation");
     return planDeploys(rotating);
   }
-  say(`resuming ${inProgress.map((key) => `${sharedKeyCliName(key)} (${stepOf(file.read()[key])})`).join(", ")}`);
+  say(
+    `resuming ${inProgress.map((key) => `${sharedKeyCliName(key)} (${currentRotationStep(file.read()[key])})`).join(", ")}`,
+  );
   // When resuming, deploy the last recorded rotation step again, because its deploy may not have finished.
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
 
@@ -91,7 +100,7 @@ export async function planSharedKeyRotation(
 
   function writeNextStep(which: readonly SharedKey[]): void {
     const before = file.read();
-    const next = which.map((key) => ({ key, ...nextOf(before[key]) }));
+    const next = which.map((key) => ({ key, ...planNextRotationStep(before[key]) }));
     file.write({ ...before, ...Object.fromEntries(next.map(({ key, generations }) => [key, generations])) });
     for (const { key, step, generations } of next)
       say(

@@ -8,7 +8,7 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
 import { secretDisplayPath, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
-import { SecretValueSource, type ValueSourceDependencies, type ValueSourceFlags } from "./value-source";
+import { SecretValueSource, type SecretValueSourceDependencies, type SecretValueSourceFlags } from "./value-source";
 import { describeDotenvSettingDifferences, initSecrets, readSecretInput } from "./init";
 import { createJobRestarter } from "./restarter";
 import type { JobRestarter } from "./rotate";
@@ -17,7 +17,7 @@ import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./s
 import { secretsExitCode, formatSecretsState } from "./format-missing";
 import { findUndeclaredSecrets, formatUndeclaredSecrets, type UndeclaredSecrets } from "./undeclared";
 
-export interface SecretsDependencies extends Omit<CommandIo, "readFile">, ValueSourceDependencies {
+export interface SecretsDependencies extends Omit<CommandIo, "readFile">, SecretValueSourceDependencies {
   /** Opens the secret store. @default the environment's store */
   readonly store?: (connection: Connection) => SecretStore;
   /** Creates the client that restarts jobs. @default uses Nomad's API and Consul's health checks */
@@ -118,7 +118,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
         async (
           { env, connection, logError },
           field: string,
-          flags: ValueSourceFlags & { readonly overwrite: boolean },
+          flags: SecretValueSourceFlags & { readonly overwrite: boolean },
         ) => {
           const secret = requireSettableSecret(env, field);
           const store = storeOf(connection);

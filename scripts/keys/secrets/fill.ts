@@ -3,11 +3,11 @@
  */
 import { ProblemError } from "../../../contracts/problem";
 import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, type Secret, secretsOf } from "../../../contracts/secrets";
-import { JOBS, jobsOf } from "../../../contracts/services";
+import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import {
   secretDisplayPath,
-  secretTokenVariable,
+  secretStoreTokenEnvVarName,
   type SecretStore,
   type StoredSecret,
 } from "../../systems/secret-store";
@@ -133,7 +133,7 @@ const URL_PASSWORDS: readonly string[] = ["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD
  */
 function refuseSpaceInUrl(env: Environment, { field, readers }: Secret, value: string): void {
   if (!URL_PASSWORDS.includes(field) || !value.includes(" ")) return;
-  const jobs = readers.filter((job) => job !== JOBS.postgres && jobsOf(env).includes(job));
+  const jobs = readers.filter((job) => job !== JOBS.postgres && listDeployedJobNames(env).includes(job));
   if (jobs.length === 0) return;
   throw new ProblemError(
     "secret-has-space",
@@ -175,7 +175,7 @@ function previousBackupKeysField({ field }: Secret, at: SecretPathReadResult): (
 function requireReadable(env: Environment, path: string, at: SecretPathReadResult): StoredSecret | undefined {
   if (at !== "unreadable") return at;
   throw new Error(
-    `the token in ${secretTokenVariable(env)} may not read ${secretDisplayPath(env, path)}, ` +
+    `the token in ${secretStoreTokenEnvVarName(env)} may not read ${secretDisplayPath(env, path)}, ` +
       "so a write would lose its other fields; use a token that may read, create and update it",
   );
 }

@@ -4,7 +4,7 @@ import { servicesOf } from "../../../contracts/identity";
 import { SYSTEM_JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
@@ -68,7 +68,7 @@ export function createJobRestarter(connection: Connection): JobRestarter {
       if (SYSTEM_JOBS.some((system) => system === job)) await replaceStopped(job!, allocation);
     },
     leaseHolder: async () =>
-      assessLease(await readLease(lease.sources), leaseCommandHints(connection.env)).holder?.worker?.allocation,
+      assessLease(await readLease(lease.sources), buildLeaseCommandHints(connection.env)).holder?.worker?.allocation,
     async runNow(job) {
       const run = await nomad.forcePeriodic(job);
       const status = await pollUntil(

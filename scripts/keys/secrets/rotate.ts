@@ -1,6 +1,6 @@
 /** Replaces secrets, and restarts exactly the jobs that read them, one replica at a time. */
 import { type Secret, type SecretDeclarations, SECRETS, secretsOf } from "../../../contracts/secrets";
-import { JOB_RECORDS, type JobName, JOBS, jobsOf } from "../../../contracts/services";
+import { JOB_RECORDS, type JobName, JOBS, listDeployedJobNames } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted } from "../../command/errors";
 import { pollUntil } from "../../command/poll";
@@ -185,7 +185,7 @@ async function prepareValues(
 
 /** Returns the jobs that read any of the secrets. */
 function jobsReadingSecrets(env: Environment, secrets: readonly Secret[]): readonly JobName[] {
-  return jobsOf(env, ({ job }) => secrets.some(({ readers }) => readers.includes(job)));
+  return listDeployedJobNames(env, ({ job }) => secrets.some(({ readers }) => readers.includes(job)));
 }
 
 /**

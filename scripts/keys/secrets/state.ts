@@ -2,8 +2,8 @@
  * Determines which secrets the store has, and which jobs are affected by the missing ones. The resulting state holds no
  * secret values.
  */
-import { mayHaveNoPath, type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
-import { jobsOf, type JobName } from "../../../contracts/services";
+import { isOptionalAppSecret, type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
+import { listDeployedJobNames, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsAlertToken } from "../../../runtime/shared/alert-destination";
 import { SecretAccessDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
@@ -58,7 +58,8 @@ export type SecretPathReadResult = StoredSecret | undefined | "unreadable";
  * soft-deleted Vault path has that effect even for an optional secret.
  */
 const blocksReaders = (secret: Secret, at: SecretPathReadResult): boolean =>
-  secret.readers.length > 0 && (at === undefined ? !mayHaveNoPath(secret) : at !== "unreadable" && at.deleted === true);
+  secret.readers.length > 0 &&
+  (at === undefined ? !isOptionalAppSecret(secret) : at !== "unreadable" && at.deleted === true);
 
 /** Reads every path in the secret catalog from the store. */
 export async function readSecretPaths(
@@ -100,7 +101,7 @@ export function computeSecretsState(
       state: fieldState(secret),
       required: secret.required || needed.has(secret.field),
     })),
-    jobs: jobsOf(env),
+    jobs: listDeployedJobNames(env),
     cookiesProblem: findStoredCookiesProblem(values.TRADINGVIEW_COOKIES),
     deletedPaths: new Map(
       [...paths].flatMap(([path, at]) => {

@@ -1,14 +1,14 @@
 /** Reads a secret's value from a file, standard input, another Vault, or a prompt. */
 import { resolve } from "node:path";
 import password from "@inquirer/password";
-import { decoded, readText } from "../../../contracts/text-file";
+import { decodeTextBytes, readText } from "../../../contracts/text-file";
 import { readStandardInput } from "../../command/standard-input";
 import type { ProcessEnvVariables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
 import { ProblemError } from "../../../contracts/problem";
 import { prepareSecretValue } from "./stored-value";
 
-export interface ValueSourceDependencies {
+export interface SecretValueSourceDependencies {
   readonly readFile?: (path: string) => string;
   /** Reads all of standard input. Uses the file descriptor, because /dev/stdin cannot be opened if it is a socket. */
   readonly readInput?: () => string;
@@ -21,21 +21,21 @@ export interface ValueSourceDependencies {
   readonly prompt?: ((message: string) => Promise<string>) | undefined;
 }
 
-export interface ValueSourceFlags {
+export interface SecretValueSourceFlags {
   readonly file?: string;
   readonly fromVault?: string;
   readonly from?: string;
 }
 
 export class SecretValueSource {
-  readonly prompt: ValueSourceDependencies["prompt"];
+  readonly prompt: SecretValueSourceDependencies["prompt"];
   private readonly readFile: (path: string) => string;
   private readonly readInput: () => string;
   private readonly otherVault: (address: string) => Pick<VaultClient, "readFields">;
 
-  constructor(io: ValueSourceDependencies, variables: ProcessEnvVariables) {
+  constructor(io: SecretValueSourceDependencies, variables: ProcessEnvVariables) {
     this.readFile = io.readFile ?? readInputFile;
-    this.readInput = io.readInput ?? (() => decoded(readStandardInput()));
+    this.readInput = io.readInput ?? (() => decodeTextBytes(readStandardInput()));
     this.otherVault = io.otherVault ?? ((address) => createSourceVaultClient(address, variables, this.readFile));
     this.prompt =
       "prompt" in io
@@ -54,7 +54,7 @@ export class SecretValueSource {
    * Reads a secret's value from the source that the flags name, or else prompts for it.
    * @throws Error if the value is empty
    */
-  async value(field: string, { file, fromVault, from }: ValueSourceFlags = {}): Promise<string> {
+  async value(field: string, { file, fromVault, from }: SecretValueSourceFlags = {}): Promise<string> {
     if (file !== undefined && fromVault !== undefined) throw new Error("--file cannot be used with --from-vault");
     if ((fromVault === undefined) !== (from === undefined))
       throw new Error(

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
 import { replaceFile } from "../../systems/replace-file";
-import { MAX_PACKET_BYTES } from "./network";
+import { MTU_BLACK_HOLE_MAX_PACKET_BYTES } from "./network";
 
 /** Faults that last until they are healed, in the order in which they must be healed. */
 export const PERSISTENT_FAULTS = [
@@ -121,7 +121,7 @@ export function describeFaultRecord({ fault, name, container, within, since, unt
     "crash-nomad": "has lost its Nomad agent",
     "crash-engine": "has lost its Docker daemon",
     "relay-only": "reaches its peers only through the relay",
-    "small-packets": `loses packets of more than ${MAX_PACKET_BYTES} bytes`,
+    "small-packets": `loses packets of more than ${MTU_BLACK_HOLE_MAX_PACKET_BYTES} bytes`,
     "expire-key": "has an expired tailnet key",
     untag: "has lost its tailnet tags",
     "task-pause": `has a paused task (${container}${within ? ` in ${within}` : ""})`,

@@ -11,7 +11,7 @@ import {
   TAILNET_FAULT_MESSAGES,
   isCrashFault,
   IPTABLES_CHAIN_BY_FAULT,
-  HEALED_MESSAGES,
+  HEAL_MESSAGE_BY_FAULT,
 } from "./fault-tables";
 import { PERSISTENT_FAULTS, ActiveFaults, isSameFault, type FaultRecord, type PersistentFault } from "./active-faults";
 import { isMembershipFault, MEMBERSHIP_FAULT_SCRIPTS, type TailnetMembershipFault } from "./tailnet-membership";
@@ -178,7 +178,7 @@ export class FaultInjector {
         )) {
           await this.undo(entry);
           await this.activeFaults.remove(entry);
-          report(`${entry.name}: ${HEALED_MESSAGES[entry.fault]}`);
+          report(`${entry.name}: ${HEAL_MESSAGE_BY_FAULT[entry.fault]}`);
         }
       }),
     );

@@ -2,7 +2,7 @@
 import { type PersistentFault } from "./active-faults";
 import {
   CLUSTER_BLOCK_IPTABLES_CHAINS,
-  MAX_PACKET_BYTES,
+  MTU_BLACK_HOLE_MAX_PACKET_BYTES,
   PARTITION_IPTABLES_CHAIN,
   QUORUM_LOSS_IPTABLES_CHAIN,
   FORCE_RELAY_IPTABLES_CHAIN,
@@ -20,7 +20,7 @@ export const UNITS_BY_CRASH_FAULT = {
 } as const;
 export const TAILNET_FAULT_MESSAGES = {
   "relay-only": "reaches its peers only through the relay",
-  "small-packets": `loses packets of more than ${MAX_PACKET_BYTES} bytes`,
+  "small-packets": `loses packets of more than ${MTU_BLACK_HOLE_MAX_PACKET_BYTES} bytes`,
   "expire-key": "its tailnet key has expired",
   untag: "its tags are removed, and with them the access that the policy grants",
 } as const;
@@ -34,7 +34,7 @@ export const IPTABLES_CHAIN_BY_FAULT = {
   "relay-only": FORCE_RELAY_IPTABLES_CHAIN,
   "small-packets": MTU_BLACK_HOLE_IPTABLES_CHAIN,
 } as const;
-export const HEALED_MESSAGES: Readonly<Record<PersistentFault, string>> = {
+export const HEAL_MESSAGE_BY_FAULT: Readonly<Record<PersistentFault, string>> = {
   stop: "started",
   kill: "started",
   pause: "resumed",

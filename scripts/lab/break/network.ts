@@ -28,7 +28,7 @@ export const MTU_BLACK_HOLE_IPTABLES_CHAIN = "GVFX-SMALL";
  * Packet size in bytes above which the MTU black hole fault drops packets. Full-size WireGuard packets (1,340 bytes)
  * are dropped, while handshakes still pass.
  */
-export const MAX_PACKET_BYTES = 1_200;
+export const MTU_BLACK_HOLE_MAX_PACKET_BYTES = 1_200;
 
 /** Built-in iptables chains that jump to a fault's chain: FORWARD for tasks, INPUT and OUTPUT for agents. */
 const BUILT_IN_CHAINS = ["INPUT", "OUTPUT", "FORWARD"];
@@ -105,7 +105,7 @@ export function buildForceRelayScript({ address, prefixLength }: ContainerNetwor
 }
 
 export function buildDropLargePacketsScript({ address, prefixLength }: ContainerNetwork): string {
-  const large = `-m length --length ${MAX_PACKET_BYTES + 1}: -j DROP`;
+  const large = `-m length --length ${MTU_BLACK_HOLE_MAX_PACKET_BYTES + 1}: -j DROP`;
   return installChainScript(MTU_BLACK_HOLE_IPTABLES_CHAIN, `${address}/${prefixLength}`, [
     `-i "$device" ${large}`,
     `-o "$device" ${large}`,

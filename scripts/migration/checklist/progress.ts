@@ -11,7 +11,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { firstDeployMarkerPath } from "../../deploy/first-deploy/progress";
 import { perfBaselinePath } from "../../health/acceptance/perf";
-import { hasSavedKitDigests } from "../../keys/kit/status";
+import { hasSavedRecoveryKitDigests } from "../../keys/kit/status";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { replaceFile } from "../../systems/replace-file";
@@ -49,7 +49,7 @@ export function savePassedChecklistCommands(env: Environment, passed: readonly s
 export function readLocalProgress(env: Environment): MigrationProgress {
   const milestones = {
     baseline: existsSync(perfBaselinePath(env)),
-    kit: hasSavedKitDigests(env),
+    kit: hasSavedRecoveryKitDigests(env),
     retired: env.legacy.retired,
   };
   return { milestones: selectReached(milestones), passed: readPassed(env) };

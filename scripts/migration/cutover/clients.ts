@@ -7,7 +7,7 @@ import type { MarketDataReportOrError } from "../../data/backfill/worker-report"
 import type { HandoverResult } from "../../worker/handover";
 import type { CutoverSide } from "../../systems/sides";
 import type { PlannedDowntimeAnnouncer } from "../downtime";
-import type { GuardianEntry } from "./guardian-entry";
+import type { GuardianLedgerEntry } from "./guardian-entry";
 import type { StepOutcome } from "./step";
 
 const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;
@@ -44,14 +44,14 @@ export interface LegacyProcessControl {
   convexUrls(): Promise<ReadonlyMap<string, string>>;
 }
 
-export interface CutoverSwitches {
+export interface CutoverConsulKeyValues {
   readonly owner: string | undefined;
   readonly traffic: string | undefined;
   readonly sections: string | undefined;
 }
 
 /** Reads and changes whether legacy or Nomad may run the worker. */
-export interface WorkerLease {
+export interface CutoverLeaseClient {
   /**
    * Returns the side whose worker holds the lease, "other" if the holder's side is unknown, or undefined if the lease
    * is free.
@@ -127,8 +127,8 @@ export interface CandleAndFundingCoverage {
 
 export interface CutoverClients {
   readonly legacy: LegacyProcessControl;
-  readonly lease: WorkerLease;
-  switches(): Promise<CutoverSwitches>;
+  readonly lease: CutoverLeaseClient;
+  switches(): Promise<CutoverConsulKeyValues>;
   /**
    * Sets a Consul key by check-and-set: "traffic" (whether the gateways route to legacy or Nomad) or "sections"
    * (whether the app's market sections are open or closed).
@@ -161,7 +161,7 @@ export interface CutoverClients {
    * Returns the event log entries of the guardian (the monitoring job) from `since` onwards, and the last entry before
    * that time.
    */
-  guardianEntries(since: Date): Promise<readonly GuardianEntry[]>;
+  guardianEntries(since: Date): Promise<readonly GuardianLedgerEntry[]>;
   /** Evaluates the rollback triggers from the latest event log entries of the guardian (the monitoring job). */
   triggers(): Promise<CheckOutcome>;
   /** Undoes the data move, as `gvfx data move undo` does, so that legacy uses its own Convex again. */

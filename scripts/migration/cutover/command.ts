@@ -27,9 +27,9 @@ import {
   isCutoverReverted,
   readWorkerAndTrafficState,
 } from "./live-state";
-import { cutoverSettings, type CutoverSettings } from "./settings";
-import { cutoverSteps } from "./steps/all";
-import { cutoverStatus, formatCutoverResult, formatPlan, formatStatus } from "./format";
+import { buildCutoverSettings, type CutoverSettings } from "./settings";
+import { buildAllCutoverSteps } from "./steps/all";
+import { computeCutoverStatus, formatCutoverResult, formatPlan, formatStatus } from "./format";
 import type { CutoverClients } from "./clients";
 
 interface CutoverDependencies extends CommandIo {
@@ -118,7 +118,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       direction,
       data,
       now: now().toISOString(),
-      order: cutoverSteps(settings).order,
+      order: buildAllCutoverSteps(settings).order,
       commands: settings.commands,
     };
     const byLedger = planCutover(inputs);
@@ -144,7 +144,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       if (plan.atItsEnd) await session.endClaim();
       return plan.atItsEnd ? EXIT_CODE.ok : EXIT_CODE.failed;
     }
-    const { all } = cutoverSteps(settings);
+    const { all } = buildAllCutoverSteps(settings);
     warnBeforeCutover(task, direction);
     const clients = session.clients();
     logError(formatPlan(plan, all));
@@ -187,7 +187,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         }
         warnBeforeCutover(task, plan.plan.direction);
         if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan.plan, null, 2)}\n`);
-        task.printResult(plan, () => formatPlan(plan, cutoverSteps(session.settings).all));
+        task.printResult(plan, () => formatPlan(plan, buildAllCutoverSteps(session.settings).all));
         return EXIT_CODE.ok;
       }),
     );
@@ -239,7 +239,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         const session = openSession(task);
         const { ledger, settings } = session;
         const { name } = task.env;
-        const status = cutoverStatus(await ledger.entries(), cutoverSteps(settings), settings);
+        const status = computeCutoverStatus(await ledger.entries(), buildAllCutoverSteps(settings), settings);
         const others = await session.listOtherProcedures();
         const { state, direction } = status;
         const isOpen = state === "stopped" || state === "open" || others.length > 0;
@@ -263,7 +263,7 @@ function warnBeforeCutover({ env, logError }: CommandContext, direction: Cutover
 function openCutover(connection: Connection, access: CutoverClientsOptions): CutoverSession {
   return {
     ledger: openCutoverLedger(connection),
-    settings: cutoverSettings(connection.env),
+    settings: buildCutoverSettings(connection.env),
     dataMoveVerdict: () => readDataMoveVerdict(connection),
     claim: (direction) =>
       openProcedureClaims(connection, access.say).take(
@@ -322,7 +322,7 @@ function readPlan(file: string, direction: CutoverDirection, { commands }: Cutov
  * @throws Error listing every step that does not allow `--accept`
  */
 function requireAcceptable(accept: ReadonlyMap<string, string>, settings: CutoverSettings): void {
-  const acceptable = cutoverSteps(settings)
+  const acceptable = buildAllCutoverSteps(settings)
     .all.filter((step) => step.acceptable)
     .map(({ id }) => id);
   const others = [...accept.keys()].filter((id) => !acceptable.includes(id));

@@ -19,12 +19,12 @@ import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-permissions";
 import { createUnreleasableClaim } from "../downtime";
 import { createDataMoveClients } from "../data-move/connect";
-import { moveSettings } from "../data-move/settings";
+import { buildDataMoveSettings } from "../data-move/settings";
 import { movesFolder } from "../data-move/journal";
 import { listStoredMoves } from "../data-move/stored-moves";
 import { createCachingSnapshotValidator } from "../data-move/adapters/snapshot-validator";
-import type { MoveConsulKeys } from "../data-move/clients";
-import { createMoveConsulKeys } from "../data-move/adapters/keys";
+import type { DataMoveConsulClient } from "../data-move/clients";
+import { createDataMoveConsulClient } from "../data-move/adapters/keys";
 import { buildLegacyProcessSettings } from "../../systems/legacy/connect";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { silentProgress } from "../../command/progress";
@@ -34,28 +34,28 @@ import { createDoctorContext } from "../../health/doctor/context";
 import { listSecretValues, omitCredentialVariables } from "../../systems/credentials";
 import { redactSecrets } from "../../health/doctor/report";
 import { createTimeoutSignal, runChecks } from "../../health/doctor/runner";
-import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import type { Connection } from "../../systems/connection";
 import { isDisposableEnvironment } from "../../systems/connect";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 
 import { computeGuardianStatus, judgeRollbackTriggers } from "./guardian";
 import { NomadVariableLedger } from "./nomad-ledger";
-import { cutoverSettings } from "./settings";
+import { buildCutoverSettings } from "./settings";
 import type { CutoverClients } from "./clients";
 import { createSmokeAndSectionChecks } from "./adapters/acceptance";
 import { checkCoverageBeforeWorkerHandover, checkCandleAndFundingCoverage } from "./adapters/coverage";
 import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./adapters/data-move";
-import { exchangeHosts, lookUpPublicAddress } from "./adapters/exchange";
+import { listExchangeHosts, lookUpPublicAddress } from "./adapters/exchange";
 import { readGuardianLedgerEntries } from "./adapters/guardian-entries";
 import { createLegacyProcessControl } from "./adapters/legacy";
 import { findWorkers, type WorkerMachine } from "./adapters/machines";
 import { createStackChangeDetector, checkStacksForChanges } from "./adapters/plans";
 import { Terraform } from "../../systems/terraform/terraform";
 import { runPreflightChecks } from "./adapters/preflight";
-import { gatewayUrls, countGatewayResponsesBySide } from "./adapters/traffic";
-import { createWorkerLease } from "./adapters/worker-lease";
-import { inPostgres, STORE_SWITCHES } from "../../../contracts/app-store";
+import { listGatewayCheckUrls, countGatewayResponsesBySide } from "./adapters/traffic";
+import { createCutoverLeaseClient } from "./adapters/worker-lease";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { createAppApiReader } from "../../systems/app/reader";
 
 /**
@@ -96,9 +96,9 @@ export async function readDataMoveVerdict(connection: Connection): Promise<strin
   return (await openEvidenceKeys(connection).evidence()).verdict ?? "none";
 }
 
-function openEvidenceKeys(connection: Connection): Omit<MoveConsulKeys, "hold" | "end"> {
+function openEvidenceKeys(connection: Connection): Omit<DataMoveConsulClient, "hold" | "end"> {
   const { addresses, token, transport } = connection.consul();
-  return createMoveConsulKeys(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
+  return createDataMoveConsulClient(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
 }
 
 /**
@@ -107,7 +107,7 @@ function openEvidenceKeys(connection: Connection): Omit<MoveConsulKeys, "hold" |
  */
 export function createCutoverClients(connection: Connection, { say, signal }: CutoverClientsOptions): CutoverClients {
   const { env, variables } = connection;
-  const settings = cutoverSettings(env);
+  const settings = buildCutoverSettings(env);
   const paths = kvPaths(env.nomad.namespace);
   const consul = connection.consul();
   const kv = new ConsulCluster(consul.addresses, consul.token, consul.transport);
@@ -140,9 +140,9 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
   const workers = () =>
     findWorkers({
       machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: scriptRunnerFor(machine) })),
-      exchange: exchangeHosts(env.tuning.worker),
+      exchange: listExchangeHosts(env.tuning.worker),
     });
-  const lease = createWorkerLease(createWorkerLeaseClients(connection).sources, leaseCommandHints(env));
+  const lease = createCutoverLeaseClient(createWorkerLeaseClients(connection).sources, buildLeaseCommandHints(env));
   const requireNoForeignApp = () => refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
   const measure = async (stepSignal: AbortSignal): Promise<CoverageReport> =>
     measureCoverage(createBackfillConnections(connection, "nomad", stepSignal).data, {
@@ -180,7 +180,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
           settingDifferences: async () => compareSettings(await legacyHost.readSettings(dataMove.envFiles), env),
-          ...(inPostgres(env.tuning.api, STORE_SWITCHES.trading) && {
+          ...(inPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading) && {
             readApp: createAppApiReader(connection, "nomad"),
           }),
           workers,
@@ -222,7 +222,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     workerReport: (stepSignal) => readWorkerMarketDataReport(connection, stepSignal),
     workers,
     traffic: (requests, stepSignal) =>
-      countGatewayResponsesBySide({ urls: gatewayUrls(connection), requests, signal: stepSignal }),
+      countGatewayResponsesBySide({ urls: listGatewayCheckUrls(connection), requests, signal: stepSignal }),
     guardianEntries: (since) => readGuardianLedgerEntries(nomad, since),
     triggers: async () =>
       judgeRollbackTriggers(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
@@ -245,7 +245,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
           const hold = async () => createUnreleasableClaim(claim);
           return {
             clients: { ...clients, keys: { ...clients.keys, hold } },
-            settings: moveSettings(env),
+            settings: buildDataMoveSettings(env),
             journal,
             folder,
             progress: silentProgress,

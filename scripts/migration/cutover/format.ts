@@ -113,7 +113,7 @@ export interface CutoverStatus {
   readonly next: readonly string[];
 }
 
-export function cutoverStatus(
+export function computeCutoverStatus(
   entries: readonly LedgerEntry[],
   { order, all }: CutoverSteps,
   { commands }: CutoverSettings,

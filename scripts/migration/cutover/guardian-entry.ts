@@ -6,7 +6,7 @@ import { z } from "zod";
  * periodic summary entry also has one "<verdict>: <reason>" field for each rollback trigger that the deployed guardian
  * supports.
  */
-export const guardianEntrySchema = z.looseObject({
+export const guardianLedgerEntrySchema = z.looseObject({
   kind: z.string(),
   at: z.iso.datetime(),
   verdict: z.string().optional(),
@@ -14,4 +14,4 @@ export const guardianEntrySchema = z.looseObject({
   reason: z.string().optional(),
 });
 
-export type GuardianEntry = z.infer<typeof guardianEntrySchema>;
+export type GuardianLedgerEntry = z.infer<typeof guardianLedgerEntrySchema>;

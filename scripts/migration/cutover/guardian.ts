@@ -4,14 +4,14 @@
 import { failedOutcome, inconclusiveOutcome, type CheckOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
 import type { GuardianStatus } from "./clients";
-import { type GuardianEntry, guardianEntrySchema } from "./guardian-entry";
+import { type GuardianLedgerEntry, guardianLedgerEntrySchema } from "./guardian-entry";
 
 /**
  * Parses the items of a Nomad variable as an event log entry of the guardian (the monitoring job). Returns undefined if
  * they are not one.
  */
-export function parseGuardianEntry(items: unknown): GuardianEntry | undefined {
-  return guardianEntrySchema.safeParse(items).data;
+export function parseGuardianLedgerEntry(items: unknown): GuardianLedgerEntry | undefined {
+  return guardianLedgerEntrySchema.safeParse(items).data;
 }
 
 /**
@@ -21,7 +21,7 @@ export function parseGuardianEntry(items: unknown): GuardianEntry | undefined {
  * @param silentAfter a longer gap between entries counts as unmonitored time
  */
 export function computeGuardianStatus(
-  entries: readonly GuardianEntry[],
+  entries: readonly GuardianLedgerEntry[],
   {
     now,
     silentAfter,
@@ -37,7 +37,8 @@ export function computeGuardianStatus(
     if (newest === undefined || at - newest > silentAfter.milliseconds) healthySince = at;
     newest = at;
     if (entry.kind === "start") latestVerdicts.clear();
-    for (const [trigger, judged] of extractTriggerVerdicts(entry, triggers)) latestVerdicts.set(trigger, judged);
+    for (const [trigger, judged] of extractRollbackTriggerVerdicts(entry, triggers))
+      latestVerdicts.set(trigger, judged);
     if ([...latestVerdicts.values()].some(({ verdict }) => verdict === "fail")) healthySince = undefined;
     else healthySince ??= at;
   }
@@ -57,8 +58,8 @@ export function computeGuardianStatus(
   };
 }
 
-export function extractTriggerVerdicts(
-  entry: GuardianEntry,
+export function extractRollbackTriggerVerdicts(
+  entry: GuardianLedgerEntry,
   triggers: readonly string[],
 ): (readonly [string, { readonly verdict: string; readonly reason: string }])[] {
   if (entry.kind === "verdict" && entry.trigger !== undefined && entry.verdict !== undefined)

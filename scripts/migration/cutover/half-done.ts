@@ -5,10 +5,10 @@ import type { Claim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
 import { openCutoverLedger } from "./connect";
 import type { CutoverDirection, LedgerEntry } from "./ledger-entry";
-import { cutoverSettings } from "./settings";
+import { buildCutoverSettings } from "./settings";
 import { replayLedger } from "./state";
 import type { CutoverStepDefinition } from "./step";
-import { cutoverSteps } from "./steps/all";
+import { buildAllCutoverSteps } from "./steps/all";
 
 /**
  * Id of the claim (a lock in Consul) that a cutover and its rollback share, so that a rollback can take over the lock
@@ -56,7 +56,10 @@ export async function inferCutoverClaimFromLedger(
     return undefined;
   }
   const began = entries.findLast(({ body }) => body.kind === "plan");
-  if (began?.body.kind !== "plan" || !isCutoverHalfDone(entries, cutoverSteps(cutoverSettings(connection.env)).all))
+  if (
+    began?.body.kind !== "plan" ||
+    !isCutoverHalfDone(entries, buildAllCutoverSteps(buildCutoverSettings(connection.env)).all)
+  )
     return undefined;
   const kind = began.body.plan.direction === "forward" ? "cutover" : "roll-back";
   return { kind, id: CUTOVER_CLAIM_ID, by: began.by, since: began.at, run: began.hash, beat: null };

@@ -80,7 +80,7 @@ export interface LedgerHead {
 }
 export const EMPTY_LEDGER_HEAD: LedgerHead = { number: 0, hash: EMPTY_LEDGER_HASH };
 
-export function ledgerHead(entries: readonly LedgerEntry[]): LedgerHead {
+export function findLedgerHead(entries: readonly LedgerEntry[]): LedgerHead {
   return entries.at(-1) ?? EMPTY_LEDGER_HEAD;
 }
 
@@ -100,7 +100,7 @@ export function parseAndVerifyLedgerEntries(texts: readonly string[]): LedgerEnt
     const number = index + 1;
     const entry = parseEntry(text, number);
     const { hash, ...rest } = entry;
-    const { hash: before } = ledgerHead(entries);
+    const { hash: before } = findLedgerHead(entries);
     const wrong =
       entry.number !== number
         ? `has the number ${entry.number}`

@@ -2,7 +2,7 @@
  * Computes a cutover plan from the environment, the data move's verdict and the ledger. Planning performs no I/O and is
  * separate from execution, so a plan can be reviewed, saved and compared before anything changes.
  */
-import { ledgerHead, hashJson, type CutoverDirection, type LedgerEntry, type CutoverPlan } from "./ledger-entry";
+import { findLedgerHead, hashJson, type CutoverDirection, type LedgerEntry, type CutoverPlan } from "./ledger-entry";
 import { replayLedger, type LedgerState } from "./state";
 import type { StepKind } from "./step";
 
@@ -75,7 +75,7 @@ export function planCutover(inputs: PlanInputs): PlanResult {
   const all = order[direction].filter(({ id }) => id !== UNDO_DATA_MOVE_STEP || data);
   const steps = isResuming ? remainingSteps(all, state) : all;
   const plan = {
-    parent: ledgerHead(entries).hash,
+    parent: findLedgerHead(entries).hash,
     environment,
     direction,
     data,

@@ -9,7 +9,7 @@ import { createStepTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import {
-  ledgerHead,
+  findLedgerHead,
   EMPTY_LEDGER_HASH,
   type LedgerEntry,
   type LedgerEntryBody,
@@ -90,7 +90,7 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
   const say = (line: string): void => options.say(`     ${line}`);
   const entries: LedgerEntry[] = [];
   const record = async (body: LedgerEntryBody): Promise<void> =>
-    void entries.push(await ledger.append(ledgerHead(entries), body));
+    void entries.push(await ledger.append(findLedgerHead(entries), body));
 
   return {
     async mutex() {
@@ -130,7 +130,7 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
     const planned = plan.steps.map((id) => findStep(steps, id));
     entries.push(...(await ledger.entries()));
     if (replayLedger(entries).plan?.hash !== plan.hash) {
-      if (ledgerHead(entries).hash !== plan.parent)
+      if (findLedgerHead(entries).hash !== plan.parent)
         throw new CutoverStopped({ outcome: "refused", why: "stale", since: entriesAfter(entries, plan.parent) });
       await record({ kind: "plan", plan });
     }

@@ -2,10 +2,10 @@
 import { guardianSummaryInterval } from "../../../constructs/jobs/guardian-settings";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { moveSettings } from "../data-move/settings";
+import { buildDataMoveSettings } from "../data-move/settings";
 import { gvfxInvocation } from "../../command/invocation";
 import { createCommandHints } from "../../systems/connect";
-import { leaseCommandHints } from "../../worker/lease-access";
+import { buildLeaseCommandHints } from "../../worker/lease-access";
 import { WORKER_DOWNTIME_BUDGET } from "./watch-progress";
 
 /**
@@ -70,9 +70,9 @@ interface CutoverCommandHints {
   readonly seeLegacyWorker: string;
 }
 
-export function cutoverSettings(env: Environment): CutoverSettings {
+export function buildCutoverSettings(env: Environment): CutoverSettings {
   const gvfx = gvfxInvocation(env.name);
-  const lease = leaseCommandHints(env);
+  const lease = buildLeaseCommandHints(env);
   const cutover = `${gvfx} cutover`;
   const summaries = guardianSummaryInterval(env);
   return {
@@ -95,9 +95,9 @@ export function cutoverSettings(env: Environment): CutoverSettings {
       run: `${cutover} run`,
       rollBack: `${cutover} roll-back`,
       status: `${cutover} status`,
-      move: moveSettings(env).commands.move,
-      resumeTrading: moveSettings(env).commands.resumeTrading,
-      moveStatus: `${moveSettings(env).commands.move} status`,
+      move: buildDataMoveSettings(env).commands.move,
+      resumeTrading: buildDataMoveSettings(env).commands.resumeTrading,
+      moveStatus: `${buildDataMoveSettings(env).commands.move} status`,
       doctor: `${gvfx} doctor`,
       why: lease.why,
       lease: lease.status,

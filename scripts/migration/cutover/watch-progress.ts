@@ -3,11 +3,11 @@
  * job). Performs no I/O.
  */
 import { Duration } from "../../../contracts/units";
-import { extractTriggerVerdicts } from "./guardian";
-import type { GuardianEntry } from "./guardian-entry";
+import { extractRollbackTriggerVerdicts } from "./guardian";
+import type { GuardianLedgerEntry } from "./guardian-entry";
 
 /**
- * Worker downtime that is tolerated during post-cutover monitoring. A failover takes up to 45 s (LONGEST_GAP); the rest
+ * Worker downtime that is tolerated during post-cutover monitoring. A failover takes up to 45 s (MAX_WORKER_DOWNTIME); the rest
  * covers the new worker's first rows and the guardian's next check.
  */
 export const WORKER_DOWNTIME_BUDGET = Duration.minutes(2);
@@ -50,7 +50,7 @@ interface TimeSpan {
  * @param entries in any order; those before `from` only establish the verdicts at that time
  */
 export function computePostCutoverHealthProgress(
-  entries: readonly GuardianEntry[],
+  entries: readonly GuardianLedgerEntry[],
   { from, to }: TimeSpan,
   triggers: readonly string[],
 ): PostCutoverHealthProgress {
@@ -66,7 +66,7 @@ export function computePostCutoverHealthProgress(
 
   for (const [index, entry] of sorted.entries()) {
     if (entry.kind === "start") latestVerdicts.clear();
-    for (const [name, judgement] of extractTriggerVerdicts(entry, names)) latestVerdicts.set(name, judgement);
+    for (const [name, judgement] of extractRollbackTriggerVerdicts(entry, names)) latestVerdicts.set(name, judgement);
     if (entry.kind === TRADING_CHECK)
       latestVerdicts.set(TRADING_CHECK, {
         verdict: entry.verdict ?? MISSING_VERDICT.verdict,
@@ -106,7 +106,11 @@ export function computePostCutoverHealthProgress(
  * monitoring job) wrote its next entry without restarting, the whole span counts. Otherwise only the part within
  * `WORKER_DOWNTIME_BUDGET` of `entry` does.
  */
-function monitoredMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: TimeSpan): number {
+function monitoredMs(
+  entry: GuardianLedgerEntry,
+  next: GuardianLedgerEntry | undefined,
+  { from, to }: TimeSpan,
+): number {
   if (next && next.kind !== "start") return to - from;
   return Math.max(0, Math.min(to, Date.parse(entry.at) + WORKER_DOWNTIME_BUDGET.milliseconds) - from);
 }

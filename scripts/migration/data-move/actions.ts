@@ -8,15 +8,15 @@ import { UserError } from "../../command/errors";
 import { formatJson } from "../../command/json";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { explainConvexError } from "../../data/convex/error-hints";
-import { dryRun } from "./dry-run";
+import { performDataMoveDryRun } from "./dry-run";
 import { JournalFile, createMoveId, listMoveIds, type MoveOptions } from "./journal";
 import { releaseEndedMoveClaims, listStoredMoves, findLastMove } from "./stored-moves";
 import { readEarlierMoveMeasurements } from "./measurements";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
-import { moveSettings } from "./settings";
+import { buildDataMoveSettings } from "./settings";
 import { createMoveRefusalError, type MoveSettings } from "./step";
-import { moveStatus, formatHaltDurations, formatStatus } from "./status";
+import { computeDataMoveStatus, formatTradingHaltDurations, formatStatus } from "./status";
 import type { DataMoveClients } from "./clients";
 
 export interface MoveFlags {
@@ -46,7 +46,7 @@ export async function startOrResumeMove(
   flags: MoveFlags,
 ): Promise<number> {
   const { env, progress, say, signal, now } = task;
-  const settings = moveSettings(env);
+  const settings = buildDataMoveSettings(env);
   const storedMoves = listStoredMoves(folder);
   const last = findLastMove(storedMoves);
   const unfinished =
@@ -58,7 +58,7 @@ export async function startOrResumeMove(
   const measurements = readEarlierMoveMeasurements(storedMoves);
   if (flags.dryRun) {
     const clients = await open(flags);
-    return dryRun(task, clients, toMoveOptions(flags, clients), measurements);
+    return performDataMoveDryRun(task, clients, toMoveOptions(flags, clients), measurements);
   }
   if (flags.resume && !unfinished) await releaseEndedMoveClaims(storedMoves, (await open(flags)).keys);
   if (flags.resume !== (unfinished !== undefined))
@@ -116,13 +116,13 @@ export async function undoLastMove(
   if (state === "finished" && !giveUpNewWrites)
     throw createMoveRefusalError([
       `the data move ${id} is finished, and the legacy processes have written to the platform's Convex since. ` +
-        `To undo it and discard those writes: ${moveSettings(env).commands.undo} --give-up-new-writes; to keep them: ` +
+        `To undo it and discard those writes: ${buildDataMoveSettings(env).commands.undo} --give-up-new-writes; to keep them: ` +
         `export the data and import it into legacy's Convex (docs/guides/data-move.md)`,
     ]);
   const [start] = journal.entries();
   const runOptions = {
     clients: await open(start?.event === "start" ? start.options : {}),
-    settings: moveSettings(env),
+    settings: buildDataMoveSettings(env),
     journal,
     folder: last.folder,
     progress,
@@ -135,7 +135,7 @@ export async function undoLastMove(
 export function printLastMoveStatus({ env, now, printResult }: CommandContext, folder: string): number {
   const storedMoves = listStoredMoves(folder);
   const last = findLastMove(storedMoves) ?? storedMoves.at(0);
-  const status = last ? moveStatus(last.journal.entries(), moveSettings(env), now()) : null;
+  const status = last ? computeDataMoveStatus(last.journal.entries(), buildDataMoveSettings(env), now()) : null;
   printResult(status, () =>
     status ? formatStatus(status) : `No data move of "${env.name}" was started on this machine.`,
   );
@@ -152,14 +152,14 @@ async function runAndReport(
   what: () => Promise<void>,
 ): Promise<number> {
   const printStatus = (error?: unknown): void => {
-    const status = moveStatus(runOptions.journal.entries(), runOptions.settings, now());
+    const status = computeDataMoveStatus(runOptions.journal.entries(), runOptions.settings, now());
     // If the undo has just halted trading, report trading as currently halted. The journal alone cannot show that,
     // because it does not record when such a halt ends.
     const current = { ...status.now, halted: status.now.halted || status.halt !== undefined };
     if (json)
       write(formatJson({ ...status, now: current, error: error === undefined ? null : explainConvexError(error) }));
     else if (error === undefined) write(formatStatus(status));
-    else logError([...formatHaltDurations(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
+    else logError([...formatTradingHaltDurations(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
   };
   try {
     await what();

@@ -93,7 +93,7 @@ export interface DataMoveVerdictAndReport {
 }
 
 /** Access to the Consul keys that a data move reads and writes. */
-export interface MoveConsulKeys {
+export interface DataMoveConsulClient {
   owners(): Promise<WorkerAndTrafficAssignment>;
   /** Returns the operator's trading halt, if one is active. */
   halt(): Promise<TradingHalt | undefined>;
@@ -194,7 +194,7 @@ export interface DataMoveClients {
   readonly target: ConvexAdminClient;
   readonly snapshots: SnapshotOperations;
   readonly storage: PlatformStorage;
-  readonly keys: MoveConsulKeys;
+  readonly keys: DataMoveConsulClient;
   readonly app: ConvexFunctionsSourceCode;
   /** Copies the app's Postgres (Timescale) database. Undefined unless the environment sets `dataMove.timescale`. */
   readonly timescale: TimescaleMover | undefined;

@@ -12,7 +12,7 @@ import type { Connection } from "../../systems/connection";
 import { createAcceptLowMemoryOption } from "../../data/convex/sqlite-export";
 import { acquireDataMoveFileLock, movesFolder } from "./journal";
 import { createDataMoveClients, type DataMoveClientsOptions } from "./connect";
-import { moveSettings } from "./settings";
+import { buildDataMoveSettings } from "./settings";
 import { HALTED_BY_HAND_FLAG } from "./steps/kill-switch";
 import type { DataMoveClients } from "./clients";
 import {
@@ -43,7 +43,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     explain: explainConvexError,
     interrupt: {
       notice: ({ env }) =>
-        `stopping at the next safe point; to check the state: ${moveSettings(env).commands.move} status`,
+        `stopping at the next safe point; to check the state: ${buildDataMoveSettings(env).commands.move} status`,
     },
   });
 

@@ -30,7 +30,7 @@ import { resolveConvexFunctionsSourceCode } from "./adapters/app-source";
 import { createCachingSnapshotValidator } from "./adapters/snapshot-validator";
 import { createConvexAdminClient } from "./adapters/convex-side";
 import { createRemoteConvexImportLister } from "./adapters/host-convex";
-import { createMoveConsulKeys } from "./adapters/keys";
+import { createDataMoveConsulClient } from "./adapters/keys";
 import { connectToLegacyHost } from "../../systems/legacy/connect";
 import { createTimescaleMover } from "./adapters/timescale";
 import { createLegacyTradeStore } from "./adapters/trade-store";
@@ -127,7 +127,7 @@ export async function createDataMoveClients(
       },
     },
     keys: {
-      ...createMoveConsulKeys(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
+      ...createDataMoveConsulClient(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
       hold: (move) => openProcedureClaims(connection, say).take("data-move", move),
       end: (move) => openProcedureClaims(connection).end(move),
     },

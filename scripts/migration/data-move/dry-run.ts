@@ -4,7 +4,7 @@ import type { CommandContext } from "../../systems/command-context";
 import type { MoveMeasurement } from "./estimate";
 import type { MoveOptions } from "./journal";
 import { MOVE_STEPS } from "./plan";
-import { moveSettings } from "./settings";
+import { buildDataMoveSettings } from "./settings";
 import { createMoveRefusalError } from "./step";
 import {
   describeDiskCapacityForImport,
@@ -15,13 +15,13 @@ import {
 import { describeHaltEstimate } from "./steps/preflight-halt";
 import type { DataMoveClients } from "./clients";
 
-export async function dryRun(
+export async function performDataMoveDryRun(
   { env, printResult }: CommandContext,
   opened: DataMoveClients,
   options: MoveOptions,
   measurements: readonly MoveMeasurement[],
 ): Promise<number> {
-  const settings = moveSettings(env);
+  const settings = buildDataMoveSettings(env);
   const findings = await runPreflight({
     clients: opened,
     settings,

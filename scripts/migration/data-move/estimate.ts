@@ -2,12 +2,12 @@
  * Estimates how long a data move halts trading, from the data's size and the best available transfer rates. Performs no
  * I/O.
  */
-import { STORE_SWITCHES, TABLES_REPLACED_BY } from "../../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS, REPLACED_CONVEX_TABLES } from "../../../contracts/app-store";
 import type { Duration } from "../../../contracts/units";
 import {
   TRADING_HALT_OVERHEAD_SECONDS,
   POSTGRES_SECONDS_PER_BYTE,
-  OPERATION_SECONDS_COEFFICIENTS,
+  CONVEX_DURATION_COEFFICIENTS,
   SQLITE_LOAD_COST_PER_ROW,
   CONVEX_WRITE_BYTES_COEFFICIENTS,
   CONVEX_WRITE_LIMIT_BYTES_PER_SECOND,
@@ -17,7 +17,7 @@ import { TYPICAL_CANDLE_DOCUMENT_SIZE, computeDataSize, type ConvexDataSize } fr
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 
 /** The tables whose rows `dataMove.archiveMarketData` does not import. */
-export const ARCHIVED_MARKET_DATA_TABLES: readonly string[] = TABLES_REPLACED_BY[STORE_SWITCHES.marketData];
+export const ARCHIVED_MARKET_DATA_TABLES: readonly string[] = REPLACED_CONVEX_TABLES[POSTGRES_STORAGE_FLAGS.marketData];
 
 /** The data that a move copies. */
 export interface DataSize extends ConvexDataSize {
@@ -134,7 +134,7 @@ function estimateStep(step: SizeDependentStep, size: DataSize, measurements: rea
 
 /** Estimates the duration of one export of legacy's Convex from the built-in benchmark rates. */
 const referenceExportSeconds = (size: DataSize): number =>
-  estimateCostForDataSize(OPERATION_SECONDS_COEFFICIENTS.export, size) +
+  estimateCostForDataSize(CONVEX_DURATION_COEFFICIENTS.export, size) +
   (size.reloadedRows ?? 0) * SQLITE_LOAD_COST_PER_ROW.seconds;
 
 /**
@@ -143,8 +143,8 @@ const referenceExportSeconds = (size: DataSize): number =>
  */
 function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds: number): number {
   const { imported = size } = size;
-  const seconds = (operation: keyof typeof OPERATION_SECONDS_COEFFICIENTS, of: ConvexDataSize = imported): number =>
-    estimateCostForDataSize(OPERATION_SECONDS_COEFFICIENTS[operation], of);
+  const seconds = (operation: keyof typeof CONVEX_DURATION_COEFFICIENTS, of: ConvexDataSize = imported): number =>
+    estimateCostForDataSize(CONVEX_DURATION_COEFFICIENTS[operation], of);
   const diff = seconds("diffSnapshots", size);
   switch (step) {
     case "export":

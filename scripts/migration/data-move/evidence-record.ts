@@ -22,7 +22,7 @@ interface TradingHaltTimestamps {
   readonly over: string | undefined;
 }
 
-export function tradingHaltTimestamps(times: readonly StepTimestamps[]): TradingHaltTimestamps {
+export function extractTradingHaltTimestamps(times: readonly StepTimestamps[]): TradingHaltTimestamps {
   const time = (step: string): StepTimestamps | undefined => times.find((it) => it.step === step);
   return {
     halted: time("halt-trading")?.began,
@@ -43,7 +43,7 @@ export function buildDataMoveReportJson(context: DataMoveStepContext): string {
   const { move, environment, clients, fact, optionalFact: maybe, settings } = context;
   const snapshot = fact("export");
   const times = context.times();
-  const freeze = tradingHaltTimestamps(times);
+  const freeze = extractTradingHaltTimestamps(times);
   return JSON.stringify({
     version: 1,
     move,

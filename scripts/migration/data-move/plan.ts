@@ -14,14 +14,14 @@ import {
 import { eraseTargetConvexStep } from "./steps/erase";
 import { stopLegacyWorkerAndApiStep } from "./steps/stop-writers";
 import { verifyLegacyConvexIdleStep } from "./steps/write-activity";
-import { settleOrdersStep } from "./steps/open-orders";
+import { reconcileOpenOrdersStep } from "./steps/open-orders";
 import { haltTradingStep, recordKillSwitchStep } from "./steps/kill-switch";
 import { preflightStep } from "./steps/preflight";
 import {
   announceTradingHaltStep,
   deployFunctionsStep,
   backUpTargetDatabasesStep,
-  trialExportStep,
+  rehearseConvexExportStep,
   copyConvexEnvVariablesStep,
 } from "./steps/prepare";
 import {
@@ -35,7 +35,7 @@ import {
 
 export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   preflightStep,
-  trialExportStep,
+  rehearseConvexExportStep,
   backUpTargetDatabasesStep,
   eraseTargetConvexStep,
   deployFunctionsStep,
@@ -45,7 +45,7 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   // The following steps halt trading.
   recordKillSwitchStep,
   haltTradingStep,
-  settleOrdersStep,
+  reconcileOpenOrdersStep,
   // From here on, the legacy worker and API are stopped.
   stopLegacyWorkerAndApiStep,
   verifyLegacyConvexIdleStep,

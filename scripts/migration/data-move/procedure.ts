@@ -25,7 +25,7 @@ import {
   hasLegacyRestartBegun,
 } from "./state";
 import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/kill-switch";
-import { enablePostUndoKillSwitch, recordPostUndoTradingHalt } from "./steps/rewind-halt";
+import { enableKillSwitchAfterUndo, recordTradingHaltAfterUndo } from "./steps/rewind-halt";
 import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
 import type { DataMoveClients } from "./clients";
@@ -178,10 +178,10 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   }
 
   async function recordHalt(): Promise<UndoResult> {
-    const halt = await recordPostUndoTradingHalt(context);
+    const halt = await recordTradingHaltAfterUndo(context);
     // If the "halt-trading" step has already been undone, enable the kill switch again: older gvfx versions turned it
     // off when undoing that step.
-    if (journalState.undone.has("halt-trading")) await enablePostUndoKillSwitch(context, halt);
+    if (journalState.undone.has("halt-trading")) await enableKillSwitchAfterUndo(context, halt);
     return { halt };
   }
 

@@ -1,5 +1,5 @@
 /** Assesses the risks of a data move: open positions, gaps in market data, and rows that the app ignores. */
-import { TABLES_REPLACED_BY } from "../../../contracts/app-store";
+import { REPLACED_CONVEX_TABLES } from "../../../contracts/app-store";
 import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
 import { errorMessage, pluralize } from "../../command/format";
 import type { LegacyApi, LivePosition } from "../../systems/app/trading";
@@ -7,7 +7,7 @@ import type { LegacyApi, LivePosition } from "../../systems/app/trading";
 /** Maximum number of open positions to list, so that the halt announcement fits the length limits of chat services. */
 const MAX_LISTED_POSITIONS = 10;
 
-export interface HaltRisk {
+export interface TradingHaltRisk {
   /** The open trading positions; null if they could not be read, for the reason in `positionsError`. */
   readonly positions: readonly LivePosition[] | null;
   readonly positionsError?: string;
@@ -15,7 +15,7 @@ export interface HaltRisk {
   readonly lostFeeds: readonly string[];
 }
 
-export async function assessHaltRisk(api: LegacyApi, appCannotTrade: boolean): Promise<HaltRisk> {
+export async function assessTradingHaltRisk(api: LegacyApi, appCannotTrade: boolean): Promise<TradingHaltRisk> {
   const lostFeeds = FEED_NAMES.filter((feed) => !FEED_RECORDS[feed].past);
   try {
     const positions = await api.livePositions();
@@ -28,7 +28,7 @@ export async function assessHaltRisk(api: LegacyApi, appCannotTrade: boolean): P
   }
 }
 
-export function describeHaltRisk({ positions, positionsError, lostFeeds }: HaltRisk): string[] {
+export function describeTradingHaltRisk({ positions, positionsError, lostFeeds }: TradingHaltRisk): string[] {
   const lost = `Not recorded during the halt, and not available afterwards: ${lostFeeds.join(", ")}.`;
   if (positions?.length === 0) return ["The app lists no open live position. Check the exchange too.", lost];
   const listed = positions
@@ -53,7 +53,7 @@ export function countUnusedConvexRows(
   switchesOn: readonly string[],
 ): UnusedConvexRowCounts {
   return Object.fromEntries(
-    Object.entries(TABLES_REPLACED_BY).flatMap(([key, tables]) => {
+    Object.entries(REPLACED_CONVEX_TABLES).flatMap(([key, tables]) => {
       const unread = [...counts].filter(([table]) => tables.includes(table));
       return switchesOn.includes(key) && unread.length > 0 ? [[key, Object.fromEntries(unread)]] : [];
     }),

@@ -3,11 +3,11 @@ import { inPostgres } from "../../../contracts/app-store";
 import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
-import { leaseCommandHints } from "../../worker/lease-access";
+import { buildLeaseCommandHints } from "../../worker/lease-access";
 import { POSTGRES_STORAGE_ENV_FLAGS } from "../../systems/legacy/variables";
 import type { MoveSettings } from "./step";
 
-export function moveSettings(env: Environment): MoveSettings {
+export function buildDataMoveSettings(env: Environment): MoveSettings {
   const { dataMove, legacy, markets, tuning } = env;
   const gvfx = gvfxInvocation(env.name);
   return {
@@ -23,7 +23,7 @@ export function moveSettings(env: Environment): MoveSettings {
       resume: `${gvfx} data move --resume`,
       undo: `${gvfx} data move undo`,
       resumeTrading: `${gvfx} trading resume`,
-      giveBack: leaseCommandHints(env).give("legacy"),
+      giveBack: buildLeaseCommandHints(env).give("legacy"),
       trafficBack: `consul kv put ${kvPaths(env.nomad.namespace).traffic} legacy`,
       import: (side, file) => `${gvfx} data import ${file} --to ${side} --replace-everything`,
       adminKey: `${gvfx.replace("npm run", "npm run --silent")} data admin-key`,

@@ -7,7 +7,7 @@ import type { JournalEntry } from "./journal";
 import { selectLatestTradingHaltEstimate } from "./measurements";
 import { UNDO_TRADING_HALT_STEP, replayJournal, hasLegacyRestartBegun, type JournalState } from "./state";
 import { MOVE_STEPS } from "./plan";
-import { tradingHaltTimestamps, secondsBetween } from "./evidence-record";
+import { extractTradingHaltTimestamps, secondsBetween } from "./evidence-record";
 import type { MoveSettings } from "./step";
 import { describePostUndoTradingHalt } from "./steps/rewind-halt";
 
@@ -47,7 +47,7 @@ export interface MoveStatus {
  * Computes a move's status from its journal.
  * @param now the end time for durations that are still running
  */
-export function moveStatus(
+export function computeDataMoveStatus(
   entries: readonly JournalEntry[],
   { commands }: Pick<MoveSettings, "commands">,
   now: Date,
@@ -57,7 +57,7 @@ export function moveStatus(
     throw new Error("the journal's first entry is not the start of a move. Fix: inspect the journal");
   const journalState = replayJournal(entries);
   const { state, done, begun, undone, times, failure, rewindHalt } = journalState;
-  const freeze = tradingHaltTimestamps(times);
+  const freeze = extractTradingHaltTimestamps(times);
   // Returns when a step was undone. In an undone move, these times mark the end of the trading halt and of the legacy
   // processes' downtime.
   const undoneAt = (step: string): string | undefined =>
@@ -137,7 +137,7 @@ export function formatStatus(status: MoveStatus): string {
         ({ title, state, seconds: took }) =>
           `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatDuration(took * 1_000)}`}`,
       ),
-    ...formatHaltDurations(status),
+    ...formatTradingHaltDurations(status),
     ...(status.backup && status.state === "finished" ? formatImportBackup(status.backup) : []).map(
       (line) => `  ${line}`,
     ),
@@ -153,7 +153,7 @@ export function formatStatus(status: MoveStatus): string {
 /**
  * Formats how long the processes were stopped and trading was halted, and highlights either if it is still in effect.
  */
-export function formatHaltDurations({ now, halt, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
+export function formatTradingHaltDurations({ now, halt, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
   const line = (what: string, took: number | undefined, isOngoing: boolean): string[] =>
     took === undefined
       ? []

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { JournalFile, listMoveIds, type DataMoveJournal } from "./journal";
 import { hasOnlyRunPreflight, replayJournal } from "./state";
-import type { MoveConsulKeys } from "./clients";
+import type { DataMoveConsulClient } from "./clients";
 
 export interface StoredMove {
   readonly id: string;
@@ -20,7 +20,7 @@ export function listStoredMoves(folder: string, now?: () => Date): StoredMove[] 
 /** Releases any claims (locks in Consul) still held by data moves that have ended. */
 export async function releaseEndedMoveClaims(
   storedMoves: readonly StoredMove[],
-  keys: Pick<MoveConsulKeys, "end">,
+  keys: Pick<DataMoveConsulClient, "end">,
 ): Promise<void> {
   for (const { id, journal } of storedMoves) {
     const journalState = replayJournal(journal.entries());

@@ -1,6 +1,6 @@
 /** Reads a gateway's trading state and request counters. */
 import { z } from "zod";
-import { MEASURED, type GatewayService } from "../../../contracts/services";
+import { METRICS_SCRAPE_TARGETS, type GatewayService } from "../../../contracts/services";
 import { TRADING_STATE_PATH } from "../../../contracts/trading";
 import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
@@ -34,7 +34,7 @@ export interface RequestCounts {
 }
 export type RequestCountsByService = Readonly<Record<GatewayService, RequestCounts>>;
 
-const METRICS_PATH = MEASURED.find(({ name }) => name === "gateway")!.path;
+const METRICS_PATH = METRICS_SCRAPE_TARGETS.find(({ name }) => name === "gateway")!.path;
 const COUNTER_PATTERN = /^haproxy_backend_http_responses_total\{(.*)\} (\S+)$/gm;
 
 /**

@@ -1,6 +1,6 @@
 /** Two clients for the app's kill switch: through its API, and directly in its database, for when no API runs. */
 import { z } from "zod";
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
 import { AGENT_CONFIG_PATH } from "../../../contracts/trading";
 import { Duration } from "../../../contracts/units";
 import {
@@ -84,7 +84,7 @@ export function createApiKillSwitchClient(
     const send = async (path: string, body?: object): Promise<unknown> => {
       const response = await sendAppRequest(`${address}${path}`, { ...options, ...TIMEOUTS, body });
       const result = requireJson(response, `the API at ${address}`);
-      if (side && response.headers[SIDE_HEADER] !== side)
+      if (side && response.headers[SERVED_BY_HEADER] !== side)
         throw new Error(`${address} does not route requests to ${side}'s API`);
       return result;
     };

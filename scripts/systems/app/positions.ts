@@ -4,9 +4,9 @@
  */
 import { z } from "zod";
 import {
-  APP_BOOKS_SQL,
+  APP_TRADING_STATE_SQL,
   POSITIONS_PATH,
-  type AppBooks,
+  type AppTradingState,
   type PositionsReading,
   type ReadFailure,
 } from "../../../contracts/positions";
@@ -20,7 +20,7 @@ const LEGACY_TIMEOUT_MS = 15_000;
 
 const positionSchema = z.object({ symbol: z.string(), side: z.enum(["long", "short"]), size: z.number() });
 const failureSchema = z.object({ error: z.string(), rejected: z.enum(["key", "address", "clock"]).optional() });
-const booksSchema: z.ZodType<AppBooks> = z.object({
+const booksSchema: z.ZodType<AppTradingState> = z.object({
   isLive: z.boolean(),
   positions: z.array(positionSchema),
   orders: z.array(
@@ -65,9 +65,9 @@ export async function readPositions(connection: Connection): Promise<PositionsRe
  * until the data move.
  */
 export async function readPositionsUsingLegacyDatabase(connection: Connection): Promise<PositionsReading> {
-  const readBooks = async (): Promise<AppBooks> => {
+  const readBooks = async (): Promise<AppTradingState> => {
     const database = connectToLegacyDatabase(connection, AbortSignal.timeout(LEGACY_TIMEOUT_MS));
-    return booksSchema.parse(JSON.parse((await database.query(`${APP_BOOKS_SQL};`)).join("")));
+    return booksSchema.parse(JSON.parse((await database.query(`${APP_TRADING_STATE_SQL};`)).join("")));
   };
   const toFailure = (error: unknown): ReadFailure => ({ error: errorMessage(error).split("\n")[0] });
   const before = await readBooks().catch(toFailure);

@@ -106,7 +106,7 @@ export function createReleaseHistoryStore(kv: Pick<ConsulCluster, "read" | "writ
 }
 
 /** Returns the release that was last deployed completely. */
-export function findServingRelease({ releases }: ReleaseHistory): Release | undefined {
+export function findLastDeployedRelease({ releases }: ReleaseHistory): Release | undefined {
   return releases.findLast(({ outcome }) => outcome === "deployed");
 }
 

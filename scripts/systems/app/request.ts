@@ -1,5 +1,5 @@
 /** Requests to the app's API, frontend and RL service. */
-import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
 import { request, type HttpResponse, type RequestOptions } from "../http";
 import type { CutoverSide } from "../sides";
 
@@ -22,7 +22,7 @@ export function sendAppRequest(url: string, { token, side, body, ...options }: A
     headers: {
       ...(body && { "content-type": "application/json" }),
       ...options.headers,
-      ...(side && { [SIDE_HEADER]: side }),
+      ...(side && { [SERVED_BY_HEADER]: side }),
       ...(token && { authorization: `Bearer ${token}` }),
     },
   });

@@ -5,7 +5,7 @@ import {
   SecretAccessDenied,
   secretDisplayPath,
   secretStoreName,
-  secretTokenVariable,
+  secretStoreTokenEnvVarName,
   type SecretStore,
 } from "../secret-store";
 import { computeAdminKey, decryptAdminKey, parseInstanceSecret } from "./admin-key";
@@ -46,7 +46,7 @@ export function openAdminKeyStore(connection: Connection): AdminKeyStore {
           secretText !== DENIED
             ? `INSTANCE_SECRET, from which the admin key is derived, is not in ${secretStoreName(env)} at ${secretPath}.\nFix: gvfx secrets init`
             : storedKey === DENIED
-              ? `the token in ${secretTokenVariable(env)} may read neither ${secretPath} (INSTANCE_SECRET) nor a key in ${keyPath}; use a token that may read one of them`
+              ? `the token in ${secretStoreTokenEnvVarName(env)} may read neither ${secretPath} (INSTANCE_SECRET) nor a key in ${keyPath}; use a token that may read one of them`
               : `${keyPath} has no admin key, and this token may not read ${secretPath} to derive one.\nFix: with the operator's token, gvfx secrets init`,
         );
       }

@@ -48,7 +48,7 @@ export function createLabClients(env: Environment, lab: Lab, access: LabEndpoint
     nomad:
       access.nomad &&
       new NomadClient({
-        addresses: nomadAddresses(machines),
+        addresses: listLabNomadApiUrls(machines),
         namespace: env.nomad.namespace,
         token: access.nomad.token,
         transport: { ca: access.nomad.caPem, ...limits },
@@ -58,7 +58,7 @@ export function createLabClients(env: Environment, lab: Lab, access: LabEndpoint
 }
 
 /** Returns the API URL of every Nomad server whose port is published. */
-export function nomadAddresses(machines: readonly LabMachineDefinition[]): string[] {
+export function listLabNomadApiUrls(machines: readonly LabMachineDefinition[]): string[] {
   return filterNomadServers(machines)
     .flatMap((machine) => findPublishedPortAddress(machine, CLUSTER_PORTS.nomadHttp) ?? [])
     .map((address) => `https://${address}`);

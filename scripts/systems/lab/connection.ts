@@ -10,7 +10,7 @@ import { findMachineSshTarget } from "../machines";
 import { NomadSecretStore } from "../nomad/secret-store";
 import { VaultClient } from "../vault";
 import { VaultSecretStore } from "../vault-secret-store";
-import { nomadAddresses } from "./clients";
+import { listLabNomadApiUrls } from "./clients";
 import {
   readHeadscaleApiKey,
   keepIfLabOperatorToken,
@@ -76,7 +76,7 @@ export function connectToLab(
           `${stack} is not deployed in the lab, and this command needs its Nomad; bring it up with: npm run lab`,
         );
       return {
-        addresses: [...new Set([nomad.address, ...nomadAddresses(machines)])],
+        addresses: [...new Set([nomad.address, ...listLabNomadApiUrls(machines)])],
         namespace: env.nomad.namespace,
         token,
         transport: { ca: nomad.caPem, responseTimeout: RESPONSE_TIMEOUT },

@@ -1,7 +1,7 @@
 /** A lab's endpoints and their credentials. Tokens are shown only on request. */
 import { quoted } from "../../../contracts/shell";
 import type { Environment, Lab } from "../../../environments/schema";
-import { nomadCaVariables } from "../client-variables";
+import { buildNomadCaEnvVariables } from "../client-variables";
 import type { EndpointListingOptions } from "../connection";
 import { readHeadscaleApiKey, readLabEndpointsAndCredentials, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
@@ -97,7 +97,7 @@ export function formatLabShellExports(
   const variables: Readonly<Record<string, string | undefined>> = {
     NOMAD_ADDR: nomad?.address,
     NOMAD_TOKEN: nomad?.token,
-    ...(ca.nomad && nomadCaVariables(ca.nomad)),
+    ...(ca.nomad && buildNomadCaEnvVariables(ca.nomad)),
     NOMAD_NAMESPACE: nomad && env.nomad.namespace,
     CONSUL_HTTP_ADDR: consul.address,
     CONSUL_HTTP_TOKEN: consul.token,

@@ -1,5 +1,5 @@
 /** Lists the lab's machines from the environment's settings. */
-import { CLIENT, RELEASES } from "../../../constructs/lab/members";
+import { EXTRA_CLIENT_MACHINE, DOWNLOAD_SERVER_MACHINE } from "../../../constructs/lab/members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "../../../constructs/lab/names";
 import type { Environment, Lab } from "../../../environments/schema";
 
@@ -42,7 +42,10 @@ export function listLabMachines(env: Environment, lab: Lab): LabMachineDefinitio
     ...env.nodes.map((node) => machine(node.name, "node", node.tailnetAddress)),
     ...(env.witness.tailnetAddress ? [machine(env.witness.name, "witness", env.witness.tailnetAddress)] : []),
     ...(lab.existing
-      ? [machine(CLIENT, "device", lab.existing.client), machine(RELEASES, "device", lab.existing.releases)]
+      ? [
+          machine(EXTRA_CLIENT_MACHINE, "device", lab.existing.client),
+          machine(DOWNLOAD_SERVER_MACHINE, "device", lab.existing.releases),
+        ]
       : env.consul.servers.map((address, index) => machine(`consul-${index + 1}`, "consul", address))),
     ...(env.vault?.servers ?? []).map((address) => machine("openbao", "vault", address)),
     machine("registry", "registry", env.images.registry.host.replace(/:\d+$/, "")),

@@ -14,11 +14,11 @@ const PLUGIN_CACHE = ".gvfx/terraform-plugins";
  * Returns Terraform's environment variables for a lab stack, unsetting inherited ones that may refer to another
  * cluster.
  */
-export function labTerraformVariables(env: Environment, stack: string): Record<string, string | undefined> {
+export function buildLabTerraformEnv(env: Environment, stack: string): Record<string, string | undefined> {
   return {
     ...terraformVariables(),
     ...(stack === "lab" && readDockerContextVariables()),
-    ...providerCredentials(env, stack),
+    ...readLabProviderCredentials(env, stack),
   };
 }
 
@@ -40,7 +40,7 @@ function terraformVariables(): Record<string, string | undefined> {
 }
 
 /** Returns the credentials for a stack's providers, in the same variables that an operator would set. */
-export function providerCredentials(env: Environment, stack: string): Record<string, string> {
+export function readLabProviderCredentials(env: Environment, stack: string): Record<string, string> {
   if (stack === "lab") return {};
   const { consul, vault, nomad } = readLabEndpointsAndCredentials(env);
   const caFile = writeCaCertificateFile("lab", consul.caPem);

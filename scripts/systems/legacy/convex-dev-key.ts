@@ -1,7 +1,7 @@
 /** Reads the admin key of a local deployment of `npx convex dev` on the legacy host. */
 import { z } from "zod";
 import { quoted } from "../../../contracts/shell";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 import { parseJson } from "../../command/json";
 import { BASE_SHELL_FUNCTIONS, type ScriptRunner } from "./shell";
 
@@ -21,7 +21,7 @@ for file in .convex/local/default/config.json "$HOME"/.convex/*convex-backend-st
 done`);
   for (const [kind, running, encoded = ""] of lines.map((line) => line.split(" "))) {
     if (kind !== "config") continue;
-    const config = deploymentConfigSchema.safeParse(parseJson(decoded(Buffer.from(encoded, "base64")))).data;
+    const config = deploymentConfigSchema.safeParse(parseJson(decodeTextBytes(Buffer.from(encoded, "base64")))).data;
     if (config && (config.deploymentName ?? running) === running) return config.adminKey;
   }
   return undefined;

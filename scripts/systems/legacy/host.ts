@@ -1,6 +1,6 @@
 /** Implements `LegacyHost` with shell scripts, run over SSH or by any other script runner. */
 import { createHash } from "node:crypto";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 import type { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
 import { dotenvVariables, parseDotenv } from "../dotenv";
@@ -81,7 +81,9 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
     async envValues(path, keys) {
       const lines = await runInCheckout(`${buildReadFileScript(path)}\n${buildReadEnvValuesScript(path, keys)}`);
       const bytes = findFileContent(lines) ?? Buffer.alloc(0);
-      const parsed = Object.entries(dotenvVariables(parseDotenv(decoded(bytes)))).filter(([key]) => keys.includes(key));
+      const parsed = Object.entries(dotenvVariables(parseDotenv(decodeTextBytes(bytes)))).filter(([key]) =>
+        keys.includes(key),
+      );
       // A shell cannot source an env file in UTF-16 or with CR-only line endings, so then use only the parsed values.
       const sourced = /\0|\r[^\n]/.test(bytes.toString()) ? [] : lines.filter((line) => line.startsWith("value "));
       return Object.fromEntries([

@@ -14,7 +14,7 @@ export const PSQL_COMMAND = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 
 /**
  * Returns an `export` command that points Postgres client programs at a database.
- * @param variables from `libpqVariables`
+ * @param variables from `formatLibpqEnvAssignments`
  */
 export const libpqExportCommand = (variables: string): string =>
   `export ${variables} PGOPTIONS=${quoted(SESSION_OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
@@ -24,10 +24,10 @@ export const buildPsqlScript = (variables: string, sql: string): string =>
 
 /** Queries a database from the legacy host. @param url postgres://… */
 export const buildSqlQueryScript = (url: string, sql: string): string =>
-  wrapInBash(buildPsqlScript(libpqVariables(url), sql));
+  wrapInBash(buildPsqlScript(formatLibpqEnvAssignments(url), sql));
 
 /** Converts a Postgres URL to shell-quoted libpq variable assignments. @throws Error when it is not a Postgres URL */
-export function libpqVariables(url: string): string {
+export function formatLibpqEnvAssignments(url: string): string {
   if (!URL.canParse(url) || !/^postgres(ql)?:$/.test(new URL(url).protocol))
     throw new Error("TIMESCALE_URL is not a Postgres URL (postgres://user:password@host:port/database)");
   const { hostname, port, username, password, pathname, searchParams } = new URL(url);

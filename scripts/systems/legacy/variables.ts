@@ -1,13 +1,13 @@
 /** The app's environment variables on the legacy host that the data migration (`gvfx data move`) reads and changes. */
-import { STORE_SWITCHES, type StoreSwitch } from "../../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS, type PostgresStorageFlag } from "../../../contracts/app-store";
 import type { LegacyHost } from "./types";
 
 export const CONVEX_URL_VARIABLE = "CONVEX_URL";
 export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
 /** The environment variable that makes the app keep its trading data in Postgres. The app cannot trade without it. */
-export const TRADING_IN_POSTGRES_ENV_VARIABLE = STORE_SWITCHES.trading;
+export const TRADING_IN_POSTGRES_ENV_VARIABLE = POSTGRES_STORAGE_FLAGS.trading;
 /** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
-export const POSTGRES_STORAGE_ENV_FLAGS: readonly StoreSwitch[] = Object.values(STORE_SWITCHES);
+export const POSTGRES_STORAGE_ENV_FLAGS: readonly PostgresStorageFlag[] = Object.values(POSTGRES_STORAGE_FLAGS);
 
 /** The values that the legacy processes get for the given keys: the first env file that sets a key wins. */
 export async function readEffectiveEnvValues(

@@ -4,7 +4,7 @@ import { readCertificateExpiry } from "../certificate";
 import type { Connection } from "../connection";
 
 /** Returns the URL of Nomad's API on each app node. */
-export function nomadServers({ env, urls }: Connection): { readonly node: string; readonly url: string }[] {
+export function listAppNodeNomadUrls({ env, urls }: Connection): { readonly node: string; readonly url: string }[] {
   return env.nodes.map(({ name, tailnetAddress: address }) => {
     const [url] = urls("its Nomad", [{ name, address, port: CLUSTER_PORTS.nomadHttp }]);
     return { node: name, url: url.replace("http:", "https:") };
@@ -12,7 +12,9 @@ export function nomadServers({ env, urls }: Connection): { readonly node: string
 }
 
 /** Returns when the first of the app nodes' certificates expires; undefined if neither node responds. */
-export async function readEarliestExpiry(connection: Connection): Promise<Date | undefined> {
-  const results = await Promise.allSettled(nomadServers(connection).map(({ url }) => readCertificateExpiry(url)));
+export async function readEarliestCertificateExpiry(connection: Connection): Promise<Date | undefined> {
+  const results = await Promise.allSettled(
+    listAppNodeNomadUrls(connection).map(({ url }) => readCertificateExpiry(url)),
+  );
   return results.flatMap((it) => (it.status === "fulfilled" ? [it.value] : [])).sort((a, b) => +a - +b)[0];
 }

@@ -3,7 +3,7 @@
  * login.
  */
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
-import { onTailnet } from "../../../constructs/tailnet/policy";
+import { requireTailnetEnvironment } from "../../../constructs/tailnet/policy";
 import type { Environment } from "../../../environments/schema";
 import type { NetworkProbeHost } from "../connection";
 import { LEGACY_MACHINE_NAME, findMachineSshTarget } from "../machines";
@@ -11,7 +11,7 @@ import { run } from "../run";
 import { runScript } from "../ssh";
 
 export function listOperatorProbeHosts(given: Environment): NetworkProbeHost[] {
-  const env = onTailnet(given);
+  const env = requireTailnetEnvironment(given);
   const login = [...env.nodes.map(({ name }) => name), LEGACY_MACHINE_NAME];
   return [
     {

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import type { ProcessEnvVariables } from "../../command/io";
-import { nomadCaVariables } from "../client-variables";
+import { buildNomadCaEnvVariables } from "../client-variables";
 import { terraformBinary } from "../terraform/binary";
 
 /** Variable with a copy of the NOMAD_TOKEN that gvfx exported, to tell that token from one set by the operator. */
@@ -16,7 +16,7 @@ export function formatOperatorShellExports(env: Environment, variables: ProcessE
   const exports = Object.entries({
     NOMAD_ADDR: nomad.address,
     NOMAD_NAMESPACE: nomad.namespace,
-    ...(existsSync(nomad.caFile) && nomadCaVariables(resolve(nomad.caFile))),
+    ...(existsSync(nomad.caFile) && buildNomadCaEnvVariables(resolve(nomad.caFile))),
     CONSUL_HTTP_ADDR: consul.address,
     VAULT_ADDR: vault && (vault.operatorAddress ?? vault.address),
     VAULT_NAMESPACE: vault?.namespace,

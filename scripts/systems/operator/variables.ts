@@ -31,7 +31,7 @@ const BASE_TERRAFORM_VARIABLES: ChildProcessEnvOverrides = {
  * Returns Terraform's environment variables for a stack. Credentials are inherited from this process; without
  * NOMAD_TOKEN, Nomad's token comes from the foundation stack's local state.
  */
-export function operatorTerraformVariables(env: Environment, stack: string): ChildProcessEnvOverrides {
+export function buildOperatorTerraformEnv(env: Environment, stack: string): ChildProcessEnvOverrides {
   // Reject CONSUL_, NOMAD_ and VAULT_ variables that the providers would ignore or misapply, before a first deploy
   // changes anything.
   if (stack === "foundation" || stack === "cutover") requireUsableConsulAddress(env, process.env);

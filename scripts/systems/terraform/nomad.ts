@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { formatFailedDeployment, findFailedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
-import { createCommandHints, terraformCredentialVariables } from "../connect";
+import { createCommandHints, buildTerraformCredentialEnv } from "../connect";
 import { readStackOutputs } from "./state-outputs";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
@@ -13,7 +13,7 @@ import { RunFailed } from "../run";
  * only Terraform reports progress.
  */
 export function connectAsDeployer(env: Environment, stack: string): NomadApi | undefined {
-  const token = { ...process.env, ...terraformCredentialVariables(env, stack) }.NOMAD_TOKEN;
+  const token = { ...process.env, ...buildTerraformCredentialEnv(env, stack) }.NOMAD_TOKEN;
   const ca = findNomadCa(env);
   if (!token || !ca) return undefined;
   return new NomadApi({ addresses: [env.nomad.address], namespace: env.nomad.namespace, token, transport: { ca } });

@@ -1,7 +1,7 @@
 /** Reads the outputs of a stack from its local state, without running Terraform. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { decoded } from "../../../contracts/text-file";
+import { decodeTextBytes } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
 
@@ -27,7 +27,7 @@ export function readStackOutputs(env: Environment, stack: string): TerraformStat
   const content = readFileSync(file);
   const cached = parsedStates.get(file);
   if (cached?.content.equals(content)) return cached.outputs;
-  const outputs = parseOutputs(file, decoded(content));
+  const outputs = parseOutputs(file, decodeTextBytes(content));
   parsedStates.set(file, { content, outputs });
   return outputs;
 }

@@ -13,7 +13,7 @@ import { withInterruptSignal } from "../../command/interrupt";
 import { CommandInterrupted } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { showNotice } from "../../command/notices";
-import { noProxyVariables } from "../proxy";
+import { buildNoProxyEnv } from "../proxy";
 import { run, RunFailed, type RunResult, type RunOptions } from "../run";
 import { allocateLogFile } from "./log-files";
 import { readSynthesizedStacks } from "./manifest";
@@ -31,7 +31,7 @@ import {
   type RunTerraform,
 } from "./stack";
 import { synthesizeCached } from "./synth-cache";
-import { terraformCredentialVariables } from "../connect";
+import { buildTerraformCredentialEnv } from "../connect";
 
 export type StackId = (typeof STACK_IDS)[number];
 /** A platform stack, or the extra "lab" stack that creates a lab's machines. */
@@ -271,7 +271,7 @@ export class Terraform {
       ...options,
       onLine: waits === undefined ? onLine : (line: string): void => (onLine?.(line), waits(line)),
       cwd: this.folder(stack),
-      env: { ...noProxyVariables(), ...terraformCredentialVariables(this.env, stack) },
+      env: { ...buildNoProxyEnv(), ...buildTerraformCredentialEnv(this.env, stack) },
     });
   }
 }

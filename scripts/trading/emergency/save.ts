@@ -15,20 +15,20 @@ import { SOURCE_ROOT } from "../../../environments/source-root";
 import { errorMessage } from "../../command/format";
 import { replaceFile } from "../../systems/replace-file";
 
-export const savedTradingCommandPath = ({ name }: Environment): string => join(".gvfx", name, "trading.cjs");
+export const standaloneTradingCliPath = ({ name }: Environment): string => join(".gvfx", name, "trading.cjs");
 
 /**
  * Saves the standalone copy of `gvfx trading`. Call it only when the environment file matches what is deployed. A
  * failure keeps the previous copy, and warns.
  * @param sources hash of the running source code. Without one, as in a test, nothing is saved
  */
-export function saveTradingCommand(
+export function saveStandaloneTradingCli(
   env: Environment,
   warn: (text: string) => void,
   sources: string | undefined = process.env.GVFX_BUNDLE,
 ): void {
   if (sources === undefined) return;
-  const file = savedTradingCommandPath(env);
+  const file = standaloneTradingCliPath(env);
   const given = environmentSelector(env.name);
   const selector = isEnvironmentFilePath(given) ? resolve(given) : given;
   const inputs = createHash("sha256")

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { AwsClient } from "aws4fetch";
-import { BUCKETS, bucketSetupTemplates } from "../../../../constructs/jobs/objectstore";
+import { BUCKET_SETUP_SCRIPT, bucketSetupTemplates } from "../../../../constructs/jobs/objectstore";
 import { Duration } from "../../../../contracts/units";
 import { waitFor } from "../../../jobs/support/nomad-agent";
 
@@ -48,7 +48,7 @@ export class MinioServer {
   async setUpBuckets(): Promise<void> {
     for (const { destination, data } of bucketSetupTemplates(Duration.days(30)))
       writeFileSync(join(this.folder, basename(destination)), data);
-    await this.runScript(BUCKETS.replaceAll("/local/", `${this.folder}/`));
+    await this.runScript(BUCKET_SETUP_SCRIPT.replaceAll("/local/", `${this.folder}/`));
   }
 
   /** Runs a shell script, in which mc's alias `gvfx` is this server's root user. Returns its output. */

@@ -4,7 +4,7 @@ import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } f
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { HBA, ROLES } from "../../../../constructs/jobs/postgres";
+import { HBA, ROLE_SETUP_SCRIPT } from "../../../../constructs/jobs/postgres";
 
 const PROGRAMS = ["initdb", "postgres", "psql", "pg_basebackup", "pg_verifybackup", "pg_controldata"];
 
@@ -139,7 +139,7 @@ export class PostgresServer {
   createRoles(
     passwords: Readonly<Record<"CONVEX_DB_PASSWORD" | "APP_DB_PASSWORD" | "BACKUP_DB_PASSWORD", string>>,
   ): void {
-    this.runOrThrow("bash", ["-c", ROLES], {
+    this.runOrThrow("bash", ["-c", ROLE_SETUP_SCRIPT], {
       PGHOST: "127.0.0.1",
       PGPORT: String(this.port),
       PGUSER: "postgres",

@@ -13,8 +13,8 @@ import { BACKUP_ROLE } from "../../../../constructs/jobs/postgres";
 import {
   CURRENT_STREAM_FILE,
   STREAM_FILES,
-  streamMarkSchema,
-  type StreamMark,
+  streamRecoveryPointSchema,
+  type StreamRecoveryPoint,
 } from "../../../../contracts/backup-stream";
 import { environment, pinned } from "../../../jobs/support/example-environment";
 import { POSTGRES_PATH } from "./postgres-server";
@@ -100,9 +100,9 @@ export class WalReceiver {
     return this.read(CURRENT_STREAM_FILE) ?? "none";
   }
 
-  mark(stream = this.current): StreamMark | undefined {
+  mark(stream = this.current): StreamRecoveryPoint | undefined {
     const text = this.read(stream, STREAM_FILES.mark);
-    return text === undefined ? undefined : streamMarkSchema.parse(JSON.parse(text));
+    return text === undefined ? undefined : streamRecoveryPointSchema.parse(JSON.parse(text));
   }
 
   /** Writes `time` to the current stream's `objects-until`, as the object mirror would. */
@@ -111,7 +111,7 @@ export class WalReceiver {
   }
 
   /** Waits until the stream's recovery point reaches the time of this call. */
-  async waitForNextMark(): Promise<StreamMark> {
+  async waitForNextMark(): Promise<StreamRecoveryPoint> {
     const time = new Date().toISOString();
     await this.waitUntil("a mark", () => {
       this.writeObjectsUntil(time);

@@ -9,7 +9,7 @@ import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFi
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { BackupManifest } from "../../../../contracts/backup";
-import type { StreamMark } from "../../../../contracts/backup-stream";
+import type { StreamRecoveryPoint } from "../../../../contracts/backup-stream";
 import { UNPINNED_IMAGES } from "../../../../contracts/images";
 import { port } from "../../../../contracts/units";
 import { silentProgress } from "../../../../scripts/command/progress";
@@ -125,7 +125,7 @@ export function storeBase(backup: Backup, { postgres: { systemIdentifier } }: Ba
 }
 
 /** Sets the live stream's mark, and stores a stream snapshot. @returns its id */
-export function storeStream(mark: StreamMark): string {
+export function storeStream(mark: StreamRecoveryPoint): string {
   put(live("mark.json"), JSON.stringify(mark));
   cpSync(live(), at("staging/backups/staged"), { recursive: true });
   put(at("staging/alloc/data/cluster/nomad.snap"), "a newer snapshot of Nomad");

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../../contracts/volumes";
 import type { Environment } from "../../../../environments/schema";
-import type { FirstBootClients } from "../../../../scripts/deploy/first-deploy/volumes";
+import type { VolumeInitializationClients } from "../../../../scripts/deploy/first-deploy/volumes";
 
-export class DataNodeDouble implements FirstBootClients {
+export class DataNodeDouble implements VolumeInitializationClients {
   readonly keys = new Map<string, string>();
   jobs: string[] = [];
 
@@ -22,7 +22,7 @@ export class DataNodeDouble implements FirstBootClients {
   onDataNode = async (script: string): Promise<string[]> =>
     execFileSync("sh", ["-s"], { input: script, encoding: "utf8", stdio: "pipe" }).split("\n");
 
-  consul: FirstBootClients["consul"] = () => ({
+  consul: VolumeInitializationClients["consul"] = () => ({
     read: async (key) => (this.keys.has(key) ? { value: this.keys.get(key)!, index: 1 } : undefined),
     write: async (key, value) => Boolean(this.keys.set(key, value)),
   });

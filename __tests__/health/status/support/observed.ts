@@ -4,7 +4,7 @@ import { createCommandHints } from "../../../../scripts/systems/connect";
 import type { DataFreshness, ExpiringItem, ObservedPlatform } from "../../../../scripts/health/status/report";
 import { assembleStatus } from "../../../../scripts/health/status/status";
 import type { PlatformStatus } from "../../../../scripts/health/status/platform-status";
-import { leaseCommandHints } from "../../../../scripts/worker/lease-access";
+import { buildLeaseCommandHints } from "../../../../scripts/worker/lease-access";
 import { assessLease } from "../../../../scripts/worker/assess";
 import type { LeaseObservation } from "../../../../scripts/worker/read-lease";
 import { environment } from "../../../jobs/support/example-environment";
@@ -23,7 +23,7 @@ export const leaseWith = (change: Partial<LeaseObservation>): ObservedPlatform["
       workers: [],
       ...change,
     },
-    leaseCommandHints(environment),
+    buildLeaseCommandHints(environment),
   ),
 });
 

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Environment } from "../../../../environments/schema";
-import { kitCommand, type KitDependencies } from "../../../../scripts/keys/kit/command";
+import { recoveryKitCommand, type RecoveryKitCommandDependencies } from "../../../../scripts/keys/kit/command";
 import { parsed } from "../../../command/support/parsed";
 import type { Said } from "../../../command/support/transcript";
 
@@ -37,14 +37,14 @@ export function useEmptyFolder(): void {
 export async function gvfxKit(
   environment: () => Environment,
   args: readonly string[],
-  io: KitDependencies = {},
+  io: RecoveryKitCommandDependencies = {},
 ): Promise<Required<Said>> {
   const [out, errors]: string[][] = [[], []];
   const logError = (text: string): void => void errors.push(text);
   const defaults = { variables: {}, prompt: undefined, terminal: false, now: () => NOW };
   try {
     await parsed(
-      kitCommand(environment, { write: (text) => out.push(text), logError, ...defaults, ...io }),
+      recoveryKitCommand(environment, { write: (text) => out.push(text), logError, ...defaults, ...io }),
       args,
       logError,
     );

@@ -6,12 +6,12 @@ import type { CheckOutcome } from "../../../../scripts/command/outcome";
 import type { MarketDataReportOrError } from "../../../../scripts/data/backfill/worker-report";
 import type { HandoverResult } from "../../../../scripts/worker/handover";
 import type { LeaseStatus } from "../../../../scripts/worker/assess";
-import type { GuardianEntry } from "../../../../scripts/migration/cutover/guardian-entry";
+import type { GuardianLedgerEntry } from "../../../../scripts/migration/cutover/guardian-entry";
 import type {
   CutoverClients,
   LegacyProcess,
   LegacyWorkerStatus,
-  CutoverSwitches,
+  CutoverConsulKeyValues,
   CandleAndFundingCoverage,
   TrafficCheckResult,
   WorkerInventory,
@@ -54,7 +54,7 @@ export class ClientsDouble implements CutoverClients {
     writers: Partial<WorkerInventory>;
     traffic: TrafficCheckResult;
     /** Items that replace those of the guardian's summaries. */
-    guardian: Partial<GuardianEntry>;
+    guardian: Partial<GuardianLedgerEntry>;
     freshData: CheckOutcome;
     triggers: CheckOutcome;
     dataBack: CheckOutcome;
@@ -140,7 +140,7 @@ export class ClientsDouble implements CutoverClients {
     },
   };
 
-  switches = (): Promise<CutoverSwitches> =>
+  switches = (): Promise<CutoverConsulKeyValues> =>
     Promise.resolve({ owner: this.owner, traffic: this.traffic_, sections: this.sections_ });
   async setSwitch(name: "traffic" | "sections", to: string): Promise<void> {
     await this.before(`set ${name} ${to}`);
@@ -203,9 +203,9 @@ export class ClientsDouble implements CutoverClients {
     return this.planted.traffic ?? { requests, failed, bySide: landed };
   }
   freshData = () => this.respond("freshData", this.planted.freshData ?? HEALTHY);
-  readonly guardianLog: GuardianEntry[] = [];
+  readonly guardianLog: GuardianLedgerEntry[] = [];
   /** This guardian writes a summary whenever its ledger is read. */
-  async guardianEntries(): Promise<readonly GuardianEntry[]> {
+  async guardianEntries(): Promise<readonly GuardianLedgerEntry[]> {
     await this.before("guardian");
     this.guardianLog.push({
       kind: "summary",

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CUTOVER_VARIABLES } from "../../../../contracts/variables";
-import { EMPTY_LEDGER_HEAD, ledgerHead } from "../../../../scripts/migration/cutover/ledger-entry";
+import { EMPTY_LEDGER_HEAD, findLedgerHead } from "../../../../scripts/migration/cutover/ledger-entry";
 import { LedgerConflictError } from "../../../../scripts/migration/cutover/ledger";
 import { NomadVariableLedger } from "../../../../scripts/migration/cutover/nomad-ledger";
 import { NomadApi, type NomadEndpoint } from "../../../../scripts/systems/nomad/api";
@@ -54,7 +54,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
       facts: { nodes: 2, healthy: true },
     });
     for (let n = 0; n < 12; n++)
-      await writer.append(ledgerHead(await writer.entries()), { kind: "began", step: `s${n}` });
+      await writer.append(findLedgerHead(await writer.entries()), { kind: "began", step: `s${n}` });
     const read = await ledger("other@desk", 2).entries();
     expect(read.slice(0, 2)).toEqual([first, second]);
     expect(read.slice(2).map(({ body }) => body)).toEqual(

@@ -1,6 +1,6 @@
 /** An in-memory ledger that several executors share, with hooks for killing the active executor. */
 import {
-  ledgerHead,
+  findLedgerHead,
   createNextLedgerEntry,
   parseAndVerifyLedgerEntries,
   type LedgerEntry,
@@ -31,7 +31,7 @@ export class MemoryLedger implements CutoverLedger {
 
   async append(after: LedgerHead, body: LedgerEntryBody): Promise<LedgerEntry> {
     await this.beforeAppend(body);
-    if (ledgerHead(parseAndVerifyLedgerEntries(this.texts)).hash !== after.hash)
+    if (findLedgerHead(parseAndVerifyLedgerEntries(this.texts)).hash !== after.hash)
       throw new LedgerConflictError(after.number + 1);
     const entry = createNextLedgerEntry(
       after,

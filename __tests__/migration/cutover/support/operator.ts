@@ -1,7 +1,7 @@
 /** Runs `gvfx cutover` as an operator would, on doubles of the ledger and the external systems. */
 import { Duration } from "../../../../contracts/units";
 import { cutoverCommand } from "../../../../scripts/migration/cutover/command";
-import { cutoverSettings } from "../../../../scripts/migration/cutover/settings";
+import { buildCutoverSettings } from "../../../../scripts/migration/cutover/settings";
 import { describeUnfinishedClaims } from "../../../../scripts/procedure/claims";
 import { parsed } from "../../../command/support/parsed";
 import { expectTranscript } from "../../../command/support/transcript";
@@ -38,7 +38,7 @@ export class Operator {
       now: () => new Date(this.clients.now),
       open: () => ({
         ledger: this.ledger,
-        settings: cutoverSettings(env),
+        settings: buildCutoverSettings(env),
         dataMoveVerdict: () => Promise.resolve(this.dataMove),
         claim: (direction) => claimsIn(this.kv).take(direction === "forward" ? "cutover" : "roll-back", "cutover"),
         listOtherProcedures: async () => describeUnfinishedClaims(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),

@@ -6,7 +6,7 @@ import { planCutover } from "../../../../scripts/migration/cutover/planner";
 import { CUTOVER_CLAIM_ID } from "../../../../scripts/migration/cutover/half-done";
 import type { ProcedureClaimClient } from "../../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../../procedure/support/memory-kv";
-import { cutoverSteps } from "../../../../scripts/migration/cutover/steps/all";
+import { buildAllCutoverSteps } from "../../../../scripts/migration/cutover/steps/all";
 import type { CutoverSettings } from "../../../../scripts/migration/cutover/settings";
 import { inputs, planOf } from "./small-cutover";
 import { TRIGGERS, type ClientsDouble } from "./clients-double";
@@ -42,7 +42,7 @@ export const SETTINGS: CutoverSettings = {
     seeLegacyWorker: "ssh legacy pgrep -af jobs/worker.ts",
   },
 };
-export const { order, all } = cutoverSteps(SETTINGS);
+export const { order, all } = buildAllCutoverSteps(SETTINGS);
 export const FORWARD = order.forward.map(({ id }) => id);
 
 export async function perform(

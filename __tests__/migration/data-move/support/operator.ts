@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
-import { isOn, STORE_SWITCHES } from "../../../../contracts/app-store";
+import { isOn, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import { Duration } from "../../../../contracts/units";
 import { silentProgress } from "../../../../scripts/command/progress";
 import { moveCommands } from "../../../../scripts/migration/data-move/command";
@@ -24,7 +24,7 @@ export const environment = {
 function alike({ state, processVariables }: ClientsDouble): typeof environment {
   const texts = Object.values(state.files).join("\n");
   const switches = Object.fromEntries(
-    Object.values(STORE_SWITCHES).map((key) => {
+    Object.values(POSTGRES_STORAGE_FLAGS).map((key) => {
       const [, value] = new RegExp(`^${key}=(.*)$`, "m").exec(texts) ?? [];
       return [key, String(isOn(value) || isOn(processVariables[key]))];
     }),

@@ -2,7 +2,7 @@
 import { Command } from "commander";
 import { createCommandActionFactory } from "../../../../scripts/systems/command-context";
 import { runToCompletion } from "../../../../scripts/command/exit";
-import { tolerateClosedOutput } from "../../../../scripts/command/interrupt";
+import { interruptOnClosedOutput } from "../../../../scripts/command/interrupt";
 import { promptLine } from "../../../../scripts/command/terminal";
 import { Terraform } from "../../../../scripts/systems/terraform/terraform";
 import { environment } from "../../../jobs/support/example-environment";
@@ -23,5 +23,5 @@ const command = new Command().action(
     await terraform.applyPlan("foundation", "plan", { onLine, signal: mode === "lab up" ? undefined : signal });
   }),
 );
-tolerateClosedOutput();
+interruptOnClosedOutput();
 void runToCompletion(command.parseAsync([], { from: "user" }));

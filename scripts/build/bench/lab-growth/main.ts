@@ -9,7 +9,7 @@ import { connect, requireLab } from "../../../systems/connect";
 import { createConvexAccess } from "../../../systems/convex/access";
 import { ConvexInstance } from "../../../systems/convex/instance";
 import { shortenExchangeHistory, waitForCandleBackfill } from "./catch-up";
-import { takeGrowthSample } from "./sampler";
+import { sampleDiskAndMemoryUsage } from "./sampler";
 import { appendSample, readSamples } from "./samples";
 import { formatGrowth, summarizeGrowth } from "./summary";
 
@@ -28,7 +28,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   requireLab(env);
   const convex = new ConvexInstance(createConvexAccess(connect(env, {}), "nomad"));
   // Take one sample now, so that a lab that cannot be measured fails before the long wait for the backfill.
-  const { tasks } = await takeGrowthSample(env, convex);
+  const { tasks } = await sampleDiskAndMemoryUsage(env, convex);
   if (wait && Object.entries(tasks).some(([task, { isDouble }]) => task.startsWith("worker") && isDouble))
     throw new Error(
       "the lab runs a test double of the worker, whose database writes differ from the real worker's.\n" +
@@ -42,7 +42,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   const end = Date.now() + duration.milliseconds;
   for (;;) {
     const began = Date.now();
-    await takeGrowthSample(env, convex).then(
+    await sampleDiskAndMemoryUsage(env, convex).then(
       (sample) => appendSample(file, sample),
       (error: unknown) => say(`skipped a sample: ${errorMessage(error)}`),
     );

@@ -2,7 +2,7 @@
 import { volumeFolder } from "../../../../constructs/cluster/nomad-agent";
 import { APP_DATABASE, convexDatabase } from "../../../../constructs/jobs/postgres";
 import { containerName } from "../../../../constructs/lab/names";
-import { isOn, STORE_SWITCHES } from "../../../../contracts/app-store";
+import { isOn, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import { CONVEX_BUCKETS, JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
 import type { Environment } from "../../../../environments/schema";
@@ -32,7 +32,7 @@ export function parseMemoryStat(text: string): number {
 }
 
 /** @throws Error if a measured job is not running, or a system does not respond */
-export async function takeGrowthSample(env: Environment, convex: ConvexInstance): Promise<GrowthSample> {
+export async function sampleDiskAndMemoryUsage(env: Environment, convex: ConvexInstance): Promise<GrowthSample> {
   const tasks = await listMeasuredTasks(env);
   const [postgres, worker] = ["postgres", "worker"].map((name) => tasks.find(({ task }) => task === name)!);
   /** Runs an SQL query whose rows are (name, number) pairs, and returns the numbers by name. */
@@ -55,7 +55,12 @@ export async function takeGrowthSample(env: Environment, convex: ConvexInstance)
       ...(await select(convexDatabase(env.dataPlane.convexInstance), sql)),
     };
   };
-  const marketSwitch = await engineOf(worker).text(["exec", worker.container, "printenv", STORE_SWITCHES.marketData]);
+  const marketSwitch = await engineOf(worker).text([
+    "exec",
+    worker.container,
+    "printenv",
+    POSTGRES_STORAGE_FLAGS.marketData,
+  ]);
   return {
     at: Date.now(),
     marketData: isOn(marketSwitch) ? "Postgres" : "Convex",

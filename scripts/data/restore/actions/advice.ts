@@ -1,19 +1,19 @@
 /** Tells the operator what state a restore left, and which command to run next. */
-import { RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comparison";
 import { LEGACY_WRITERS_WARNING } from "../plan/plan";
 import { discardOldDataCommandLine, inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "../types";
 
 export const STEPS_BEFORE_VOLUME_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
 
 /** Returns the ordered steps that the operator must take before trading resumes on restored data. */
-export function listStepsBeforeTrading(environment: string, gvfx: string): string[] {
+export function listStepsToResumeTrading(environment: string, gvfx: string): string[] {
   return [
     "the API, the worker and any other job that writes stay stopped. " +
       `Kill switches are restored too: one set after the restore point is off again. ` +
       `Later orders exist only at the exchange`,
     LEGACY_WRITERS_WARNING,
     `to halt trading and then start the app of "${environment}": ${gvfx} data restore --start`,
-    `trading stays halted until you reconcile with the exchange (${RECONCILE_RUNBOOK}) and run ${gvfx} trading resume; ` +
+    `trading stays halted until you reconcile with the exchange (${RECONCILE_RUNBOOK_PATH}) and run ${gvfx} trading resume; ` +
       "see docs/runbooks/resume-trading.md",
   ];
 }

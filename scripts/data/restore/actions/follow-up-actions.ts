@@ -8,8 +8,8 @@ import type { RunnableProcedureStep, ProcedureStepSequence } from "../../../proc
 import { runScript } from "../../../systems/ssh";
 import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
-import { listStepsBeforeTrading } from "./advice";
-import { HALF_DONE_DATA_PLANE_DEPLOYABLE, RESTORE_CLAIM_ID } from "../procedure";
+import { listStepsToResumeTrading } from "./advice";
+import { HALF_DONE_DATA_PLANE_DEPLOYABLE, RESTORE_CLAIM_LOCK_ID } from "../procedure";
 import {
   maxRestoreDowntime,
   startJobsInDependencyOrder,
@@ -87,7 +87,7 @@ export async function undoInPlaceRestore(
     return 1;
   const lines: string[] = [];
   await runProcedure(defineUndo(context, takeOver, lines), { signal, reporter: createProgressBarReporter(progress) });
-  write([...lines, ...listStepsBeforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
+  write([...lines, ...listStepsToResumeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
   return 0;
 }
 
@@ -112,7 +112,7 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
         .filter(({ id, state }) => !DATA_PLANE_JOBS.includes(id) && state === "running")
         .map(({ id }) => id);
     },
-    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID),
+    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_LOCK_ID),
     steps: [planSteps],
     async onFailure(step, error) {
       if (step === "start-jobs") return;
@@ -243,7 +243,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   const procedure: Procedure = {
     // Take the restore's claim (its lock in Consul), so that no running restore can stop these jobs again. `--start`
     // does not take the restore lock on the node, so nothing else prevents that.
-    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID, false),
+    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_LOCK_ID, false),
     beforeStep: async () => context.markChanged(),
     steps: [
       { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), id: "start-data-plane" },

@@ -8,15 +8,15 @@ import { EXIT_CODE } from "../../../command/exit-codes";
 import { takeClaimOrConfirmSkip } from "../../../procedure/open-claims";
 import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
-import { END_OF_TIME } from "../select/clock-step";
+import { FAR_FUTURE_RECOVERY_TIME } from "../select/clock-step";
 import { parseDamageKinds, type RestoredDataDefect, type DamageKind } from "../verify/damage";
 import { matchPostgresImage, type PostgresImageMatch } from "../plan/postgres-image";
-import { RESTORE_CLAIM_ID, runRestore } from "../procedure";
+import { RESTORE_CLAIM_LOCK_ID, runRestore } from "../procedure";
 import { maxRestoreDowntime, type DataJobControl } from "../swap/jobs";
 import { inspectJobs, inspectNodes } from "../plan/inspection";
 import { parseTimeOrAge, parseRecoveryTime, type TargetNodeAndTime } from "./time-options";
 import { planRestore } from "../plan/plan";
-import { chooseRestorePoint, requireLatestPointInWalStream, type RestorePointSelector } from "../select/points";
+import { chooseRestorePoint, requireNewestRecoveryPoint, type RestorePointSelector } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { findRestoreRecord, listVerifiedRestoreRecords } from "../verify/record";
 import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";
@@ -101,7 +101,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
   const execution = await runRestore(plan, operations, {
     mutex,
     async claim() {
-      const claim = jobs && (await takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID));
+      const claim = jobs && (await takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_LOCK_ID));
       context.markChanged();
       return claim;
     },
@@ -214,7 +214,10 @@ function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx
   return {
     at: at === undefined ? undefined : parseTimeOrAge(at, now),
     // With `--snapshot`, accept a future time: a backup taken with a wrong clock can be dated in the future.
-    to: toTime === undefined ? undefined : parseRecoveryTime(toTime, snapshot === undefined ? now : END_OF_TIME),
+    to:
+      toTime === undefined
+        ? undefined
+        : parseRecoveryTime(toTime, snapshot === undefined ? now : FAR_FUTURE_RECOVERY_TIME),
     snapshot,
   };
 }
@@ -237,7 +240,7 @@ async function choosePointFromRepository(
   const { env, gvfx } = context;
   const backups = await findBackups(context, place, { nodes, destination });
   const point = chooseRestorePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
-  if (accept?.includes("unmarked-wal")) requireLatestPointInWalStream(backups, point, selector);
+  if (accept?.includes("unmarked-wal")) requireNewestRecoveryPoint(backups, point, selector);
   const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(

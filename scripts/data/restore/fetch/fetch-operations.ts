@@ -7,16 +7,16 @@ import {
   buildDumpSnapshotScript,
   buildArchiveLiveStreamScript,
   buildPrepareFolderCommands,
-  extractedStreamFolder,
+  streamSnapshotExtractionFolder,
   buildRestoreSnapshotScript,
-  fetchedStreamFolder,
+  fetchedBackupStreamFolder,
   buildUntarCommand,
   type ResticSnapshotPath,
 } from "./fetch";
 import type { RestoreOperations } from "../operations";
 import { prefixScriptWithRunId } from "../node/owner";
 import { buildPullImageCommand, wrapRemoteShellScript } from "../node/shell";
-import { type SshDependencies, createTargetScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
+import { type SshDependencies, createTargetNodeScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
 
 /**
  * Maximum attempts to fetch a backup. A transfer can fail if a restic prune removes a pack file, or the WAL receiver
@@ -31,7 +31,7 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
   const { folder, request } = plan;
   const { replay } = request.point;
   const target = machine(request.target);
-  const runOnTarget = createTargetScriptRunner(dependencies);
+  const runOnTarget = createTargetNodeScriptRunner(dependencies);
 
   /**
    * Runs a script that prints a tar archive on another node, and extracts that archive on the restore's target node.
@@ -61,16 +61,17 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
   async function fetchStream(onBytes: ByteProgressCallback): Promise<void> {
     if (!replay) return;
     const { source, cluster } = replay;
-    if (source.kind === "snapshot") return void (await fetchSnapshot(source, extractedStreamFolder(folder), onBytes));
+    if (source.kind === "snapshot")
+      return void (await fetchSnapshot(source, streamSnapshotExtractionFolder(folder), onBytes));
     const root = env.nodes.find(({ name }) => name === source.node)!.volumesRoot;
     await (source.node === request.target
-      ? runOnTarget(buildArchiveLiveStreamScript(root, replay, fetchedStreamFolder(folder)))
-      : transfer(source.node, buildArchiveLiveStreamScript(root, replay), fetchedStreamFolder(folder), onBytes));
+      ? runOnTarget(buildArchiveLiveStreamScript(root, replay, fetchedBackupStreamFolder(folder)))
+      : transfer(source.node, buildArchiveLiveStreamScript(root, replay), fetchedBackupStreamFolder(folder), onBytes));
     // Fetch the snapshots of Nomad, Consul and Vault only for a `--beside` restore, because no other mode keeps them.
     if (cluster !== undefined && request.mode === "beside")
       await fetchSnapshot(
         { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
-        extractedStreamFolder(folder),
+        streamSnapshotExtractionFolder(folder),
         () => undefined,
       ).catch((error: Error) => {
         // Tolerate a backup without snapshots of Nomad, Consul or Vault: the environment may have disabled them.

@@ -10,7 +10,7 @@ import { wrapRemoteShellScript } from "../node/shell";
 import type { BackupStreamReplay } from "../types";
 
 /** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
-export function extractedStreamFolder(folder: string): string {
+export function streamSnapshotExtractionFolder(folder: string): string {
   return `${folder}/raw/replay`;
 }
 
@@ -18,8 +18,8 @@ export function extractedStreamFolder(folder: string): string {
  * Returns the folder into which a restore fetches the backup stream (WAL and object versions). The source is either a
  * restic snapshot or the node that is still receiving the stream.
  */
-export function fetchedStreamFolder(folder: string): string {
-  return `${extractedStreamFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
+export function fetchedBackupStreamFolder(folder: string): string {
+  return `${streamSnapshotExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
 }
 
 /**

@@ -24,9 +24,9 @@ export function restoreLockFolder(volumesRoot: string): string {
 }
 
 /** Shell code that prints "owner RUN HOST SINCE" for the run that holds the lock. Requires $owner. */
-export const PRINT_LOCK_OWNER_SHELL = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
+export const PRINT_LOCK_OWNER_SCRIPT = `for who in "$owner"/*; do [ ! -f "$who" ] || echo "owner \${who##*/} $(cat "$who" 2>/dev/null || true)"; done`;
 
-/** Parses the output of PRINT_LOCK_OWNER_SHELL. Returns undefined if no run holds the lock. */
+/** Parses the output of PRINT_LOCK_OWNER_SCRIPT. Returns undefined if no run holds the lock. */
 export function parseLockOwner(lines: readonly string[]): RestoreLockOwner | undefined {
   const [, run, host, since] = lines.find((line) => line.startsWith("owner "))?.split(" ") ?? [];
   return run === undefined ? undefined : { run, host: host || "an unknown machine", since: since || "an unknown time" };
@@ -83,7 +83,7 @@ ${take}if ${takenOver === undefined ? "" : `mv "$owner/${takenOver}" "$owner/${i
   echo ${LOCK_ACQUIRED_OUTPUT}
 else
   [ -d "$owner" ] || fail "the restore lock cannot be created on this node: $problem"
-  ${PRINT_LOCK_OWNER_SHELL}
+  ${PRINT_LOCK_OWNER_SCRIPT}
 fi`);
 }
 

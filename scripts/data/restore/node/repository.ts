@@ -60,7 +60,7 @@ export function resticDockerCommand({ image, place }: ResticRepository, entrypoi
 }
 
 /** Shell code that fails the script with an explanation of restic's error. Requires the error in $problem. */
-export const FAIL_WITH_RESTIC_ERROR_SHELL =
+export const FAIL_WITH_RESTIC_ERROR_SCRIPT =
   `case $problem in
     *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this ` +
   `repository: it was created with another key. ` +
@@ -88,6 +88,6 @@ export function buildOpenRepositoryCommands(repository: ResticRepository, mount 
     LOCK_WAIT_SECONDS,
     IMAGE: quoted(repository.image),
     PULL_IMAGE: buildPullImageCommand(repository.image),
-    FAIL_WITH_RESTIC_ERROR: FAIL_WITH_RESTIC_ERROR_SHELL,
+    FAIL_WITH_RESTIC_ERROR: FAIL_WITH_RESTIC_ERROR_SCRIPT,
   });
 }

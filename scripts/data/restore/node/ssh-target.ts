@@ -37,7 +37,7 @@ export interface SshDependencies {
 type TargetScriptRunner = (text: string, options?: RunScriptOptions) => Promise<string[]>;
 
 /** Returns a function that runs a script on the target node, provided that this run still holds the node's lock. */
-export function createTargetScriptRunner({
+export function createTargetNodeScriptRunner({
   machine,
   plan,
   run,

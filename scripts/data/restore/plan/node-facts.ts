@@ -4,7 +4,7 @@ import { quoted } from "../../../../contracts/shell";
 import { LOCAL_REPOSITORY, BACKUP_MOUNT } from "../../../../contracts/backup";
 import { JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
-import { restoreLockFolder, parseLockOwner, PRINT_LOCK_OWNER_SHELL } from "../node/owner";
+import { restoreLockFolder, parseLockOwner, PRINT_LOCK_OWNER_SCRIPT } from "../node/owner";
 import { parseRestoreRecord, PRINT_RESTORE_RECORD_SHELL } from "../verify/record";
 import { RESTORE_CONTAINER_LABEL, wrapRemoteShellScript } from "../node/shell";
 import {
@@ -24,9 +24,9 @@ const REQUIRED_PROGRAMS = ["docker", "tar", "sha256sum", "find", "df", "awk", "b
  */
 export const RESTORE_STATE_FILE = "gvfx-restore";
 /** Infix in the name of a volume's pre-restore data: `<volume>.before-restore-<timestamp>`. */
-export const BEFORE_RESTORE_INFIX = ".before-restore-";
+export const PRE_RESTORE_FOLDER_INFIX = ".before-restore-";
 /** Infix in the name of the data that `--undo` replaced: `<volume>.undone-<timestamp>`. */
-export const UNDONE_VOLUME_INFIX = ".undone-";
+export const UNDONE_RESTORE_FOLDER_INFIX = ".undone-";
 /**
  * File in a restore's folder that holds the time at which the restored volumes began to replace the live ones. It
  * exists from before the first volume is renamed until after the last.
@@ -39,12 +39,12 @@ export const UNDO_MARKER_FILE = ".gvfx-restore-undo";
  * Shell code that prints "begun FOLDER" for each restore that was interrupted while replacing the live volumes, and
  * "undoing" for an interrupted `--undo`. Requires $root.
  */
-export const PRINT_UNFINISHED_SWAPS_SHELL = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
+export const PRINT_UNFINISHED_SWAPS_SCRIPT = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
 [ ! -e "$root/${UNDO_MARKER_FILE}" ] || echo undoing`;
 
 /** Returns a script that reports any restore or `--undo` that was interrupted while replacing the live volumes. */
 export function buildListUnfinishedSwapsScript(volumesRoot: string): string {
-  return wrapRemoteShellScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SHELL}`);
+  return wrapRemoteShellScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SCRIPT}`);
 }
 
 /** Returns the path of the restic repository on a node. */
@@ -83,11 +83,11 @@ export function buildInspectNodeScript(volumesRoot: string, images: readonly str
       RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
       STATE_FILE: RESTORE_STATE_FILE,
       PRINT_RECORD: PRINT_RESTORE_RECORD_SHELL,
-      PRINT_UNFINISHED_SWAPS: PRINT_UNFINISHED_SWAPS_SHELL,
-      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
-      UNDONE: UNDONE_VOLUME_INFIX,
+      PRINT_UNFINISHED_SWAPS: PRINT_UNFINISHED_SWAPS_SCRIPT,
+      BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
+      UNDONE: UNDONE_RESTORE_FOLDER_INFIX,
       LOCK_FOLDER: quoted(restoreLockFolder(volumesRoot)),
-      PRINT_LOCK_OWNER: PRINT_LOCK_OWNER_SHELL,
+      PRINT_LOCK_OWNER: PRINT_LOCK_OWNER_SCRIPT,
       CONTAINER_LABEL: RESTORE_CONTAINER_LABEL,
     }),
   );

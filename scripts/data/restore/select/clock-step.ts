@@ -1,8 +1,8 @@
 /** Orders a backup stream's snapshots by WAL position after the data node's clock was set back (a clock step). */
-import { streamMarkSchema } from "../../../../contracts/backup-stream";
+import { streamRecoveryPointSchema } from "../../../../contracts/backup-stream";
 
 /** A time later than any commit's, even if the data node's clock was wrong. */
-export const END_OF_TIME = new Date("9999-01-01T00:00:00Z");
+export const FAR_FUTURE_RECOVERY_TIME = new Date("9999-01-01T00:00:00Z");
 
 /** WAL position and time of the backup stream's first recovery point after the data node's clock was set back. */
 export interface BackwardClockStep {
@@ -15,7 +15,7 @@ export interface BackwardClockStep {
  * stream's position file or a restic tag. Returns undefined if it is absent or invalid.
  */
 export function parseClockStep(text: string | undefined): BackwardClockStep | undefined {
-  const [lsn, time] = streamMarkSchema.shape.step.safeParse(text).data?.split("@") ?? [];
+  const [lsn, time] = streamRecoveryPointSchema.shape.step.safeParse(text).data?.split("@") ?? [];
   return lsn ? { lsn, time: new Date(time) } : undefined;
 }
 

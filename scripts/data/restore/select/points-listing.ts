@@ -4,7 +4,7 @@ import { BACKUP_PATHS, parseBackupManifest, SNAPSHOT_TAG, type BackupManifest } 
 import {
   STREAM_FILES,
   STREAM_SNAPSHOT_TAG,
-  streamMarkSchema,
+  streamRecoveryPointSchema,
   STREAMS_FOLDER,
   TAG_PREFIXES,
 } from "../../../../contracts/backup-stream";
@@ -18,7 +18,7 @@ import type { BaseBackup, BackupCatalog, BackupStreamSource } from "./ranges";
 import {
   resticDockerCommand,
   buildResticSecretFiles,
-  FAIL_WITH_RESTIC_ERROR_SHELL,
+  FAIL_WITH_RESTIC_ERROR_SCRIPT,
   type ResticRepository,
 } from "../node/repository";
 import { wrapRemoteShellScript } from "../node/shell";
@@ -64,7 +64,7 @@ ${repository.place.kind === "local" ? local : ""}
 echo "now $(date +%s.%N)"
 if ! snapshots=$(${resticDockerCommand(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
   problem=$(cat "$secrets/errors")
-  ${FAIL_WITH_RESTIC_ERROR_SHELL}
+  ${FAIL_WITH_RESTIC_ERROR_SCRIPT}
 fi
 printf 'snapshots %s\\n' "$snapshots"
 awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE_FOLDER}/*.json 2>/dev/null || true`,
@@ -187,7 +187,7 @@ function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSc
 function parseLiveStream(line: string, node: string): BackupStreamSource[] {
   const [stream, base, kibibytes, mark] = line.split(" ");
   try {
-    const { time, step } = streamMarkSchema.parse(JSON.parse(mark));
+    const { time, step } = streamRecoveryPointSchema.parse(JSON.parse(mark));
     const position = { until: new Date(time), step: parseClockStep(step) };
     return [{ stream, base, source: { kind: "live", node }, ...position, bytes: Number(kibibytes) * 1_024 }];
   } catch {

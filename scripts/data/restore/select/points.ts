@@ -143,7 +143,7 @@ export function chooseRestorePoint(
  * requires.
  * @throws ProblemError otherwise, because the replay would continue beyond the time that the operator chose
  */
-export function requireLatestPointInWalStream(
+export function requireNewestRecoveryPoint(
   catalog: BackupCatalog,
   { replay }: RestorePoint,
   { at, to }: RestorePointSelector,

@@ -3,7 +3,7 @@
  * stored in Consul before the volumes are replaced, and in the restored database before the API starts.
  */
 import { Duration } from "../../../../contracts/units";
-import { RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comparison";
 import { UserError } from "../../../command/errors";
 import { errorMessage } from "../../../command/format";
 import type { Connection } from "../../../systems/connection";
@@ -17,7 +17,7 @@ const HALT_REASON = "restored from a backup; reconcile with the exchange";
 /** Returns the notice, printed last by `gvfx data restore --start`, that trading is halted and how to resume it. */
 export const formatTradingHaltedNotice = (gvfx: string): string[] => [
   "Trading is halted, because the restored data may lack orders that the exchange has.",
-  `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${gvfx} trading resume`,
+  `Reconcile with the exchange (${RECONCILE_RUNBOOK_PATH}), and then resume: ${gvfx} trading resume`,
 ];
 
 /**

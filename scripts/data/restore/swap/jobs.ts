@@ -3,7 +3,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../../contracts/problem";
 import { DATA_PLANE_JOBS, JOBS, listAppWriters } from "../../../../contracts/services";
 import { Duration } from "../../../../contracts/units";
-import { statefulDeadline } from "../../../../constructs/jobs/stateful";
+import { statefulHealthyDeadline } from "../../../../constructs/jobs/stateful";
 import { pollUntil } from "../../../command/poll";
 import { settleAll } from "../../../command/settle";
 import { NomadApi, type NomadEndpoint } from "../../../systems/nomad/api";
@@ -30,7 +30,7 @@ export function jobStopTimeout(env: Pick<Environment, "dataPlane" | "lease" | "t
 
 /** Returns the maximum time that a job takes to become healthy. */
 function jobStartTimeout(env: Pick<Environment, "rollout">): Duration {
-  return statefulDeadline(env).plus(TIMEOUT_MARGIN);
+  return statefulHealthyDeadline(env).plus(TIMEOUT_MARGIN);
 }
 
 /**

@@ -9,9 +9,9 @@ import {
   formatFileTimestamp,
   buildSwapVolumesScript,
 } from "./swap";
-import { type SshDependencies, createTargetScriptRunner } from "../node/ssh-target";
+import { type SshDependencies, createTargetNodeScriptRunner } from "../node/ssh-target";
 
-export function createSwapOperations(
+export function createVolumeSwapOperations(
   dependencies: SshDependencies,
 ): Pick<RestoreOperations, "stopBackups" | "stopJobs" | "volumeUsers" | "swap" | "startJobs" | "remove"> {
   const { env, jobs, now = () => new Date() } = dependencies;
@@ -19,7 +19,7 @@ export function createSwapOperations(
   const volumesRoot = folder.slice(0, folder.lastIndexOf("/"));
   /** Runs a script on the target without the abort signal, for steps that must finish once started. */
   const runUninterruptible = (text: string): Promise<string[]> =>
-    createTargetScriptRunner(dependencies)(text, { signal: undefined });
+    createTargetNodeScriptRunner(dependencies)(text, { signal: undefined });
   /**
    * Checks that this run still holds the restore lock on the node. Nomad requests do not check that lock.
    * @throws SshFailure after a takeover

@@ -2,18 +2,18 @@
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
 import { quoted } from "../../../../contracts/shell";
-import { extractedStreamFolder } from "../fetch/fetch";
+import { streamSnapshotExtractionFolder } from "../fetch/fetch";
 import {
-  BEFORE_RESTORE_INFIX,
-  PRINT_UNFINISHED_SWAPS_SHELL,
+  PRE_RESTORE_FOLDER_INFIX,
+  PRINT_UNFINISHED_SWAPS_SCRIPT,
   SWAP_TIMESTAMP_FILE,
   RESTORE_STATE_FILE,
   UNDO_MARKER_FILE,
-  UNDONE_VOLUME_INFIX,
+  UNDONE_RESTORE_FOLDER_INFIX,
   VOLUME_USERS_SHELL_FUNCTION,
 } from "../plan/node-facts";
 import { wrapRemoteShellScript } from "../node/shell";
-import { RESTORE_RECORD_FOLDER, buildWriteRestoreRecordCommand } from "../verify/record";
+import { RESTORE_METADATA_FOLDER, buildWriteRestoreRecordCommand } from "../verify/record";
 import { RESTORE_FOLDER_PREFIX, RESTORED_VOLUMES, type RestorePointWithSource } from "../types";
 
 const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoted).join(" ");
@@ -47,12 +47,12 @@ export function buildMarkVerifiedScript(
       `|| fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, ` +
       `so the restore is not verified"; done
 rm -rf ${quoted(readBack)}
-mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}
-for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}/; done
-for newer in ${quoted(`${extractedStreamFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
+mkdir -p ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}`)}
+for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}`)}/; done
+for newer in ${quoted(`${streamSnapshotExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
   [ -s "$newer" ] || continue
-  mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}
-  mv -f "$newer" ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}/
+  mkdir -p ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}/cluster`)}
+  mv -f "$newer" ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}/cluster`)}/
 done
 ${buildWriteRestoreRecordCommand(folder, restored)}
 rm -rf ${quoted(`${folder}/raw`)}
@@ -83,7 +83,7 @@ export function buildSwapVolumesScript(volumesRoot: string, folder: string, stam
       STAMP: quoted(stamp),
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
       STATE_FILE: RESTORE_STATE_FILE,
-      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
+      BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
     }),
   );
 }
@@ -100,8 +100,8 @@ function selectUndoCommands(volumesRoot: string): string {
     RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
     STAMP_FILE: SWAP_TIMESTAMP_FILE,
     UNDO_FILE: UNDO_MARKER_FILE,
-    BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
-    BEFORE_RESTORE_PATTERN: BEFORE_RESTORE_INFIX.replaceAll(".", "\\."),
+    BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
+    BEFORE_RESTORE_PATTERN: PRE_RESTORE_FOLDER_INFIX.replaceAll(".", "\\."),
   });
 }
 
@@ -125,8 +125,8 @@ export function buildUndoSwapScript(volumesRoot: string, moment: string): string
       UNDO_STAMP: quoted(moment),
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
       UNDO_FILE: UNDO_MARKER_FILE,
-      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
-      UNDONE: UNDONE_VOLUME_INFIX,
+      BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
+      UNDONE: UNDONE_RESTORE_FOLDER_INFIX,
     }),
   );
 }
@@ -137,7 +137,7 @@ export function buildUndoSwapScript(volumesRoot: string, moment: string): string
  */
 export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "beside" = "all"): string {
   const aside = `for volume in ${QUOTED_VOLUME_NAMES}; do
-  for old in "$root/$volume${BEFORE_RESTORE_INFIX}"* "$root/$volume${UNDONE_VOLUME_INFIX}"*; do
+  for old in "$root/$volume${PRE_RESTORE_FOLDER_INFIX}"* "$root/$volume${UNDONE_RESTORE_FOLDER_INFIX}"*; do
     [ -d "$old" ] || continue
     [ -d "$root/$volume" ] || fail "$root/$volume is missing, so $old may be the only copy of the data: nothing more was removed"
     rm -rf "$old"
@@ -146,7 +146,7 @@ export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "be
 done
 `;
   return wrapRemoteShellScript(`root=${quoted(volumesRoot)}
-half=$(${PRINT_UNFINISHED_SWAPS_SHELL.replaceAll("\n", "; ")})
+half=$(${PRINT_UNFINISHED_SWAPS_SCRIPT.replaceAll("\n", "; ")})
 [ -z "$half" ] || fail "a restore on this node left the volumes partly swapped ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
   [ -f "$folder/${RESTORE_STATE_FILE}" ] || continue

@@ -71,7 +71,7 @@ export function buildApplyObjectVersionsScript(from: string, into: string, versi
   );
 }
 
-export function applyVersionsToInventory(
+export function mergeObjectVersionsIntoInventory(
   base: readonly InventoryLine[],
   versions: readonly ObjectVersion[],
 ): InventoryLine[] {

@@ -2,7 +2,7 @@
  * Loads restored objects into MinIO and reads them back through the S3 API, because MinIO's on-disk format is private.
  */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { OBJECT_SERVER } from "../../../../contracts/images";
+import { OBJECT_STORE_EXECUTABLE } from "../../../../contracts/images";
 import { quoted } from "../../../../contracts/shell";
 import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
 
@@ -27,7 +27,7 @@ interface LoadObjectsOptions {
   readonly rootPassword: string;
 }
 
-const MINIO_SERVER_COMMAND = `exec ${OBJECT_SERVER} server --address 127.0.0.1:9000 /data`;
+const MINIO_SERVER_COMMAND = `exec ${OBJECT_STORE_EXECUTABLE} server --address 127.0.0.1:9000 /data`;
 
 /**
  * Returns a script that starts MinIO on a new volume without a network, loads every bucket, and prints "loaded BUCKET"

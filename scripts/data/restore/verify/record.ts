@@ -15,7 +15,7 @@ import {
 } from "../types";
 
 /** Subfolder of a verified restore for everything but the volumes: the backup's id, manifest and other files. */
-export const RESTORE_RECORD_FOLDER = "backup";
+export const RESTORE_METADATA_FOLDER = "backup";
 const POINT_FILE = "point.json";
 
 /**
@@ -59,7 +59,7 @@ export function buildWriteRestoreRecordCommand(
   { point: { id, time, replay, accept }, from, damage }: Omit<RestorePointWithSource, "manifest">,
 ): string {
   const content: z.output<typeof pointSchema> = { id, time, replay, accept, damage, from };
-  return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/${POINT_FILE}`)}`;
+  return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RESTORE_METADATA_FOLDER}/${POINT_FILE}`)}`;
 }
 
 /**
@@ -67,10 +67,10 @@ export function buildWriteRestoreRecordCommand(
  * backup manifest, in base64. Prints nothing if either is missing.
  */
 export const PRINT_RESTORE_RECORD_SHELL =
-  `if [ -f "$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}" ] && [ -f ` +
-  `"$folder/${RESTORE_RECORD_FOLDER}/manifest.json" ]; ` +
-  `then echo "record $folder $(base64 -w 0 <"$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 ` +
-  `<"$folder/${RESTORE_RECORD_FOLDER}/manifest.json")"; fi`;
+  `if [ -f "$folder/${RESTORE_METADATA_FOLDER}/${POINT_FILE}" ] && [ -f ` +
+  `"$folder/${RESTORE_METADATA_FOLDER}/manifest.json" ]; ` +
+  `then echo "record $folder $(base64 -w 0 <"$folder/${RESTORE_METADATA_FOLDER}/${POINT_FILE}") $(base64 -w 0 ` +
+  `<"$folder/${RESTORE_METADATA_FOLDER}/manifest.json")"; fi`;
 
 /**
  * Parses a restore's saved metadata, as printed by PRINT_RESTORE_RECORD_SHELL.

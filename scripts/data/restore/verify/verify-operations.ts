@@ -6,7 +6,7 @@ import { CONVEX_BUCKETS } from "../../../../contracts/services";
 import { convexDatabase } from "../../../../constructs/jobs/postgres";
 import { settleAll } from "../../../command/settle";
 import { buildVerifyDatabaseScript, parseDatabaseVerification } from "./database";
-import { fetchedStreamFolder } from "../fetch/fetch";
+import { fetchedBackupStreamFolder } from "../fetch/fetch";
 import {
   buildHashFilesScript,
   findInventoryProblems,
@@ -23,7 +23,7 @@ import {
   selectInventoryObjectsOnDisk,
   selectObjectVersions,
   buildListObjectVersionsScript,
-  applyVersionsToInventory,
+  mergeObjectVersionsIntoInventory,
   buildApplyObjectVersionsScript,
 } from "./object-overlay";
 import { buildLoadObjectsScript } from "./objects";
@@ -34,11 +34,11 @@ import {
   parseBackupStreamPosition,
   parseReplayEnd,
   buildScanWalScript,
-  buildScanUnmarkedWalScript,
+  buildScanTrailingWalScript,
   computeReplayEndForCommit,
-  parseUnmarkedWal,
+  parseCommitsAfterRecoveryPoint,
 } from "./wal-replay";
-import { type SshDependencies, createTargetScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
+import { type SshDependencies, createTargetNodeScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
 
 export function createVerifyOperations(
   dependencies: SshDependencies,
@@ -50,7 +50,7 @@ export function createVerifyOperations(
   const [postgresVolume, objectVolume] = RESTORED_VOLUMES.map((volume) => `${folder}/volumes/${volume}`);
   const image = (role: "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
   const extracted = (path: string): string => run + path.slice(RUN_FOLDER.length);
-  const runOnTarget = createTargetScriptRunner(dependencies);
+  const runOnTarget = createTargetNodeScriptRunner(dependencies);
   const readFile = async (path: string): Promise<string> => (await runOnTarget(buildReadFileScript(path))).join("\n");
   const hashFiles = async (...args: Parameters<typeof buildHashFilesScript>): Promise<FolderFileHashes> =>
     parseHashes(await runOnTarget(buildHashFilesScript(...args)));
@@ -82,7 +82,7 @@ export function createVerifyOperations(
     },
     async checkStream({ manifest: { postgres }, inventory }) {
       const { to } = replay!;
-      const stream = fetchedStreamFolder(folder);
+      const stream = fetchedBackupStreamFolder(folder);
       const objects = `${stream}/${STREAM_FILES.objects}`;
       const [identity, markText, descriptions, files] = await settleAll([
         readFile(`${stream}/${STREAM_FILES.identity}`),
@@ -104,17 +104,17 @@ export function createVerifyOperations(
       );
       const [beyond] = await settleAll([
         replayAll || Date.parse(mark.time) === to.getTime()
-          ? runOnTarget(buildScanUnmarkedWalScript(postgresImage, pgdata, postgres, end))
+          ? runOnTarget(buildScanTrailingWalScript(postgresImage, pgdata, postgres, end))
           : Promise.resolve([]),
         runOnTarget(buildApplyObjectVersionsScript(objects, extracted(BACKUP_PATHS.objects), versions)),
       ]);
-      const unmarked = parseUnmarkedWal(beyond, end);
+      const unmarked = parseCommitsAfterRecoveryPoint(beyond, end);
       return {
         ...end,
         ...(replayAll && unmarked && computeReplayEndForCommit(unmarked.lastCommit, postgres)),
         unmarked,
         objectProblems: problems,
-        inventory: applyVersionsToInventory(inventory, versions),
+        inventory: mergeObjectVersionsIntoInventory(inventory, versions),
         mirrored: versions.length,
       };
     },

@@ -8,11 +8,11 @@ import type { BackupManifest } from "../../../../contracts/backup";
 import {
   STREAM_FILES,
   streamIdentitySchema,
-  streamMarkSchema,
-  type StreamMark,
+  streamRecoveryPointSchema,
+  type StreamRecoveryPoint,
 } from "../../../../contracts/backup-stream";
 import { quoted } from "../../../../contracts/shell";
-import { END_OF_TIME, parseClockStep, parseLsn } from "../select/clock-step";
+import { FAR_FUTURE_RECOVERY_TIME, parseClockStep, parseLsn } from "../select/clock-step";
 import { VerificationFailed } from "../verification-failed";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
 import type { BackupStreamReplay } from "../types";
@@ -55,9 +55,9 @@ export function parseBackupStreamPosition(
   texts: { identity: string; mark: string },
   replay: BackupStreamReplay,
   base: PostgresBackupInfo,
-): StreamMark {
+): StreamRecoveryPoint {
   const identity = streamIdentitySchema.safeParse(parseJson(texts.identity)).data;
-  const mark = streamMarkSchema.safeParse(parseJson(texts.mark)).data;
+  const mark = streamRecoveryPointSchema.safeParse(parseJson(texts.mark)).data;
   if (!identity || !mark)
     throw new VerificationFailed([`the stream's ${identity ? STREAM_FILES.mark : STREAM_FILES.identity} is damaged`]);
   const found = `stream ${identity.id} of cluster ${identity.systemIdentifier}, timeline ${identity.timeline}`;
@@ -89,7 +89,7 @@ function buildFindCommitsCommand(image: string, range: string, to: Date, stepLsn
  * Returns the LSN at which the data node's clock was set back, if that happened between the base backup and the target
  * time.
  */
-function findStepLsn(base: PostgresBackupInfo, mark: StreamMark, to: Date): string | undefined {
+function findStepLsn(base: PostgresBackupInfo, mark: StreamRecoveryPoint, to: Date): string | undefined {
   const step = parseClockStep(mark.step);
   return step && step.time <= to && parseLsn(step.lsn) > parseLsn(base.checkpointLsn) ? step.lsn : undefined;
 }
@@ -102,7 +102,7 @@ export function buildScanWalScript(
   image: string,
   folders: { readonly stream: string; readonly pgdata: string },
   base: PostgresBackupInfo,
-  mark: StreamMark,
+  mark: StreamRecoveryPoint,
   to: Date,
 ): string {
   const range = `--timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn}`;
@@ -129,7 +129,7 @@ ${buildFindCommitsCommand(image, range, to, findStepLsn(base, mark, to))}`,
 export function parseReplayEnd(
   lines: readonly string[],
   base: PostgresBackupInfo,
-  mark: StreamMark,
+  mark: StreamRecoveryPoint,
   to: Date,
 ): WalReplayEnd {
   const { lastCommit, next, reason } = parseCommits(lines);
@@ -152,7 +152,7 @@ export function computeReplayEndForCommit(lastCommit: WalCommit | undefined, bas
 }
 
 /** Returns a script that scans the WAL past the point where recovery would stop. Run buildScanWalScript first. */
-export function buildScanUnmarkedWalScript(
+export function buildScanTrailingWalScript(
   image: string,
   pgdata: string,
   base: PostgresBackupInfo,
@@ -160,12 +160,12 @@ export function buildScanUnmarkedWalScript(
 ): string {
   const range = `--timeline ${base.timeline} --start ${end.lastCommit?.lsn ?? base.checkpointLsn}`;
   return wrapRemoteShellScript(
-    `wal=${quoted(`${pgdata}/pg_wal`)}\n${buildFindCommitsCommand(image, range, END_OF_TIME)}`,
+    `wal=${quoted(`${pgdata}/pg_wal`)}\n${buildFindCommitsCommand(image, range, FAR_FUTURE_RECOVERY_TIME)}`,
   );
 }
 
-/** Parses the output of buildScanUnmarkedWalScript. Returns undefined if the scanned WAL has no further commit. */
-export function parseUnmarkedWal(
+/** Parses the output of buildScanTrailingWalScript. Returns undefined if the scanned WAL has no further commit. */
+export function parseCommitsAfterRecoveryPoint(
   lines: readonly string[],
   end: WalReplayEnd,
 ): CommitsAfterLastRecoveryPoint | undefined {

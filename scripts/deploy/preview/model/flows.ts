@@ -39,7 +39,7 @@ const NON_JOB_PARTICIPANT_IDS = {
 } as const;
 
 /** Returns the callers and callees that are not jobs, in drawing order. */
-export function listNonJobFlowParticipants(env: Environment): NetworkFlowEndpoint[] {
+export function listNonJobNetworkEndpoints(env: Environment): NetworkFlowEndpoint[] {
   const { tailnet, legacy } = env;
   // Count Nomad's Raft voters: the app nodes, plus the witness (a server that runs no jobs).
   const voters = env.nodes.length + 1;

@@ -2,7 +2,7 @@
 import type { ImageLock } from "../../../../contracts/images";
 import { ESSENTIAL_JOBS, JOB_KEYS, type JobKey, type JobName } from "../../../../contracts/services";
 import { JOB_BUILDERS } from "../../../../constructs/jobs/catalog";
-import { runsAtTimes, type GroupSpec, type JobSpec, type Probe } from "../../../../constructs/nomad/spec";
+import { isScheduledGroup, type GroupSpec, type JobSpec, type Probe } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
 
 export interface JobModel {
@@ -138,7 +138,7 @@ function describeUpdateStrategy(group: GroupSpec): string {
 }
 
 function describeUpdateDeadline(group: GroupSpec): string {
-  if (runsAtTimes(group)) return "";
+  if (isScheduledGroup(group)) return "";
   const { minHealthyTime, healthyDeadline, autoRevert } = group.update;
   return `healthy for ${minHealthyTime} within ${healthyDeadline}, ${autoRevert ? "else reverted" : "else not reverted"}`;
 }
@@ -147,7 +147,7 @@ function describeRestartPolicy(group: GroupSpec): string {
   const { attempts, interval, mode } = group.restart;
   const here = `${attempts} restarts in ${interval}`;
   if (mode === "delay") return `${here}, repeated indefinitely`;
-  if (runsAtTimes(group)) return `${here}, then waits for the next run`;
+  if (isScheduledGroup(group)) return `${here}, then waits for the next run`;
   return group.kind === "system" ? `${here}, then stays down` : `${here}, then rescheduled, without limit`;
 }
 

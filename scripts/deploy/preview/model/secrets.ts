@@ -1,6 +1,6 @@
 /** The preview's model of the secrets: which are required, their paths, and who provides them. */
 import { pathsThatMustExist, type Secret, secretsOf, secretVariable } from "../../../../contracts/secrets";
-import { jobsOf } from "../../../../contracts/services";
+import { listDeployedJobNames } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { groupBy } from "../../../command/collections";
 import { missingSecretsByJob, computeSecretsState } from "../../../keys/secrets/state";
@@ -16,7 +16,7 @@ export interface SecretPathModel {
 }
 
 export function buildSecretPathModels(env: Environment): SecretPathModel[] {
-  const deployed = jobsOf(env);
+  const deployed = listDeployedJobNames(env);
   // Derive the required secrets from the jobs, because an environment can require a secret that is optional in the
   // secrets catalog. Skip those that only operators read, since no job waits for them.
   const needed = new Set(

@@ -5,7 +5,7 @@ import {
   imageRolesOf,
   nodePlatform,
   repositoryOfRole,
-  SILO,
+  MINIO_FORK_IMAGE,
   type ImageRole,
 } from "../../../../contracts/images";
 import { imageLock } from "../../../../environments/files";
@@ -103,6 +103,6 @@ function suggestFix({ name }: Environment, role: ImageRole, image: string): stri
   if (BUILT_FROM_APP.includes(role)) return formatImageBuildCommands(gvfxInvocation(name));
   if (role === "runtime") return `${images} resolve runtime=${RUNTIME_IMAGE.tag}`;
   if (/^((docker|quay)\.io\/)?minio\//.test(image))
-    return `MinIO withdrew its images. Set images.${role} to "${SILO.image}", then: ${images} resolve ${role}=${SILO.tag}`;
-  return `${images} resolve ${role}=${image === SILO.image ? SILO.tag : "<tag>"}`;
+    return `MinIO withdrew its images. Set images.${role} to "${MINIO_FORK_IMAGE.image}", then: ${images} resolve ${role}=${MINIO_FORK_IMAGE.tag}`;
+  return `${images} resolve ${role}=${image === MINIO_FORK_IMAGE.image ? MINIO_FORK_IMAGE.tag : "<tag>"}`;
 }

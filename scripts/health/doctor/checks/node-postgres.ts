@@ -8,7 +8,7 @@ import type { Environment } from "../../../../environments/schema";
 import { errorMessage } from "../../../command/format";
 import { gvfxInvocation } from "../../../command/invocation";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
-import { findPostgresServerCommand } from "../../../systems/platform-postgres";
+import { buildPostgresContainerIdCommand } from "../../../systems/platform-postgres";
 import { GRANT_SUDO_FIX, passWithWarning } from "../check";
 import type { NodeFacts } from "../probe/facts";
 import { postgresVersionFile } from "../probe/plan";
@@ -27,7 +27,7 @@ export async function checkPostgresChecksumsAndCollation(
   if (state !== "present") return inconclusiveOutcome(`${file} could not be inspected`, GRANT_SUDO_FIX);
 
   const [answer = ""] = await onNode(
-    `server=$(${findPostgresServerCommand(env)}) || exit
+    `server=$(${buildPostgresContainerIdCommand(env)}) || exit
 [ -z "$server" ] || docker exec "$server" psql -U postgres -XAtc ${quoted(QUERY)}`,
   ).catch((error: unknown) => [errorMessage(error)]);
   const [, checksums, stale] = /^(on|off)\|(.*)$/.exec(answer) ?? [];

@@ -28,7 +28,7 @@ export async function checkOAuthScopes(env: TailnetEnvironment, tailscale: Tails
  * Checks that the Tailscale OAuth client can tag the nodes. A client may assign only its own tags, and tags that list
  * one of them as an owner.
  */
-export async function checkOAuthClientCanTag(
+export async function checkOAuthClientCanTagNodes(
   env: TailnetEnvironment,
   tailscale: TailscaleClient,
 ): Promise<CheckOutcome> {

@@ -5,7 +5,7 @@ import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-t
 import { requiredScopes } from "../../../../constructs/tailnet/requirements";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
-import { TailscaleDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
+import { TailscaleAccessDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
 import type { DoctorCheck, DoctorCheckSelection } from "../check";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
@@ -18,7 +18,12 @@ import {
   checkRequiredDeviceTags,
   type ExpectedDevice,
 } from "./devices";
-import { checkOAuthClientCanTag, hasAllowAllRule, checkTailscaleSshLockout, checkOAuthScopes } from "./tailnet-access";
+import {
+  checkOAuthClientCanTagNodes,
+  hasAllowAllRule,
+  checkTailscaleSshLockout,
+  checkOAuthScopes,
+} from "./tailnet-access";
 
 const TAILSCALE_SERVICE = {
   public: true,
@@ -74,7 +79,7 @@ export function tailnetChecks(env: Environment, { forDeploy }: DoctorCheckSelect
     ...(forDeploy
       ? [
           check("scopes", "scopes of the credentials", (tailscale) => checkOAuthScopes(env, tailscale)),
-          check("client-tag", "tag of the OAuth client", (tailscale) => checkOAuthClientCanTag(env, tailscale)),
+          check("client-tag", "tag of the OAuth client", (tailscale) => checkOAuthClientCanTagNodes(env, tailscale)),
           check("ssh", "SSH after tagging", (tailscale, context) => checkSshAfterTagging(env, tailscale, context)),
         ]
       : []),
@@ -99,7 +104,7 @@ async function withCredentials(
   try {
     return await run(context.tailscale, context);
   } catch (error) {
-    if (!(error instanceof TailscaleDenied)) throw error;
+    if (!(error instanceof TailscaleAccessDenied)) throw error;
     return inconclusiveOutcome(
       `${error.message}: the credentials have expired, lack a scope, or belong to another tailnet`,
       `${fix}; tailnet.name in the environment file must be this tailnet's`,

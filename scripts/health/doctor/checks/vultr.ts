@@ -32,7 +32,7 @@ export function vultrChecks({ vultr }: Environment): DoctorCheck[] {
   return [
     check("plan", `plan ${vultr.plan} in ${vultr.region}`, [], ({ vultr: api }) => plan(vultr, api)),
     check("os", "operating system", [], async ({ vultr: api }) =>
-      checkOperatingSystemOffered(vultr.os, await api.operatingSystems()),
+      checkVultrOffersOperatingSystem(vultr.os, await api.operatingSystems()),
     ),
     check("key", "API key", [API_KEY_VARIABLE], checkApiKey),
   ];
@@ -55,7 +55,7 @@ async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vult
 }
 
 /** Checks that Vultr offers exactly one operating system with the configured name, which Terraform looks up. */
-export function checkOperatingSystemOffered(wanted: string, offered: readonly string[]): CheckOutcome {
+export function checkVultrOffersOperatingSystem(wanted: string, offered: readonly string[]): CheckOutcome {
   const found = offered.filter((name) => name === wanted).length;
   if (found === 1) return passedOutcome(wanted);
   const similar = [...new Set(offered.filter((name) => name.split(" ")[0] === wanted.split(" ")[0]))].join(", ");

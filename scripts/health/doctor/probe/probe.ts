@@ -4,7 +4,7 @@ import { runScript, type RunScriptOptions, type SshTarget } from "../../../syste
 import type { NodeFacts } from "./facts";
 import { parseProbedNodeFacts } from "./parse-facts";
 import type { ProbePlan } from "./plan";
-import { CLOCK_SAMPLE_PROMPT, buildProbeScript } from "./script";
+import { READY_FOR_CLOCK_SAMPLE_MARKER, buildProbeScript } from "./script";
 
 /**
  * Runs the probe script on a node, and returns its facts and clock offset.
@@ -23,7 +23,7 @@ export async function probeNode(
     onStartupOutput: (text) => (startupOutput = text),
     onLine: (line, answer) => {
       const now = preciseNow();
-      if (line === CLOCK_SAMPLE_PROMPT) {
+      if (line === READY_FOR_CLOCK_SAMPLE_MARKER) {
         requestedAt = now;
         answer("");
       } else if (line.startsWith("clock=") && requestedAt > 0) {

@@ -7,7 +7,7 @@
  */
 import { quoted } from "../../../../contracts/shell";
 import { FOREIGN_AGENTS } from "../../../../constructs/cluster/apply/ownership";
-import { PROGRAMS } from "../../../../constructs/cluster/paths";
+import { NODE_BIN_DIR } from "../../../../constructs/cluster/paths";
 import { PROBE_SCRIPT_BODY } from "./body";
 import { DOCKER_CONFIG_PROBE } from "./docker-config";
 import type { TcpEndpoint, ProbePlan } from "./plan";
@@ -27,7 +27,7 @@ const NETWORK_TIMEOUT_SECONDS = 4;
  * The line that the probe script prints when it is ready for a clock sample. The script then waits for a line of input,
  * and responds with the node's current time.
  */
-export const CLOCK_SAMPLE_PROMPT = "@clock?";
+export const READY_FOR_CLOCK_SAMPLE_MARKER = "@clock?";
 
 function shellListFunction(name: string, lines: readonly string[]): string {
   return `${name}() {\n${lines.length === 0 ? "  :" : `  printf '%s\\n' ${lines.map(quoted).join(" ")}`}\n}`;
@@ -39,7 +39,7 @@ const formatEndpoint = ({ host, port }: TcpEndpoint): string => `${host} ${port}
 export function buildProbeScript(plan: ProbePlan): string {
   const settings: Readonly<Record<string, string>> = {
     ...plan.ownership,
-    programs: PROGRAMS,
+    programs: NODE_BIN_DIR,
     gossip_key_file: plan.gossipKeyFile ?? "",
     registry_file: plan.registryFile ?? "",
     registry_host: plan.registryHost,
@@ -54,7 +54,7 @@ export function buildProbeScript(plan: ProbePlan): string {
     reach_limit: `${NETWORK_TIMEOUT_SECONDS}`,
     begin: PROBE_BEGIN_MARKER,
     end: PROBE_END_MARKER,
-    clock_question: CLOCK_SAMPLE_PROMPT,
+    clock_question: READY_FOR_CLOCK_SAMPLE_MARKER,
   };
   return [
     ...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`),

@@ -1,7 +1,7 @@
 /** Runs the checks of `gvfx smoke` and `gvfx sections` as cutover gates. */
 import { pollUntil, type PollOptions } from "../../../command/poll";
 import type { Connection } from "../../../systems/connection";
-import { resolveSectionCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
+import { resolveMarketSectionCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
 import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../health/acceptance/result";
 import { marketSectionChecks } from "../../../health/acceptance/sections";
 import { POLLED_FEED_WRITE_TIMEOUT, smokeChecks } from "../../../health/acceptance/smoke";
@@ -58,7 +58,10 @@ export function createSmokeAndSectionChecks(
     },
     sections: async (expected, signal) =>
       combineCheckResults(
-        await runAcceptanceChecks(marketSectionChecks(await resolveSectionCheckOptions(connection, expected)), signal),
+        await runAcceptanceChecks(
+          marketSectionChecks(await resolveMarketSectionCheckOptions(connection, expected)),
+          signal,
+        ),
         `${commands.sections}${expected === "open" ? "" : ` --expect ${expected}`}`,
       ),
   };

@@ -13,7 +13,7 @@ const DEFAULT_BINGX_URLS = {
  * Returns the distinct host names or addresses of the exchange.
  * @param tuning the worker's settings, which may override the default URLs
  */
-export function exchangeHosts(tuning: Readonly<Record<string, string | undefined>>): string[] {
+export function listExchangeHosts(tuning: Readonly<Record<string, string | undefined>>): string[] {
   return [
     ...new Set(
       Object.entries(DEFAULT_BINGX_URLS).map(([key, defaultUrl]) => new URL(tuning[key] ?? defaultUrl).hostname),

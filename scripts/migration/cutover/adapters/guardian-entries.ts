@@ -1,8 +1,8 @@
 /** Reads the event log (ledger) of the guardian, the monitoring job, from Nomad variables. */
 import { GUARDIAN_LEDGER } from "../../../../contracts/variables";
 import type { NomadVariablesClient } from "../../../systems/nomad/variables";
-import { parseGuardianEntry } from "../guardian";
-import type { GuardianEntry } from "../guardian-entry";
+import { parseGuardianLedgerEntry } from "../guardian";
+import type { GuardianLedgerEntry } from "../guardian-entry";
 
 /** Formats a time as the prefix that runtime/guardian/ledger.ts gives to entry names, such as 20260101T120000000Z. */
 const entryNamePrefix = (time: Date): string => time.toISOString().replace(/[-:.]/g, "");
@@ -14,10 +14,10 @@ const entryNamePrefix = (time: Date): string => time.toISOString().replace(/[-:.
 export async function readGuardianLedgerEntries(
   variables: NomadVariablesClient,
   since: Date,
-): Promise<GuardianEntry[]> {
+): Promise<GuardianLedgerEntry[]> {
   const paths = await variables.list(GUARDIAN_LEDGER);
   const name = (path: string): string => path.slice(GUARDIAN_LEDGER.length + 1);
   const first = paths.findIndex((path) => name(path) >= entryNamePrefix(since));
   const wanted = paths.slice(Math.max(0, (first === -1 ? paths.length : first) - 1));
-  return (await variables.readAll(wanted)).flatMap((items) => parseGuardianEntry(items) ?? []);
+  return (await variables.readAll(wanted)).flatMap((items) => parseGuardianLedgerEntry(items) ?? []);
 }

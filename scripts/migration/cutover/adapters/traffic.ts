@@ -1,5 +1,5 @@
 /** Sends test requests through the gateways, and counts by a response header whether legacy or Nomad served each. */
-import { SIDE_HEADER } from "../../../../constructs/gateway/haproxy";
+import { SERVED_BY_HEADER } from "../../../../constructs/gateway/haproxy";
 import { Duration } from "../../../../contracts/units";
 import { request } from "../../../systems/http";
 import type { Connection } from "../../../systems/connection";
@@ -24,7 +24,7 @@ interface TrafficCheckOptions {
  * Returns two URLs per gateway: the API's health endpoint and the frontend's home page.
  * @throws Error if a lab does not publish a gateway's port
  */
-export function gatewayUrls({ env, urls }: Connection): string[] {
+export function listGatewayCheckUrls({ env, urls }: Connection): string[] {
   return env.nodes.flatMap(({ name, tailnetAddress: address }) => {
     const at = (port: number): string => urls(`the gateway of ${name}`, [{ name, address, port }])[0];
     return [`${at(env.ports.api)}/health`, `${at(env.ports.frontend)}/`];
@@ -48,7 +48,7 @@ export async function countGatewayResponsesBySide({
       const url = urls[sent++ % urls.length];
       try {
         const { status, headers } = await request(url, { responseTimeout: RESPONSE_TIMEOUT, signal });
-        const side = headers[SIDE_HEADER];
+        const side = headers[SERVED_BY_HEADER];
         if (status < 500 && (side === "nomad" || side === "legacy")) bySide[side]++;
         else failed++;
       } catch {

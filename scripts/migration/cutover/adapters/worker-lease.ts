@@ -1,13 +1,13 @@
-/** Implements the cutover's `WorkerLease` with the functions behind `gvfx lease`. */
+/** Implements the cutover's `CutoverLeaseClient` with the functions behind `gvfx lease`. */
 import { CommandInterrupted } from "../../../command/errors";
 import { assessLease, type LeaseCommandHints } from "../../../worker/assess";
 import { handOverWorker } from "../../../worker/handover";
 import { readLease } from "../../../worker/read-lease";
 import type { LeaseStateApi } from "../../../worker/sources";
 import { revokeWorkerOwnership } from "../../../worker/revoke-ownership";
-import type { WorkerLease } from "../clients";
+import type { CutoverLeaseClient } from "../clients";
 
-export function createWorkerLease(sources: LeaseStateApi, commands: LeaseCommandHints): WorkerLease {
+export function createCutoverLeaseClient(sources: LeaseStateApi, commands: LeaseCommandHints): CutoverLeaseClient {
   return {
     async holder() {
       const { holder } = assessLease(await readLease(sources), commands);

@@ -13,7 +13,7 @@ import { checkWorkerAndFreshData, checkWorkerMarketDataReport, watchPlatformHeal
 type CutoverStep = CutoverStepDefinition<CutoverClients>;
 type Context = CutoverStepContext<CutoverClients>;
 
-export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] {
+export function buildForwardCutoverSteps(settings: CutoverSettings): readonly CutoverStep[] {
   const { commands } = settings;
   const orRollBack = `Or roll back: \`${commands.rollBack}\``;
   return [

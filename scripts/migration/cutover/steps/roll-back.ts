@@ -11,7 +11,7 @@ import type { CutoverClients } from "../clients";
 import { checkTrafficSwitchTookEffect } from "./forward";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
 
-export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDefinition<CutoverClients>[] {
+export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly CutoverStepDefinition<CutoverClients>[] {
   const { commands } = settings;
   return [
     {

@@ -6,7 +6,7 @@
 import { Duration } from "../../../../contracts/units";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import {
-  failCheckForMissingAppExports,
+  buildMissingAppFunctionsFailure,
   checkMarketDataMatchesExchange,
 } from "../../../health/acceptance/market-data-report";
 import { computeGuardianStatus } from "../guardian";
@@ -42,7 +42,7 @@ export const MARKET_DATA_COMPARISON_TIMEOUT = Duration.minutes(10);
 export async function checkWorkerMarketDataReport({ clients, signal }: Context): Promise<CheckOutcome> {
   const report = await clients.workerReport(signal);
   if (report && !(report instanceof Error) && report.missing.length > 0)
-    return failCheckForMissingAppExports(report.missing);
+    return buildMissingAppFunctionsFailure(report.missing);
   return checkMarketDataMatchesExchange(report, clients.clock.now().getTime());
 }
 

@@ -12,7 +12,7 @@ import {
 import { ConsulKeyAccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-permissions";
-import type { DataMoveVerdictAndReport, MoveConsulKeys } from "../clients";
+import type { DataMoveVerdictAndReport, DataMoveConsulClient } from "../clients";
 
 /** Name under which the data move's verdict is stored in Consul. Must match constructs/cutover/evidence.ts. */
 const DATA_MOVE_GATE = "data-move";
@@ -30,12 +30,12 @@ function ignoreDenial(error: unknown): undefined {
  * Creates a client for the data move's Consul keys.
  * @param addresses one or more Consul servers; each request goes to the first that responds
  */
-export function createMoveConsulKeys(
+export function createDataMoveConsulClient(
   addresses: readonly string[],
   token: string,
   paths: Pick<KvPaths, "workerOwner" | "traffic" | "tradingHalt" | "evidence">,
   transport: TransportOptions = {},
-): Omit<MoveConsulKeys, "hold" | "end"> {
+): Omit<DataMoveConsulClient, "hold" | "end"> {
   const [verdictKey, recordKey] = [`${paths.evidence}/${DATA_MOVE_GATE}`, `${paths.evidence}/${DATA_MOVE_GATE}.record`];
   const kv = new ConsulCluster(addresses, token, transport);
   const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;

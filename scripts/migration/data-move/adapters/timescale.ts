@@ -12,7 +12,7 @@ import {
   libpqExportCommand,
   wrapInBash,
   buildPsqlScript,
-  libpqVariables,
+  formatLibpqEnvAssignments,
 } from "../../../systems/legacy/psql";
 import { TIMESCALE_TRIGGER_DDL_PATTERN, quoteSqlLiteral, readTimescaleDependentObjects } from "./timescale-extension";
 
@@ -49,8 +49,8 @@ export function createTimescaleMover({
 }: TimescaleOptions): TimescaleMover {
   const bash = (body: string): Promise<readonly string[]> =>
     createCheckoutScriptRunner(run, checkout)(wrapInBash(body));
-  const source = async (): Promise<string> => libpqVariables((await sourceUrl()) ?? "");
-  const target = async (): Promise<string> => libpqVariables(await targetUrl());
+  const source = async (): Promise<string> => formatLibpqEnvAssignments((await sourceUrl()) ?? "");
+  const target = async (): Promise<string> => formatLibpqEnvAssignments(await targetUrl());
   const psql = async (side: CutoverSide, sql: string): Promise<readonly string[]> =>
     bash(buildPsqlScript(side === "legacy" ? await source() : await target(), sql));
   const tables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${quoteSqlLiteral(named.schema)} AND c.relkind IN ('r', 'p') AND NOT c.relispartition`;

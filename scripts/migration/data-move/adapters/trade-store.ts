@@ -1,5 +1,5 @@
 /** Reads the legacy app's pending orders, and enables its kill switch, with psql on the legacy host. */
-import { APP_BOOKS_SQL, type AppBooks } from "../../../../contracts/positions";
+import { APP_TRADING_STATE_SQL, type AppTradingState } from "../../../../contracts/positions";
 import { createSqlKillSwitchClient, TradingAgentConfigMissing } from "../../../systems/app/kill-switch";
 import { buildSqlQueryScript } from "../../../systems/legacy/psql";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
@@ -39,10 +39,10 @@ export function createLegacyTradeStore({
     async pendingOrders() {
       if (!(await isUsed())) return [];
       const [books, ids] = await query(
-        `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;${APP_BOOKS_SQL};${ORDER_IDS_SQL};`,
+        `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;${APP_TRADING_STATE_SQL};${ORDER_IDS_SQL};`,
       );
       const hasOrderId = JSON.parse(ids) as Readonly<Record<string, boolean>>;
-      return (JSON.parse(books) as AppBooks).orders.map((order) => ({
+      return (JSON.parse(books) as AppTradingState).orders.map((order) => ({
         ...order,
         stage: !(order.tradeId in hasOrderId) ? "unsent" : hasOrderId[order.tradeId] ? "accepted" : "unanswered",
       }));

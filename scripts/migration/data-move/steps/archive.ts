@@ -10,7 +10,7 @@ import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } f
 /**
  * Returns the snapshot that the move imports: the one without market data if that is archived, else the full export.
  */
-export function selectImportedSnapshot({ fact }: Pick<DataMoveStepContext, "fact">): ExportedSnapshot {
+export function selectSnapshotToImport({ fact }: Pick<DataMoveStepContext, "fact">): ExportedSnapshot {
   return fact("export").imported ?? fact("export");
 }
 

@@ -5,7 +5,7 @@ import { leaveImportMode, withImportMode } from "../../../data/convex/import-mod
 import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { ConvexAdminClient, TimescaleMover } from "../clients";
-import { createSnapshotWithoutMarketData, selectImportedSnapshot } from "./archive";
+import { createSnapshotWithoutMarketData, selectSnapshotToImport } from "./archive";
 import { undoImport } from "./erase";
 import { requireNoWritesSinceLegacyStopped } from "./write-activity";
 import {
@@ -30,7 +30,7 @@ export const exportStep: DataMoveStep<"export"> = {
     const { problems, ...report } = await clients.snapshots.validate(path);
     if (problems.length > 0)
       throw createMoveRefusalError(
-        truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
+        truncateProblemList(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
       );
     if (!report.files)
       throw createMoveRefusalError([
@@ -43,7 +43,7 @@ export const exportStep: DataMoveStep<"export"> = {
     );
     if (different.length > 0)
       throw createMoveRefusalError(
-        truncateProblems(
+        truncateProblemList(
           different.map(
             (table) =>
               `${table}: Convex counts ${counts[table] ?? 0} rows, and the snapshot has ${exported.get(table) ?? 0}; repeat the export`,
@@ -74,7 +74,7 @@ export const importStep: DataMoveStep<"import"> = {
     await requireUnchangedSincePreflight(context);
     if (context.attempts("import") > 1) await requireKnownTargetCounts(context);
     const { storage, target } = context.clients;
-    await withImportMode(storage, context.say, () => target.importFrom(selectImportedSnapshot(context).file));
+    await withImportMode(storage, context.say, () => target.importFrom(selectSnapshotToImport(context).file));
     return {};
   },
   async undo(context) {
@@ -94,7 +94,7 @@ async function requireKnownTargetCounts({ clients, fact, settings }: DataMoveSte
       .map(([table, rows]) => `${table}: ${rows}`)
       .sort()
       .join();
-  const exported = selectImportedSnapshot({ fact }).tables.map(({ name, documents }) => [name, documents] as const);
+  const exported = selectSnapshotToImport({ fact }).tables.map(({ name, documents }) => [name, documents] as const);
   const known = [[], Object.entries(fact("keep-target").counts), exported].map(format);
   if (!known.includes(format(await clients.target.counts())))
     throw createMoveRefusalError(
@@ -112,7 +112,7 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
   async run(context) {
     const { clients, fact, settings } = context;
     await requireHostReachesTargetConvex(context);
-    const { file, tables } = selectImportedSnapshot({ fact });
+    const { file, tables } = selectSnapshotToImport({ fact });
     const counts = await clients.target.counts();
     const problems = tables.flatMap(({ name, documents }) =>
       (counts.get(name) ?? 0) === documents
@@ -126,7 +126,7 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
     );
     problems.push(...surplus.map((name) => `${name}: ${counts.get(name)} rows, and the snapshot has no such table`));
     problems.push(...(await clients.target.compare(file)));
-    if (problems.length > 0) throw createMoveRefusalError(truncateProblems(problems));
+    if (problems.length > 0) throw createMoveRefusalError(truncateProblemList(problems));
     return { tables: tables.length };
   },
 };
@@ -141,7 +141,7 @@ export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   title: "Export it again, and compare byte by byte",
   phase: "freeze",
   async run(context) {
-    const { tables, files } = selectImportedSnapshot(context);
+    const { tables, files } = selectSnapshotToImport(context);
     // With `dataMove.archiveMarketData`, reuse the position in legacy Convex's change log that the export step
     // recorded. This avoids a second export of legacy's Convex, which would account for half of the trading halt's
     // duration.
@@ -169,7 +169,7 @@ async function diffNewExport(
   name: string,
 ): Promise<readonly TableDiff[]> {
   await convex.exportTo(file(name));
-  const expected = convex.side === "legacy" ? fact("export") : selectImportedSnapshot({ fact });
+  const expected = convex.side === "legacy" ? fact("export") : selectSnapshotToImport({ fact });
   const diffs = await clients.snapshots.diff(expected.file, file(name));
   if (diffs.length === 0) await rm(file(name), { force: true });
   return diffs;
@@ -178,7 +178,7 @@ async function diffNewExport(
 async function requireIdenticalCopy(context: DataMoveStepContext): Promise<void> {
   const diffs = await diffNewExport(context, context.clients.target, "again.zip");
   if (diffs.length > 0)
-    throw createMoveRefusalError(truncateProblems(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
+    throw createMoveRefusalError(truncateProblemList(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
 }
 
 async function requireIdenticalLegacyExport(context: DataMoveStepContext): Promise<void> {
@@ -192,7 +192,7 @@ async function requireIdenticalLegacyExport(context: DataMoveStepContext): Promi
 function refuseLegacyChanges({ settings }: DataMoveStepContext, changes: readonly string[]): void {
   if (changes.length > 0)
     throw createMoveRefusalError(
-      truncateProblems(changes),
+      truncateProblemList(changes),
       `Legacy's data was changed after it was copied, so the copy is out of date. ` +
         `Another client writes to it although worker and API are stopped. ` +
         `Find that client, and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
@@ -235,7 +235,7 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
     const step = progress.step("copy the database of TIMESCALE_URL");
     await withImportMode(clients.storage, say, () => timescale.copy());
     const { wrong: problems, tables, rows } = await compareDatabases(timescale);
-    if (problems.length > 0) throw createMoveRefusalError(truncateProblems(problems));
+    if (problems.length > 0) throw createMoveRefusalError(truncateProblemList(problems));
     if (tables === 0)
       throw createMoveRefusalError([
         "the database of TIMESCALE_URL has no tables although the app uses it, so nothing was copied. Fix: correct dataMove.timescale.schema, and resume the move",
@@ -335,7 +335,7 @@ export function requireExportHasAllNonEmptyTables(
     ]);
 }
 
-export function truncateProblems(problems: readonly string[]): readonly string[] {
+export function truncateProblemList(problems: readonly string[]): readonly string[] {
   return problems.length <= MAX_LISTED_PROBLEMS
     ? problems
     : [...problems.slice(0, MAX_LISTED_PROBLEMS), `and ${problems.length - MAX_LISTED_PROBLEMS} more`];

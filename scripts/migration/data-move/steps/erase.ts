@@ -9,7 +9,7 @@ import { pollUntil } from "../../../command/poll";
 import type { StorageUsage } from "../../../data/convex/platform-storage";
 import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
-import { selectImportedSnapshot } from "./archive";
+import { selectSnapshotToImport } from "./archive";
 import {
   findEnvFilesWithWrongConvexUrl,
   findNomadWriterProblems,
@@ -108,7 +108,7 @@ async function hasRowsOfAnotherClient({ clients, fact, file }: DataMoveStepConte
   try {
     const sinceBackup = await clients.snapshots.diff(fact("keep-target").file, path);
     if (sinceBackup.every(({ added, changed }) => added + changed === 0)) return false;
-    return (await clients.snapshots.diff(selectImportedSnapshot({ fact }).file, path)).length > 0;
+    return (await clients.snapshots.diff(selectSnapshotToImport({ fact }).file, path)).length > 0;
   } finally {
     await rm(path, { force: true });
   }

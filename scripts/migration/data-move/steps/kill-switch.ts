@@ -10,8 +10,8 @@ import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } f
 import { findEnabledTimescaleFlags } from "./safety-checks";
 import { TradingDatabaseUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
 import { waitForHealthyApi } from "./stop-writers";
-import { settleOrders } from "./open-orders";
-import { enablePostUndoKillSwitch, formatDataMoveHaltReason } from "./rewind-halt";
+import { waitUntilNoLiveOrderIsOpen } from "./open-orders";
+import { enableKillSwitchAfterUndo, formatDataMoveHaltReason } from "./rewind-halt";
 
 /**
  * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
@@ -79,7 +79,7 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
     const halt = context.rewindHalt();
     if (!halt) return restoreKillSwitch(context);
     await waitForHealthyApi(context.clients, context.signal);
-    return enablePostUndoKillSwitch(context, halt);
+    return enableKillSwitchAfterUndo(context, halt);
   },
 };
 
@@ -154,7 +154,7 @@ export async function haltTradingForUndo(
     reachedApi = true;
     if (noted?.impossible != null) say(`there is no kill switch to enable: ${noted.impossible}`);
     else emergency = await reenableKillSwitch(context);
-    await settleOrders(context, `resume the undo: ${settings.commands.undo}`);
+    await waitUntilNoLiveOrderIsOpen(context, `resume the undo: ${settings.commands.undo}`);
     return emergency;
   } catch (error) {
     if (signal.aborted) throw error;

@@ -1,6 +1,6 @@
 /** Finds stuck orders before the halt, and waits for open ones to settle, so that the copy contains their outcomes. */
 import { UNSETTLED_AFTER_MS } from "../../../../contracts/positions";
-import { describeUnsettledOrder, RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
+import { describeUnsettledOrder, RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comparison";
 import { formatDuration, pluralize } from "../../../command/format";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { DataMoveClients, LegacyOrder } from "../clients";
@@ -15,11 +15,11 @@ const RECONCILE_INTERVAL_MS = 60_000;
  */
 const SENT_WITHIN_MS = 30_000;
 
-export const settleOrdersStep: DataMoveStep<"orders"> = {
+export const reconcileOpenOrdersStep: DataMoveStep<"orders"> = {
   id: "orders",
   title: "Reconcile open orders with the exchange",
   phase: "freeze",
-  run: async (context) => ({ reconciled: await settleOrders(context, "resume the move, or undo it") }),
+  run: async (context) => ({ reconciled: await waitUntilNoLiveOrderIsOpen(context, "resume the move, or undo it") }),
 };
 
 /** Returns a problem for each live order that has been pending for too long to be in flight. */
@@ -29,7 +29,7 @@ export async function findStuckOrderProblems({ trades }: DataMoveClients): Promi
     .map(
       (order) =>
         `${describeOrder(order)}, so the move would halt trading and copy a trade whose outcome is unknown. ` +
-        `Fix: settle it, and retry: ${RECONCILE_RUNBOOK}`,
+        `Fix: settle it, and retry: ${RECONCILE_RUNBOOK_PATH}`,
     );
 }
 
@@ -38,7 +38,7 @@ export async function findStuckOrderProblems({ trades }: DataMoveClients): Promi
  * @param next the operator's next action, for the error message
  * @throws UserError if orders are still open after `dataMove.ordersWithin`
  */
-export async function settleOrders(
+export async function waitUntilNoLiveOrderIsOpen(
   { clients: { api, trades, clock }, settings, say, signal }: DataMoveStepContext,
   next: string,
 ): Promise<number> {
@@ -63,7 +63,7 @@ export async function settleOrders(
     if (now() >= until)
       throw createMoveRefusalError([
         `${count} still open after ${settings.ordersWithin}: the other database would miss the outcome. ` +
-          `Trading is halted; no process was stopped. Fix: follow ${RECONCILE_RUNBOOK}, and ${next}.` +
+          `Trading is halted; no process was stopped. Fix: follow ${RECONCILE_RUNBOOK_PATH}, and ${next}.` +
           open.map((order) => `\n      ${describeOrder(order)}`).join(""),
       ]);
     say(`${count} not settled yet`);

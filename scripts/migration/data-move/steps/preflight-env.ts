@@ -42,7 +42,7 @@ export async function inspectEnvFiles(clients: DataMoveClients, settings: MoveSe
 const filesThatSet = ({ setting }: EnvFileSummary, wanted: string): string[] =>
   setting.filter(({ keys }) => keys.includes(wanted)).map(({ path }) => path);
 
-export function envFileProblems(files: EnvFileSummary, settings: MoveSettings): string[] {
+export function findEnvFileProblems(files: EnvFileSummary, settings: MoveSettings): string[] {
   const { values } = files;
   const setting = filesThatSet(files, CONVEX_URL_VARIABLE);
   if (setting.length === 0)
@@ -67,7 +67,7 @@ export function envFileProblems(files: EnvFileSummary, settings: MoveSettings): 
  * Reports `TIMESCALE_*` flags that differ between legacy and the platform. They select Convex or Postgres, so after the
  * move the platform's app would read from the wrong database.
  */
-export function timescaleFlagProblems(
+export function findTimescaleFlagMismatches(
   legacy: readonly EnabledTimescaleFlag[],
   { switchesOn: platform }: MoveSettings,
 ): string[] {
@@ -82,7 +82,7 @@ export function timescaleFlagProblems(
   );
 }
 
-export async function timescaleProblems(
+export async function findTimescaleMoveProblems(
   on: readonly EnabledTimescaleFlag[],
   files: EnvFileSummary,
   { timescale }: DataMoveClients,

@@ -1,15 +1,15 @@
 /** The preflight's findings about the trading halt: how long it takes, and what it puts at risk. */
-import { STORE_SWITCHES } from "../../../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import { describeSqliteExport, type SqliteExportPlan } from "../../../data/convex/sqlite-export";
 import { formatDuration } from "../../../command/format";
 import { ARCHIVED_MARKET_DATA_TABLES, estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-format";
 import {
-  assessHaltRisk,
-  describeHaltRisk,
+  assessTradingHaltRisk,
+  describeTradingHaltRisk,
   describeUnusedConvexRows,
   countUnusedConvexRows,
-  type HaltRisk,
+  type TradingHaltRisk,
   type UnusedConvexRowCounts,
 } from "../risk";
 import type { DataMoveStepContext, MoveSettings } from "../step";
@@ -26,7 +26,7 @@ export interface TradingHaltForecast {
    * does not read.
    */
   readonly alternatives?: { readonly fullSeconds: number; readonly archiveSeconds: number };
-  readonly risk?: HaltRisk;
+  readonly risk?: TradingHaltRisk;
   readonly unreadRows?: UnusedConvexRowCounts;
   /** The predicted cost of exporting legacy's Convex. Set only if that Convex uses SQLite. */
   readonly sqlite?: SqliteExportPlan;
@@ -55,8 +55,9 @@ export async function forecastTradingHalt(
   };
   const full = estimateTradingHalt(size, settings.quietFor, measurements);
   const unreadRows = countUnusedConvexRows(counts, settings.switchesOn);
-  const findings = { sqlite, unreadRows, risk: await assessHaltRisk(clients.api, options.appCannotTrade) };
-  if (!settings.archiveMarketData && !unreadRows[STORE_SWITCHES.marketData]) return { ...findings, estimate: full };
+  const findings = { sqlite, unreadRows, risk: await assessTradingHaltRisk(clients.api, options.appCannotTrade) };
+  if (!settings.archiveMarketData && !unreadRows[POSTGRES_STORAGE_FLAGS.marketData])
+    return { ...findings, estimate: full };
   const imported = await clients.source.size(
     new Map([...counts].filter(([table]) => !ARCHIVED_MARKET_DATA_TABLES.includes(table))),
   );
@@ -83,7 +84,7 @@ export function describeHaltEstimate(
         ]
       : []),
     ...(sqlite ? [describeSqliteExport(sqlite)] : []),
-    ...(risk ? describeHaltRisk(risk) : []),
+    ...(risk ? describeTradingHaltRisk(risk) : []),
     ...describeUnusedConvexRows(unreadRows),
   ];
 }

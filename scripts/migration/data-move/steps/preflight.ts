@@ -2,7 +2,7 @@
  * The data move's preflight: checks every precondition before anything is changed, and reports all problems together.
  */
 import {
-  describeUnreadableCapacity,
+  describeFreeSpaceReadError,
   findCapacityProblems,
   formatCapacity,
   planImportCapacity,
@@ -23,7 +23,12 @@ import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type Data
 import { CONVEX_NOT_ERASED_NOTICE, planTargetConvexErasure } from "./erase";
 import { APP_CANNOT_TRADE_FLAG_ERROR, describeUnreadableKillSwitch } from "./kill-switch";
 import { findStuckOrderProblems } from "./open-orders";
-import { envFileProblems, inspectEnvFiles, timescaleFlagProblems, timescaleProblems } from "./preflight-env";
+import {
+  findEnvFileProblems,
+  inspectEnvFiles,
+  findTimescaleFlagMismatches,
+  findTimescaleMoveProblems,
+} from "./preflight-env";
 import { forecastTradingHalt, describeHaltEstimate, type TradingHaltForecast } from "./preflight-halt";
 import {
   requireHostReachesTargetConvex,
@@ -129,7 +134,7 @@ export async function runPreflight({
     tryCheck("Consul's keys", () => clients.keys.owners()),
     tryCheck("Consul's evidence", () => clients.keys.evidence()),
     tryCheck("local disk space", () => clients.snapshots.freeBytes()),
-    clients.storage.usage().catch((error: Error) => void problems.push(describeUnreadableCapacity(error))),
+    clients.storage.usage().catch((error: Error) => void problems.push(describeFreeSpaceReadError(error))),
     tryCheck("the Consul token's permissions", async () => {
       const keys = await clients.keys.unwritable();
       if (keys.length > 0)
@@ -157,9 +162,9 @@ export async function runPreflight({
     );
     problems.push(...hostProblems(host, settings), ...(unready ?? []));
   }
-  if (files) problems.push(...envFileProblems(files, settings));
+  if (files) problems.push(...findEnvFileProblems(files, settings));
   const timescale = findEnabledTimescaleFlags(files?.values ?? {}, host);
-  if (host && files) problems.push(...timescaleFlagProblems(timescale, settings));
+  if (host && files) problems.push(...findTimescaleFlagMismatches(timescale, settings));
   if (timescale.length > 0 && files) {
     const stale = DATABASE_WRITER_PROCESSES.filter(
       (writer) =>
@@ -173,7 +178,7 @@ export async function runPreflight({
           `${TIMESCALE_URL_VARIABLE} than the env files, so the move would copy the wrong database. ` +
           `Fix: make them match (a unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
       );
-    problems.push(...(await timescaleProblems(timescale, files, clients, tryCheck, options.replaceEverything)));
+    problems.push(...(await findTimescaleMoveProblems(timescale, files, clients, tryCheck, options.replaceEverything)));
   }
   if (host && files)
     problems.push(...((await tryCheck("legacy's pending orders", () => findStuckOrderProblems(clients))) ?? []));

@@ -3,9 +3,9 @@ import { rm } from "node:fs/promises";
 import { isYes } from "../../../command/terminal";
 import { estimateTradingHalt, refineDataSize } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
-import { assessHaltRisk, describeHaltRisk } from "../risk";
+import { assessTradingHaltRisk, describeTradingHaltRisk } from "../risk";
 import { createMoveRefusalError, type DataMoveStep } from "../step";
-import { truncateProblems, requireExportHasAllNonEmptyTables } from "./data";
+import { truncateProblemList, requireExportHasAllNonEmptyTables } from "./data";
 import { deployFunctions } from "./erase";
 import { findStuckOrderProblems } from "./open-orders";
 
@@ -13,7 +13,7 @@ import { findStuckOrderProblems } from "./open-orders";
  * Rehearses the export, which runs twice during the trading halt, so that problems such as an outdated Convex backend
  * appear before trading is halted.
  */
-export const trialExportStep: DataMoveStep<"trial"> = {
+export const rehearseConvexExportStep: DataMoveStep<"trial"> = {
   id: "trial",
   title: "Run a trial export of legacy's Convex",
   phase: "prepare",
@@ -30,7 +30,7 @@ export const trialExportStep: DataMoveStep<"trial"> = {
     await rm(path, { force: true });
     if (problems.length > 0)
       throw createMoveRefusalError(
-        truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
+        truncateProblemList(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
       );
     if (!tables.some(({ documents }) => documents > 0))
       throw createMoveRefusalError([
@@ -123,9 +123,9 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
     // Read the orders and positions again, because legacy has traded since the preflight.
     const stuck = await findStuckOrderProblems(clients);
     if (stuck.length > 0) throw createMoveRefusalError(stuck, "Trading was not halted. Then resume the move.");
-    const risk = await assessHaltRisk(clients.api, options.appCannotTrade);
+    const risk = await assessTradingHaltRisk(clients.api, options.appCannotTrade);
     const estimate = maybe("trial")?.estimate ?? maybe("preflight")?.estimate;
-    const lines = [...(estimate ? [`${formatEstimateSummary(estimate)}.`] : []), ...describeHaltRisk(risk)];
+    const lines = [...(estimate ? [`${formatEstimateSummary(estimate)}.`] : []), ...describeTradingHaltRisk(risk)];
     for (const line of lines) say(line);
     if (ask && risk.positions?.length !== 0 && !isYes(await ask("Halt trading with these positions open? [y/N] ")))
       throw createMoveRefusalError([

@@ -8,7 +8,7 @@ import {
   parseKillSwitchReason,
   type TradingHalt,
 } from "../../../../runtime/guardian/halt-record";
-import { RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
+import { RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comparison";
 import type { DataMoveStepContext, MoveSettings } from "../step";
 
 /** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
@@ -19,14 +19,14 @@ export const describePostUndoTradingHalt = ({
   resumeTrading,
 }: Pick<MoveSettings["commands"], "resumeTrading">): string[] => [
   "Trading is halted until you resume it, because the undo discarded the trades since the thaw.",
-  `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${resumeTrading}`,
+  `Reconcile with the exchange (${RECONCILE_RUNBOOK_PATH}), and then resume: ${resumeTrading}`,
 ];
 
 /**
  * Stores the trading halt in Consul, so that the gateways and the guardian (the monitoring job) enforce it. Returns the
  * active halt.
  */
-export async function recordPostUndoTradingHalt({ clients, move, say }: DataMoveStepContext): Promise<TradingHalt> {
+export async function recordTradingHaltAfterUndo({ clients, move, say }: DataMoveStepContext): Promise<TradingHalt> {
   const wanted = {
     since: clients.clock.now().toISOString(),
     reason: `the undo of data move ${move} discarded the trades since the thaw; reconcile with the exchange`,
@@ -42,7 +42,7 @@ export async function recordPostUndoTradingHalt({ clients, move, say }: DataMove
 }
 
 /** Enables legacy's kill switch with the halt's reason, so that only `gvfx trading resume` clears it. */
-export async function enablePostUndoKillSwitch(
+export async function enableKillSwitchAfterUndo(
   { clients: { api }, optionalFact, emergencyStop, move, say }: DataMoveStepContext,
   halt: TradingHalt,
 ): Promise<void> {

@@ -1,7 +1,7 @@
 /** Compares the settings in legacy's env files with those that the platform gives the app. Performs no I/O. */
-import { inPostgres, STORE_SWITCHES } from "../../../../contracts/app-store";
+import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import {
-  contractOf,
+  buildEnvContract,
   ENV_CONTRACT,
   findUnsupportedReason,
   REFUSED_IN_PRODUCTION,
@@ -9,7 +9,7 @@ import {
 } from "../../../../contracts/env";
 import type { EnvEntry } from "../../../../contracts/env-entry";
 import { ENV_RANGES } from "../../../../contracts/env-ranges";
-import { catalogErrors, ingestedPairs, spelled } from "../../../../contracts/markets";
+import { catalogErrors, ingestedPairs, toExchangePairName } from "../../../../contracts/markets";
 import { SECRETS } from "../../../../contracts/secrets";
 import type { AppService } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
@@ -61,7 +61,7 @@ const REPLACED_KEYS: ReadonlySet<string> = new Set([
   "NOMAD_ALLOC_INDEX",
 ]);
 
-const STORE_SWITCH_KEYS = Object.values(STORE_SWITCHES);
+const STORE_SWITCH_KEYS = Object.values(POSTGRES_STORAGE_FLAGS);
 
 /**
  * Variables that are compared only if the legacy host sets them. Two have defaults that the platform deliberately
@@ -98,7 +98,7 @@ export function compareSettings(
 
 function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSettings): SettingDifference[] {
   const differences = new Map<string, SettingDifference>();
-  for (const entry of contractOf({ app })) {
+  for (const entry of buildEnvContract({ app })) {
     const { key } = entry;
     if (entry.secret || REPLACED_KEYS.has(key) || MARKET_KEY.test(key)) continue;
     if (OPTIONAL_KEYS.has(key) && !(key in legacy)) continue;
@@ -163,7 +163,7 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
     after: readonly string[],
     otherwise?: UncopyableSettingReason,
   ): SettingDifference[] => {
-    if (!before || before.map(spelled).join() === after.map(spelled).join()) return [];
+    if (!before || before.map(toExchangePairName).join() === after.map(toExchangePairName).join()) return [];
     const obstacle = marketsSchema.shape.gold.safeParse(before).success ? otherwise : "invalid";
     return [{ key, fields: [`markets.${field}`], legacy: before.join(), platform: after.join(), obstacle }];
   };
@@ -194,7 +194,7 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
  * its runtime, may read them (TZ, HTTPS_PROXY).
  */
 function findUnknownKeys(legacy: AppEnvVariables, platform: PlatformSettings): SettingDifference[] {
-  const known = new Set([...contractOf(platform).map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
+  const known = new Set([...buildEnvContract(platform).map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
   return (
     Object.keys(legacy)
       // Skip keys whose value is empty or only "=": the last line of a multi-line base64 secret parses as such a key.
