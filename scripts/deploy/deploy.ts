@@ -9,7 +9,7 @@ import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terra
 import { saveStandaloneTradingCli } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
-import { stopReplacedSystemJobs } from "./replaced-jobs";
+import { stopReplacedSystemJobs, waitForPurgedJobs } from "./replaced-jobs";
 import { listEnvironmentWarnings } from "../../environments/warnings";
 
 interface DeployOptions {
@@ -96,6 +96,7 @@ async function confirmAndApply(
     if (nomad) {
       const operator = new NomadOperatorClient(nomad.endpoint);
       await stopReplacedSystemJobs(nomad, operator, listPlannedJobs(stack, plan, ["replace"]), { say, signal });
+      await waitForPurgedJobs(nomad, operator, listPlannedJobs(stack, plan, ["create"]), { say, signal });
     }
     const following = nomad && followDeployments(nomad, connect(env), jobs, { say, warn });
     try {

@@ -1,4 +1,5 @@
 /** How plans are described: real Terraform plans, and constructed ones that would need a provider. */
+import { readPlan } from "../../../scripts/deploy/diff/plan";
 import { planAndDescribeStack } from "../../../scripts/deploy/diff/planner";
 import {
   formatDiffComment,
@@ -111,6 +112,14 @@ test.each(CHANGES)(
 );
 test("the diff output for plans with unusual changes, such as tainted, drifted or deferred resources, matches the transcript", () =>
   expectDiffTranscript("what providers plan", CHANGES));
+
+test("a job that was purged outside Terraform is described as created, and not as having changed attributes", () => {
+  const job = { datacenters: ["dc1"] };
+  const plan = planWith(change("nomad_job", ["create"], null, job), {
+    resource_drift: [change("nomad_job", ["delete"], job, null)],
+  });
+  expect(readPlan("app", plan).changes).toMatchObject([{ action: "create", overwrites: [] }]);
+});
 
 const NO_PLANS: Plans = [
   ["a state", { format_version: "1.0", values: {} }],

@@ -73,8 +73,8 @@ describeUnless(missingProgram("nomad"), "jobs that cannot run", () => {
   test.each([
     ["gvfx-api", /task main crashes[^]*Exit Code: 3[^]*\| the exchange rejects \(secret\)\n/],
     ["gvfx-frontend", /task main cannot start[^]*\/no\/such\/program/],
-    ["gvfx-rl-service", /cannot be placed: memory exhausted on 1 node/],
-    ["gvfx-gateway", /cannot be placed: "\$\{node.class\} = none" excludes 1 node/],
+    ["gvfx-rl-service", /cannot be placed: memory exhausted on 1 node\n +Fix: free what/],
+    ["gvfx-gateway", /cannot be placed: "\$\{node.class\} = none" excludes 1 node\n +Fix: restore the node/],
   ])("both the deploy's warning and gvfx why report why the job %s cannot run", async (job, cause) => {
     expect(warnings.filter((text) => text.startsWith(job))).toEqual([expect.stringMatching(cause)]);
     expect(await why("operator", job)).toEqual({ status: 1, output: expect.stringMatching(cause) });

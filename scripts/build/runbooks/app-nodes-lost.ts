@@ -75,7 +75,7 @@ export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
           `Finish the restore, which halts trading: ${inlineCode(`${gvfx} data restore --start`)}.`,
           "Jobs that Nomad started on the blank machines can miss their healthy deadline during the image pulls, or wait for a lost node. " +
             `A deploy fixes neither, so remove them, in the second shell: ${inlineCode(`nomad job stop -purge -detach ${listUnrestoredJobs(env).join(" ")}`)}.`,
-          `Deploy them again, and reschedule the jobs pinned to the old machines: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
+          `Deploy them again, and reschedule the jobs pinned to the old machines: ${inlineCode(`${gvfx} deploy app cutover`)}. It waits for the removed jobs' tasks to exit.`,
         ],
         normal: "no failed deployment",
         checkCommands: [`${gvfx} why`],

@@ -51,7 +51,10 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
         title: "check the app",
         normal: `new rows arrive, and only requests to the lost node fail. Without ${dataPlane.node}, all data reads fail`,
         checkCommands: [`${gvfx} smoke`],
-        otherwise: [`List the failed deployments: ${inlineCode(`${gvfx} why`)}.`],
+        otherwise: [
+          `List the failed deployments: ${inlineCode(`${gvfx} why`)}. ` +
+            "It also lists the jobs that are pinned to the lost node, such as the backup's stream, and so exits with 1 until that node is back.",
+        ],
       },
     ],
     action: [

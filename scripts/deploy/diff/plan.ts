@@ -236,8 +236,9 @@ function toPlannedChange(
     replacedBy: (change.replace_paths ?? []).map(([attribute, ...steps]) =>
       [attribute, ...(sensitive(String(attribute)) ? [] : steps.filter((step) => typeof step !== "object"))].join("."),
     ),
+    // A resource that was deleted outside Terraform is created again, and has no attributes to overwrite.
     overwrites:
-      outside === undefined
+      outside === undefined || action === "create"
         ? []
         : Object.keys(after).filter(
             (attribute) => differs(outside.change, attribute) && differs(change, attribute) && !unknown(attribute),

@@ -35,11 +35,13 @@ export async function findJobProblems(
       id: `${job} ${task.version} ${task.task} ${task.kind}`,
       describe: () => describeTask(connection, job, task),
     })),
-    ...placements.map(({ group, cause }) => ({
+    ...placements.map(({ group, cause, isExhausted }) => ({
       id: `${job} ${group} ${cause}`,
       describe: async () =>
         `${job}: task group ${group} cannot be placed: ${cause}\n` +
-        `  Fix: lower the job's resources, free what is exhausted, or restore the node that it needs: ${status}`,
+        (isExhausted
+          ? "  Fix: free what is exhausted, or lower the job's resources"
+          : `  Fix: restore the node that the job needs, or make it eligible. List the nodes: ${status}`),
     })),
   ];
 }

@@ -7,6 +7,8 @@ import type { AllocationListEntry } from "./schemas";
 interface PlacementFailure {
   readonly group: string;
   readonly cause: string;
+  /** Whether a suitable node exists, but lacks a resource such as memory or a port. */
+  readonly isExhausted: boolean;
 }
 
 const nodeCounts = z.record(z.string(), z.number()).nullish();
@@ -36,6 +38,7 @@ export async function findPlacementFailures(
   return Object.entries(newest?.FailedTGAllocs ?? {}).map(([group, metrics]) => ({
     group,
     cause: formatCause(metrics),
+    isExhausted: Object.keys(metrics.DimensionExhausted ?? {}).length > 0,
   }));
 }
 
