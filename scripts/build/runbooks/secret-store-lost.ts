@@ -37,7 +37,8 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
       {
         title: "restore the secrets",
         actions: [
-          "With Vault: initialize and unseal a new one at `vault.address`, and export its `VAULT_TOKEN`. If its CA changed, replace `vault.caFile` on the nodes. " +
+          "With Vault: initialize and unseal a new one at `vault.address`, and export its `VAULT_TOKEN`. " +
+            "If its CA changed, replace `vault.caFile` on the nodes, and set `dataPlane.backup.clusterSnapshots.vault.ca` and deploy data-plane after this step. " +
             `With \`vault.existingKvMount\`, create that mount. Then recreate the platform's mount, login and policies: ${inlineCode(`${gvfx} deploy foundation`)}.`,
           `Store the kit's secrets: ${inlineCode(`${gvfx} kit restore KIT --secrets`)}.`,
         ],

@@ -8,6 +8,19 @@ export const inlineCode = (command: string): string => `\`${command}\``;
 export const terraformCommandForStack = (env: Environment, stack: string): string =>
   `terraform -chdir=${outputFolder(env.name)}/stacks/${stack}`;
 
+/** Returns the runbook paragraphs that tell the operator how to log in with Nomad's management token. */
+export function managementLoginParagraphs(env: Environment, gvfx: string): [string, string] {
+  return [
+    "Use the credentials of a [first deploy](../guides/deploy.md#prerequisites), with Consul's management token, and:",
+    [
+      "```sh",
+      `eval "$(${gvfx.replace("npm run", "npm run --silent")} open --env)"`,
+      `export NOMAD_TOKEN="$(${terraformCommandForStack(env, "foundation")} output -raw management-token)"`,
+      "```",
+    ].join("\n"),
+  ];
+}
+
 /**
  * Returns the runbook paragraphs that tell the operator how to export the cluster's addresses and tokens in a shell.
  */

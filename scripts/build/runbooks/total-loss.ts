@@ -4,6 +4,7 @@
  */
 import type { Environment } from "../../../environments/schema";
 import { kvPaths } from "../../../contracts/kv";
+import { replaceSnapshotTokenCommand } from "../../keys/kit/snapshot-token";
 import {
   firstDeployCredentialsInstruction,
   RECOVERY_KIT_NOTE,
@@ -44,9 +45,11 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
           "Keep the old machines off, and remove them from the tailnet.",
           "[Prepare three machines](node-loss.md#4-the-node-returns-or-is-replaced), and whatever else is lost: " +
             "[Consul's servers](../guides/adopt.md#consul-on-the-same-machines), an empty Vault if you use one, " +
-            "and the registry with the digests of the image lock. [Push](../../images/README.md) an image again only if its digest is lost.",
+            "and the registry with the digests of the image lock. If the registry needs a login, give it to the new machines. " +
+            "[Push](../../images/README.md) an image again only if its digest is lost.",
           "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that " +
             "changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
+            "If Consul or Vault has a new CA, put it in `lease.fallback.ca` or `dataPlane.backup.clusterSnapshots.vault.ca`. " +
             "Remove `nomad.adopt`, and unset `dataPlane.initializeEmptyVolumes`.",
           firstDeployCredentialsInstruction(gvfx),
           keepWorkerStoppedInstruction(env),
@@ -63,6 +66,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         title: "restore the secrets",
         actions: [
           `Store the secrets, and the cutover's switches and ledger: ${inlineCode(`${gvfx} kit restore KIT --secrets`)}.`,
+          `If it warns that Consul rejects the backups' token, replace that: ${inlineCode(replaceSnapshotTokenCommand(gvfx))}.`,
           `If you moved the traffic after the kit was created, set the Consul key ${inlineCode(traffic)} to legacy or nomad again.`,
         ],
         proves: "the kit's keys open the off-site backup",
@@ -79,13 +83,12 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         actions: [
           `Finish the restore, which halts trading: ${inlineCode(`${gvfx} data restore --start`)}.`,
           `Deploy the rest. The worker waits for the lease: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
+          "Every token but Nomad's management token is new. Update pipelines, [HCP Terraform](../guides/review.md#hcp-terraform-terraform-cloud), " +
+            "a [legacy worker under the lease](../guides/legacy-lease.md), and the token that you keep for [a halt without the laptop](stop-trading.md#without-the-laptop).",
         ],
         normal: "no failed deployment",
         checkCommands: [`${gvfx} why`],
-        otherwise: [
-          "Every token but Nomad's management token is new. Update pipelines, " +
-            "[HCP Terraform](../guides/review.md#hcp-terraform-terraform-cloud) and a [legacy worker under the lease](../guides/legacy-lease.md).",
-        ],
+        otherwise: ["Fix the cause that it names, and deploy again."],
       },
       resumeTradingStep(gvfx),
     ],

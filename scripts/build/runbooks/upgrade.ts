@@ -1,7 +1,7 @@
 /** Runbook for upgrading Nomad or Consul on the nodes. */
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
-import { inlineCode } from "./shell";
+import { inlineCode, managementLoginParagraphs } from "./shell";
 
 export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
   const { nomad, consul } = env.versions;
@@ -37,10 +37,11 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
       },
     ],
     action: [
+      ...managementLoginParagraphs(env, gvfx),
       {
         title: "take a snapshot",
         proves: "a rollback is possible, although an older Nomad cannot read a newer one's state",
-        normal: "a snapshot file, and a backup less than an hour old",
+        normal: "a snapshot file, and a backup less than an hour old. Without Vault the file holds the secrets",
         checkCommands: ["nomad operator snapshot save before-upgrade.snap", `${gvfx} data backups`],
         otherwise: ["Fix a failed [backup](../guides/backup.md) first."],
       },

@@ -28,6 +28,7 @@ import {
 import { restoreCutoverRecords } from "./cutover";
 import { restoreFiles } from "./restore-files";
 import { restoreSecrets } from "./secrets";
+import { checkConsulSnapshotToken } from "./snapshot-token";
 import { saveRecoveryKitDigests } from "./status";
 
 export interface RecoveryKitCommandDependencies
@@ -200,6 +201,8 @@ async function restoreToCluster(
   for (const line of secrets.lines) write(line);
   const cutover = await restoreCutoverRecords(connection, kit.cutover);
   for (const line of cutover.lines) write(line);
+  const tokenWarning = await checkConsulSnapshotToken(connection, store);
+  if (tokenWarning) write(tokenWarning);
 
   const section = (title: string, items: readonly string[], fix: string): string[] =>
     items.length === 0 ? [] : [title, ...items.map((item) => item.replace(/^/gm, "  ")), `Fix: ${fix}`];

@@ -63,11 +63,11 @@ export async function startNomad(): Promise<DevServer> {
 }
 
 /** Starts Consul without ACLs. */
-export async function startConsul(): Promise<DevServer> {
+export async function startConsul(settings: object = {}): Promise<DevServer> {
   const folder = mkdtempSync(join(tmpdir(), "consul-"));
   const listening = { http: await freePort(), server: await freePort(), serf_lan: await freePort() };
   const ports = { ...listening, serf_wan: -1, dns: -1, grpc: -1, grpc_tls: -1 };
-  writeFileSync(join(folder, "agent.json"), JSON.stringify({ ports, disable_update_check: true }));
+  writeFileSync(join(folder, "agent.json"), JSON.stringify({ ports, disable_update_check: true, ...settings }));
   const args = ["agent", "-dev", `-config-file=${join(folder, "agent.json")}`];
   const stop = await start("consul", args, "Synced node info", folder);
   const address = `http://127.0.0.1:${ports.http}`;
