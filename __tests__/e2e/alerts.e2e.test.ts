@@ -8,6 +8,7 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { imageLock } from "../../environments/files";
 import { describeUnless } from "../systems/terraform/support/terraform";
+import { loosenRules, shortenResolution } from "./support/alert-variants";
 import {
   requestApp,
   requestConsul,
@@ -27,12 +28,12 @@ import { check, step } from "./support/sequence";
 
 const { traffic, workerOwner } = kvPaths(namespace);
 const readJob = (id: string) => nomadJson<{ Version: number; Stable: boolean }>(`/v1/job/${id}?namespace=${namespace}`);
-const originals: object[] = [];
+const originals = new Map<string, object>();
 
 /** Deploys a variant of a job until these tests end. */
-async function deployVariant(job: JobSpec, edit = (text: string) => text): Promise<void> {
+async function deployVariant(job: JobSpec, edit: (text: string) => string): Promise<void> {
   const Job = await readJob(job.id);
-  originals.push({
+  originals.set(job.id, {
     Job,
     Submission: await nomadJson(`/v1/job/${job.id}/submission?namespace=${namespace}&version=${Job.Version}`),
   });
@@ -40,13 +41,6 @@ async function deployVariant(job: JobSpec, edit = (text: string) => text): Promi
   expect(await requestNomad("/v1/jobs", { method: "POST", body })).toMatchObject({ status: 200 });
   await eventually(180, async () => expect((await readJob(job.id)).Stable).toBe(true));
 }
-
-/** Shortens Prometheus' waits, and moves four thresholds so that a healthy lab exceeds them. */
-const loosenRules = (text: string) =>
-  text
-    .replace(/(\\"for\\": \\")\w+/g, "$11s")
-    .replace(/(\^30\)\)\)|gvfx_postgres_connections|feed_age_seconds\{[^}]*\}) > \d+/g, "$1 > 0")
-    .replace(/expiration_seconds\) < \d+/g, "$&000");
 
 async function writeRetryQueue(change: object): Promise<void> {
   const body = JSON.stringify({ path: "data:write", args: { table: "retry_queue", ...change }, format: "json" });
@@ -68,16 +62,24 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     await setKey(traffic, "nomad");
   });
 
-  async function restoreLab(): Promise<void> {
-    for (const body of originals.splice(0)) await requestNomad("/v1/jobs", { method: "POST", body });
-    await requestApp("DELETE FROM trade_executions WHERE id = 'e'");
-    await writeRetryQueue({ action: "delete", filters: [{ field: "job_type", op: "eq", value: "alerts" }] });
-    await eventually(180, async () => expect((await readJob(JOBS.guardian)).Stable).toBe(true));
-    await setKey(traffic, trafficBefore);
-    await setKey(workerOwner, "nomad");
+  async function restoreJob(id: string): Promise<void> {
+    if (originals.has(id)) await requestNomad("/v1/jobs", { method: "POST", body: originals.get(id) });
+    originals.delete(id);
+    await eventually(180, async () => expect((await readJob(id)).Stable).toBe(true));
   }
 
-  afterAll(restoreLab);
+  async function removeFaults(): Promise<void> {
+    await requestApp("DELETE FROM trade_executions WHERE id = 'e'");
+    await writeRetryQueue({ action: "delete", filters: [{ field: "job_type", op: "eq", value: "alerts" }] });
+    await restoreJob(JOBS.metrics);
+  }
+
+  afterAll(async () => {
+    await removeFaults();
+    await restoreJob(JOBS.guardian);
+    await setKey(traffic, trafficBefore);
+    await setKey(workerOwner, "nomad");
+  });
 
   step("Prometheus' rules fire on the real exporters' metrics", 6, async () => {
     const { cutover } = environment;
@@ -89,13 +91,16 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     };
     const lock = imageLock(environment);
     await Promise.all([
-      deployVariant(guardianJob({ ...environment, cutover: { ...cutover, rollback, guardianMode: "act" } }, lock)),
-      deployVariant(metricsJob(environment, lock), loosenRules),
+      deployVariant(
+        guardianJob({ ...environment, cutover: { ...cutover, rollback, guardianMode: "act" } }, lock),
+        shortenResolution,
+      ),
+      deployVariant(metricsJob(environment, lock), (job) => loosenRules(environment, job)),
     ]);
-    await expectAlert(since, 240, /^critical \S+ on server-\d is \d+ % full/);
-    await expectAlert(since, 240, /^warning \d+ of Postgres' \d+ connections/);
-    await expectAlert(since, 240, /^warning Nomad's certificate on witness expires in 36\dd/);
-    await expectAlert(since, 240, /^critical Stale feeds/);
+    await expectAlert(since, 240, { alert: "DiskFull", severity: "critical", node: expect.stringMatching(/^server-/) });
+    await expectAlert(since, 240, { page: "measured:ConnectionsUsedUp", severity: "warning" });
+    await expectAlert(since, 240, { page: "measured:CertificateEnds:witness", severity: "warning" });
+    await expectAlert(since, 240, { page: "measured:FeedsSilent", severity: "critical" });
   });
 
   check("the trading kill switch, a failed order and failing API requests each send a critical alert", 4, async () => {
@@ -107,10 +112,14 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     try {
       await eventually(120, async () => {
         await Promise.all(Array.from({ length: 10 }, () => requestApi("/trades/none/cancel", "POST", {})));
-        await expectAlert(began, 0, /^critical [\d.]+% of user requests fail/);
+        await expectAlert(began, 0, { page: "measured:ErrorsForUsers", severity: "critical" });
       });
-      await expectAlert(began, 120, /^critical Failed orders in the last 10 minutes: 1/);
-      await expectAlert(began, 120, /^critical .*kill switch is on \(a test\)/);
+      await expectAlert(began, 120, { page: "measured:OrdersFailed", severity: "critical" });
+      await expectAlert(began, 120, {
+        page: "outage:kill-switch",
+        severity: "critical",
+        summary: expect.stringContaining("a test"),
+      });
     } finally {
       await requestApp("ALTER TABLE hidden RENAME TO trades");
       await requestApi("/agent/config", "PUT", { kill_switch: false });
@@ -127,23 +136,31 @@ describeUnless(dataTestsMissing(), "alerts", () => {
       try {
         const payload = { job_type: "alerts", status: "pending", created_at: "2020-01-01T00:00:00Z" };
         for (let n = 0; n < 6; n++) await writeRetryQueue({ action: "insert", payload });
-        await expectAlert(began, 90, /^critical unresolvedConvexWriteFailures is fail/);
-        await expectAlert(began, 90, /^warning The guardian does not roll back, because legacy's API is down/);
+        await expectAlert(began, 90, { page: "verdict:unresolvedConvexWriteFailures", severity: "critical" });
+        await expectAlert(began, 90, {
+          page: "rollback-withheld",
+          severity: "warning",
+          summary: expect.stringContaining("legacy's API is down"),
+        });
         for (const job of jobs) await setJobStopped(job, true);
-        for (const text of [
-          "apiErrorRatio is fail",
-          "rlErrorRatio is fail",
-          "API is down",
-          "frontend is down",
-          "RL service is down",
-        ])
-          await expectAlert(began, 210, new RegExp(`^critical .*${text}`));
+        for (const trigger of ["apiErrorRatio", "rlErrorRatio"])
+          await expectAlert(began, 210, { page: `verdict:${trigger}`, severity: "critical" });
+        for (const service of ["api", "frontend", "rl-service"])
+          await expectAlert(began, 210, {
+            page: "outage",
+            severity: "critical",
+            symptoms: expect.stringContaining(service),
+          });
         expect((await requestConsul(`/v1/kv/${traffic}?raw`)).text).toBe("nomad");
       } finally {
         await gvfxLab("heal");
         for (const job of jobs) await setJobStopped(job, false);
       }
-      await expectAlert(began, 300, /^critical The guardian's rollback failed.*answered 403/);
+      await expectAlert(began, 300, {
+        page: "rollback-failed",
+        severity: "critical",
+        summary: expect.stringContaining("answered 403"),
+      });
       // Grant the two keys, as a deploy of foundation does in this mode.
       const policy = JSON.parse((await requestConsul(`/v1/acl/policy/name/nomad-${namespace}-${JOBS.guardian}`)).text);
       const setRules = (Rules: string) =>
@@ -152,8 +169,8 @@ describeUnless(dataTestsMissing(), "alerts", () => {
         policy.Rules.replace(new RegExp(`("(?:${traffic}|${workerOwner})"[^"]*)"read"`, "g"), '$1"write"'),
       );
       try {
-        await expectAlert(began, 360, /^critical .* was moved from nomad to nobody/);
-        await expectAlert(began, 360, /^critical .* was moved from nomad to legacy/);
+        await expectAlert(began, 360, { kind: "rollback", severity: "critical", key: workerOwner, to: "nobody" });
+        await expectAlert(began, 360, { kind: "rollback", severity: "critical", key: traffic, to: "legacy" });
       } finally {
         await setRules(policy.Rules);
       }
@@ -162,13 +179,13 @@ describeUnless(dataTestsMissing(), "alerts", () => {
 
   check(
     "after Prometheus is redeployed with its normal rules, the alerts that it no longer fires are resolved",
-    28,
+    10,
     async () => {
-      await restoreLab();
-      // ConnectionsUsedUp is absent after five minutes, and its resolution waits another 15.
-      await eventually(1_380, async () => {
+      await removeFaults();
+      // A new Prometheus resolves nothing, so the guardian waits three minutes for each alert to be sent again.
+      await eventually(420, async () => {
         const changes = (await readAlerts(since)).flatMap(({ change, pages = [] }) =>
-          pages.filter(({ id }) => /^measured:(Disk|Certificate|Connections)/.test(id)).map(({ id }) => [id, change]),
+          pages.filter(({ id }) => id.startsWith("measured:")).map(({ id }) => [id, change]),
         );
         expect(new Set(Object.values(Object.fromEntries(changes)))).toEqual(new Set(["resolved"]));
       });

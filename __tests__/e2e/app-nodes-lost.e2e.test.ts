@@ -5,17 +5,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeWithoutData } from "../../environments/schema";
-import { appNodesLostRunbook } from "../../scripts/build/runbooks/app-nodes-lost";
-import { nodeLossRunbook } from "../../scripts/build/runbooks/node-loss";
-import { quorumLossRunbook } from "../../scripts/build/runbooks/quorum-loss";
-import { listSteps } from "../../scripts/build/runbooks/runbook";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream, backup, type Fingerprint } from "./support/backups";
 import { readFile, storeFile } from "./support/convex-writer";
 import { environment, eventually, gvfxLab, gvfxLease, labMissing, nomadJson, runsSince } from "./support/lab-fixture";
 import { expectRestored, readFingerprint, REBUILT, removeS3, startLabWithS3, stopWorker } from "./support/off-site";
-import { commandsIn, GVFX, Operator } from "./support/runbook";
+import { Operator } from "./support/runbook";
+import { readRunbook } from "./support/runbook-parts";
 import { prepareMachines } from "./support/runbook-replace";
+import { GVFX } from "./support/runbook-text";
 import { step } from "./support/sequence";
 
 /** The lab's environment with `nomad.address` at the witness, as the runbook asks. */
@@ -24,14 +22,15 @@ const dataNode = environment.dataPlane.node;
 const backupNode = nodeWithoutData(environment).name;
 
 describeUnless(labMissing(), "both app nodes are lost", () => {
-  const [voter, replace, data, app, resume, verify] = listSteps(appNodesLostRunbook(environment, GVFX));
+  const page = readRunbook("app-nodes-lost", environment);
+  const { voter, replace, data, app, resume, verify } = page;
   let fingerprint: Fingerprint;
   let file: Awaited<ReturnType<typeof storeFile>>;
 
   /** Returns an operator in the shell that the runbook's first step sets up. */
   async function openShell(): Promise<Operator> {
     const operator = new Operator(WITNESS_LEFT);
-    await operator.source(voter.actions!.flatMap(commandsIn).find((command) => command.startsWith("eval"))!);
+    await operator.source(page.shell);
     return operator;
   }
 
@@ -64,9 +63,9 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
   step("the data node is lost too, and the witness becomes the only voter", 5, async () => {
     await gvfxLab("break", "kill", dataNode);
     const operator = new Operator(WITNESS_LEFT);
-    const [, , recover] = await operator.open(quorumLossRunbook);
+    const { recover, writePeers } = await operator.open("quorum-loss");
     const { name, tailnetAddress } = environment.witness;
-    await operator.follow(recover.actions![1], { on: name, values: { ADDRESS: tailnetAddress! } });
+    await operator.follow(writePeers, { on: name, values: { ADDRESS: tailnetAddress! } });
     await operator.awaitChecks(recover.checkCommands, 90);
     await operator.act(voter);
     await operator.runAll(voter.checkCommands);
@@ -74,14 +73,13 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
 
   step("two blank machines replace the lost app nodes", 12, async () => {
     const purger = new Operator(WITNESS_LEFT);
-    const [, , , { actions }] = await purger.open(nodeLossRunbook);
+    const { purgeNode } = await purger.open("node-loss");
     for (const { ID } of JSON.parse(await purger.run("nomad node status -json")) as { ID: string }[])
-      await purger.follow(actions![2], { values: { NODE_ID: ID } });
+      await purger.follow(purgeNode, { values: { NODE_ID: ID } });
     const operator = await openShell();
     await prepareMachines(operator, [dataNode, backupNode]);
-    const [, , install, accept] = replace.actions!;
-    await operator.follow(install);
-    await operator.follow(accept, { on: backupNode });
+    await operator.follow(page.install);
+    await operator.follow(page.acceptRepository, { on: backupNode });
     await operator.runAll(replace.checkCommands);
   });
 
@@ -101,11 +99,10 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const operator = await openShell();
     const since = new Date();
     const purger = new Operator(WITNESS_LEFT);
-    await purger.open(nodeLossRunbook);
-    const [start, purge, deploy] = app.actions!;
-    await operator.follow(start);
-    await purger.follow(purge);
-    await operator.follow(deploy);
+    await purger.open("node-loss");
+    await operator.follow(page.start);
+    await purger.follow(page.purgeJobs);
+    expect(await operator.follow(page.deploy)).not.toContain("changed outside Terraform");
     await operator.runAll(app.checkCommands);
     expect(await gvfxLease("status")).toMatchObject({ verdict: "nobody" });
     expect(await runsSince(since)).toEqual([]);

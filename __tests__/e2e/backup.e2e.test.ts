@@ -5,6 +5,7 @@
 import { AwsClient } from "aws4fetch";
 import { kvPaths } from "../../contracts/kv";
 import { CONVEX_BUCKETS, JOBS, listAppWriters, serviceName } from "../../contracts/services";
+import { quoted } from "../../contracts/shell";
 import { Duration } from "../../contracts/units";
 import { request } from "../../scripts/systems/http";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
@@ -22,6 +23,7 @@ import {
   gvfxLab,
   gvfxLease,
   inMachine,
+  LAB,
   OPERATOR,
   dataTestsMissing,
   namespace,
@@ -30,6 +32,7 @@ import {
   running,
 } from "./support/lab-fixture";
 import { readAlerts } from "./support/received-alerts";
+import { restoreOperator, tableHashes } from "./support/runbook-data-node";
 
 /** Target recovery point of gvfx-backup, and therefore of the off-site copy. */
 const RECOVERY_POINT_GOAL = Duration.minutes(15);
@@ -222,7 +225,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     expect(await appIsStopped()).toEqual([false, false]);
   }, 600_000);
 
-  test("a point-in-time restore recovers a dropped table", async () => {
+  test("the restore-in-place runbook recovers a dropped table, as it was at a chosen time", async () => {
     await awaitStream();
     const [stream, began] = [(await streamStatus()).stream, new Date()];
     await requestApp("CREATE TABLE dropped AS SELECT n FROM generate_series(1, 1000) AS n");
@@ -239,9 +242,14 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       expect((await gvfxData(restoreTo(refused), [1, 2])).said).toContain("Fix:");
     expect((await running(JOBS.api)).map(({ ID }) => ID)).toEqual(before.map(({ ID }) => ID));
 
-    const report = await json<RestoreReport>(restoreTo(secondBefore));
-    expect([report.verdict, report.problems]).toEqual(["proven", []]);
-    await startAndResume();
+    const operator = await restoreOperator(LAB);
+    const page = operator.read("restore-in-place");
+    const values = { [page.exampleTime]: quoted(secondBefore) };
+    await operator.runAll(page.check, { values });
+    const restored = tableHashes(await operator.follow(page.restore, { values }));
+    expect(restored).not.toEqual([]);
+    expect(tableHashes(await operator.run(page.fingerprint))).toEqual(expect.arrayContaining(restored));
+    await operator.follow(operator.read("resume-trading").action);
     expect(await requestApp("SELECT count(*), max(n), to_regclass('later') FROM dropped")).toEqual(["1001|1001|"]);
     await requestApp("DROP TABLE dropped");
 

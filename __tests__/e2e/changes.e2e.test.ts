@@ -4,9 +4,7 @@
  * The commands run in a clone of HEAD, because the tests edit the lab's environment file.
  */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, rmSync } from "node:fs";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
@@ -15,7 +13,7 @@ import { lab } from "../../environments/lab";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
 import { connect } from "../../scripts/systems/connect";
 import { run } from "../../scripts/systems/run";
-import { DECLARATIONS, evaluate, GUIDE } from "../jobs/support/guide-example";
+import { DECLARATIONS, evaluate } from "../jobs/support/guide-example";
 import { AppRepository } from "../release/support/app-repository";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { connectToConvex, insertRow, readRows } from "./support/convex-writer";
@@ -29,6 +27,7 @@ import {
   readKey,
   runCli,
 } from "./support/lab-cli";
+import { editLabEnvironment, workInClone } from "./support/lab-clone";
 import {
   allocations,
   requestApp,
@@ -45,22 +44,20 @@ import {
 } from "./support/lab-fixture";
 import { expectOvertaken, sleepThrough } from "./support/suspended-command";
 import { expectAlert } from "./support/received-alerts";
-import { commandsIn, GVFX, Operator, stepsIn } from "./support/runbook";
+import { Operator } from "./support/runbook";
 import { restoreOperator } from "./support/runbook-data-node";
+import { GUIDE_PARTS } from "./support/runbook-parts";
+import { commandsIn, GVFX } from "./support/runbook-text";
 import { check, log, step } from "./support/sequence";
 
 const JOB = "gvfx-job-summary";
 const SECRET = "WEBHOOK_SIGNING_KEY";
 
-const CHECKOUT = process.cwd();
-const CLONE = mkdtempSync(join(tmpdir(), "gvfx-changes-"));
-const ENVIRONMENT_FILE = "environments/lab.ts";
-const ORIGINAL = readFileSync(ENVIRONMENT_FILE, "utf8");
+const GUIDE = GUIDE_PARTS.app(environment);
 
-/** Edits the lab's environment file in the clone. @returns the value of GVFX_ENV */
+/** @returns the value of GVFX_ENV */
 function useEnvironment(fields: object): string {
-  const content = { rollout: { ...lab.rollout, watch: "30s" }, ...fields };
-  writeFileSync(join(CLONE, ENVIRONMENT_FILE), `${ORIGINAL}Object.assign(lab, ${JSON.stringify(content)});\n`);
+  editLabEnvironment({ rollout: { ...lab.rollout, watch: "30s" }, ...fields });
   return lab.name;
 }
 
@@ -77,7 +74,6 @@ function useGuideExample(age = "30"): string {
   return useEnvironment({ app, tuning, legacy: { ...lab.legacy, acceptedDifferences } });
 }
 
-const shellBlock = (section: string) => /```sh\n([^]*?)```/.exec(section)![1];
 const restartGuardian = () => gvfx(`secrets restart ${JOBS.guardian}`);
 const listRuns = async () =>
   (await allocations()).filter(({ JobID, ClientStatus }) => JobID.startsWith(`${JOB}/`) && ClientStatus === "running");
@@ -92,24 +88,14 @@ const signalScript = (signal: string) =>
 
 async function startRun(): Promise<void> {
   const operator = await restoreOperator(useGuideExample());
-  const [force, logs] = stepsIn(operator.section(GUIDE, "Run a script"));
-  await operator.follow(force);
+  await operator.follow(GUIDE.forceRun);
   await eventually(90, async () => void (await signalScript("0")));
-  expect(await operator.follow(logs)).toContain("double of the full backfill: XAUTUSDT");
+  expect(await operator.follow(GUIDE.readLogs)).toContain("double of the full backfill: XAUTUSDT");
 }
 
 describeUnless(labMissing(), "changes", () => {
-  beforeAll(async () => {
-    await run("git", ["clone", "--quiet", CHECKOUT, CLONE]);
-    // The lab's state and logs stay in the checkout, where the teardown reads them.
-    mkdirSync(".gvfx", { recursive: true });
-    for (const name of ["node_modules", ".gvfx"]) symlinkSync(join(CHECKOUT, name), join(CLONE, name));
-    process.chdir(CLONE);
-  });
-  afterAll(() => {
-    interruptCommands();
-    process.chdir(CHECKOUT);
-  });
+  workInClone();
+  afterAll(interruptCommands);
 
   step("setup: the lab starts healthy, with the worker running on the legacy host", 20, async () => {
     rmSync(movesFolder(environment.name), { recursive: true, force: true });
@@ -190,8 +176,8 @@ describeUnless(labMissing(), "changes", () => {
       expect(archive.copies).toHaveLength(2);
       const values = { ARCHIVE: ".gvfx/lab/archive.zip", bingx_candles: "bingx_tickers" };
       await run("docker", ["cp", `gvfx-lab-${archive.copies[1]}`, values.ARCHIVE]);
-      const access = shellBlock(operator.section(GUIDE, "Read Convex's data")).replace("http://CONVEX_ADDRESS", CONVEX);
-      const load = `export CI=1; ${access}${shellBlock(operator.section("docs/guides/data-move.md", "Load an archived table"))}`;
+      const access = GUIDE.openConvex.replace("http://CONVEX_ADDRESS", CONVEX);
+      const load = `export CI=1; ${access}${GUIDE_PARTS["data-move"](environment).load}`;
       expect(await operator.run(load, { values })).toContain("coverage_pct");
       await operator.run(load, { values, accept: [1] });
       for (const path of ["table.zip", "bingx_tickers"]) rmSync(path, { recursive: true, force: true });
@@ -206,14 +192,11 @@ describeUnless(labMissing(), "changes", () => {
     15,
     async () => {
       const operator = new Operator(useGuideExample());
-      const [grant, put, deploy, print] = stepsIn(operator.section(GUIDE, "Add a setting, a secret or a job"));
-      await operator.follow(grant);
-      await operator.run(`printf first | ${commandsIn(put)[0]} --file -`);
-      await operator.follow(deploy);
-      expect(await operator.follow(print)).toMatch(/^30$/m);
-      expect(
-        await operator.run(`${commandsIn(operator.section(GUIDE, "Open psql"))[0]} -P pager=off -c '\\dt'`),
-      ).toContain("bingx_candles");
+      await operator.follow(GUIDE.grant);
+      await operator.run(`printf first | ${commandsIn(GUIDE.putSecret)[0]} --file -`);
+      await operator.follow(GUIDE.deploy);
+      expect(await operator.follow(GUIDE.printSetting)).toMatch(/^30$/m);
+      expect(await operator.run(`${GUIDE.psql} -P pager=off -c '\\dt'`)).toContain("bingx_candles");
     },
   );
 
@@ -238,7 +221,12 @@ describeUnless(labMissing(), "changes", () => {
       expect(await inRun("printenv", SECRET, "SIGNAL_MAX_AGE_MIN")).toBe("first\n30");
       const since = new Date();
       await signalScript("KILL");
-      await expectAlert(since, 120, new RegExp(`^warning a run of ${JOB} on \\S+ was killed`));
+      await expectAlert(since, 120, {
+        kind: "failed-run",
+        severity: "warning",
+        job: JOB,
+        summary: expect.stringContaining("was killed"),
+      });
     },
   );
 

@@ -17,7 +17,7 @@ import { formatLoadTestResult } from "../../scripts/lab/load/tally";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { loadMissing } from "./support/sustainable-rate";
-import { clearHalt } from "./support/lab-cli";
+import { clearHalt, gvfx } from "./support/lab-cli";
 import {
   onLegacy,
   requestConsul,
@@ -31,9 +31,11 @@ import {
   namespace,
   runsSince,
 } from "./support/lab-fixture";
+import { readRunbook } from "./support/runbook-parts";
 import { startUsers } from "./support/under-load";
 
 const { traffic, sections, workerOwner } = kvPaths(namespace);
+const PAGE = readRunbook("cutover", environment);
 const MOVES = movesFolder(environment.name);
 /** Market data is lost during a gap. This limit needs an idle machine. */
 const INGESTION_GAP_GOAL_MS = 5_000;
@@ -173,6 +175,12 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
     if (undone && undone.status !== 0) throw new Error(`the data move was not undone:\n${undone.said}`);
   }, 480_000);
 
+  test("the runbook's checks of the read-only steps pass before the cutover", async () => {
+    // The page allows status 1 for the gaps that only Nomad's worker fills.
+    for (const command of PAGE.checksBefore)
+      await gvfx(command, { accept: command.includes("coverage") ? [0, 1] : [0] });
+  });
+
   test(
     "during a cutover to Nomad, a rollback and a second cutover under load, no request fails, no write is lost and workers never overlap",
     async () => {
@@ -211,6 +219,10 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
 
   test(`during the cutover, rollback and second cutover, market data ingestion never pauses for more than ${INGESTION_GAP_GOAL_MS} ms`, () =>
     expect(rehearsal?.longGaps).toEqual([]));
+
+  test("the runbook's checks of the other steps pass after the cutover", async () => {
+    for (const command of PAGE.checksAfter) await gvfx(command);
+  });
 
   test(
     "a rollback that is killed once in each step and rerun still completes, without failed requests or overlapping workers",

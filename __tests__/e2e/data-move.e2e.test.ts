@@ -13,7 +13,7 @@ import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/jour
 import type { MoveStatus } from "../../scripts/migration/data-move/status";
 import type { SnapshotValidationReport, TableDiff } from "../../scripts/data/snapshot/types";
 import { describeUnless } from "../systems/terraform/support/terraform";
-import { clearHalt, expectHaltAndResume } from "./support/lab-cli";
+import { clearHalt, expectHaltAndResume, gvfx } from "./support/lab-cli";
 import {
   onLegacy,
   requestApp,
@@ -29,9 +29,11 @@ import {
   namespace,
   query,
 } from "./support/lab-fixture";
+import { readRunbook } from "./support/runbook-parts";
 
 const { workerOwner, traffic, evidence } = kvPaths(namespace);
 const MOVES = movesFolder(environment.name);
+const PAGE = readRunbook("data-move", environment);
 const MIB = 2 ** 20;
 /** Seconds to wait for an ingestion run. The worker's double starts one every ten seconds. */
 const A_RUN = 30;
@@ -162,8 +164,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
       expect((await gvfxData(["move", "status"], [0, 1])).status).toBe(1);
       // A second move is refused while the first has not ended.
       expect((await gvfxData(["move", "--replace-everything"], [1])).said).toMatch(/--resume/);
-      const { said } = await gvfxData(["move", "--resume"]);
-      process.stderr.write(`${said}\n`);
+      await gvfx(PAGE.resume);
       expect(await consulKey(`${evidence}/data-move`)).toBe("pass");
       expect((await json<MoveStatus>(["move", "status"])).backup).toEqual({
         walChain: "intact",
@@ -207,8 +208,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     const database = convexDatabase(environment.dataPlane.convexInstance);
     const size = async () => Number((await requestApp(`SELECT pg_database_size('${database}')`))[0]);
     const before = await size();
-    const { said } = await gvfxData(["move", "undo", "--give-up-new-writes"]);
-    expect(said).not.toMatch(/not erased|still use disk space/);
+    expect(await gvfx(`${PAGE.undo} --give-up-new-writes`)).not.toMatch(/not erased|still use disk space/);
     // The data set has 18 MiB of documents.
     expect(await size()).toBeLessThan(before - 10 * MIB);
     await expectHaltAndResume();

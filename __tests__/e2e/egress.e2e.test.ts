@@ -224,7 +224,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
         await awaitWorkerOutside(node);
         await ordersComeFrom(/198\.18\.127\.1[34]/);
       });
-      await expectAlert(since, 120, new RegExp(`^critical ${node} has a public address that is not`));
+      await expectAlert(since, 120, { page: `egress:${node}`, severity: "critical" });
     } finally {
       await inMachine(node, "sh", "-ec", "ip rule del pref 5265; systemctl start gvfx-egress");
     }

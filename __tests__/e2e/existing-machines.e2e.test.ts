@@ -295,7 +295,7 @@ describeUnless(labMissing(), "existing machines", () => {
   step("a test alert arrives, and legacy's latency is recorded", 5, async () => {
     const since = new Date();
     await follow("alerts test");
-    await expectAlert(since, 30, /^critical .*test/i);
+    await expectAlert(since, 30, { kind: "test", severity: "critical" });
     await follow("perf --side legacy --record");
   });
 

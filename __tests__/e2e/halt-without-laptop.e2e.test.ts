@@ -13,17 +13,15 @@ import {
   environment,
   eventually,
   inMachine,
-  LAB,
   namespace,
   OPERATOR,
 } from "./support/lab-fixture";
-import { Operator } from "./support/runbook";
+import { readRunbook } from "./support/runbook-parts";
 import { step } from "./support/sequence";
 
 describeUnless(dataTestsMissing(), "halting trading without the gvfx CLI", () => {
   const scenario = new HaltScenario();
-  const section = new Operator(LAB).section("docs/runbooks/stop-trading.md", "Without the laptop");
-  const [viaApp, viaConsul, verify] = [...section.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block);
+  const { viaApp, viaConsul, checkLayers } = readRunbook("stop-trading", environment);
   const follow = async (device: string, block: string, login = "") =>
     (await inMachine(device, "sh", "-ec", `NODE=${environment.nodes[1].tailnetAddress}\n${login}\n${block}`)).output;
 
@@ -40,7 +38,7 @@ describeUnless(dataTestsMissing(), "halting trading without the gvfx CLI", () =>
 
   async function expectBothLayers(): Promise<void> {
     await eventually(60, async () =>
-      expect(await follow("device", verify)).toMatch(/"trading": ?"halted"[^]*"kill_switch": ?true/),
+      expect(await follow("device", checkLayers)).toMatch(/"trading": ?"halted"[^]*"kill_switch": ?true/),
     );
     await eventually(60, async () =>
       expect(await scenario.trading("status")).toMatchObject({

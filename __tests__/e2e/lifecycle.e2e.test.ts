@@ -26,12 +26,12 @@ import {
 } from "./support/lab-fixture";
 import {
   awaitHealthy,
+  followRollbackRunbook,
   gvfx,
   interruptCommands,
   listLegacyProcesses,
   readCutover,
   readKey,
-  readRollbackCommands,
   readSwitches,
   RECOVER_WITHIN_S,
   runCli,
@@ -39,6 +39,7 @@ import {
 } from "./support/lab-cli";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
 import { loseDataNodeAndRecover, replaceDataNode } from "./support/runbook-data-node";
+import { readRunbook } from "./support/runbook-parts";
 import { check, log, step } from "./support/sequence";
 import { enableLegacyTicks, sideOf, WorkerTicks } from "./support/worker-ticks";
 import { TRADING_AGENT_API_PATH } from "../../runtime/guardian/agent-runs";
@@ -58,6 +59,8 @@ const QUIET_MS = 20_000;
 const DATA_NODE = environment.dataPlane.node;
 const NEW_DATA_NODE = nodeWithoutData(environment).name;
 const KEYS = kvPaths(namespace);
+const MOVE_PAGE = readRunbook("data-move", environment);
+const CUTOVER_PAGE = readRunbook("cutover", environment);
 
 let recorder: WorkerTicks | undefined;
 const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
@@ -69,8 +72,8 @@ async function expectNoClaim(): Promise<void> {
 
 const expectOneWorker = (side: CutoverSide, down?: string) => ticks().expectOneWorker(side, down);
 
-const isNoWorkerPage = ({ kind, severity, summary }: ReceivedAlert) =>
-  kind === "one-worker" && severity === "critical" && summary.includes("NO WORKER RUNS");
+const isNoWorkerPage = ({ kind, severity, symptoms }: ReceivedAlert) =>
+  kind === "one-worker" && severity === "critical" && symptoms === "worker";
 const isPageFor =
   (cause: string) =>
   ({ kind, severity, causes = "" }: ReceivedAlert) =>
@@ -138,8 +141,9 @@ describeUnless(labMissing(), "lifecycle", () => {
     "data move: the cutover is refused until the data has moved, and after the move exactly one worker runs, on the legacy host",
     12,
     async () => {
-      expect(await gvfx("cutover plan", { accept: [1] })).toContain("data-move");
-      await gvfx("data move");
+      expect(await gvfx(CUTOVER_PAGE.plan, { accept: [1] })).toContain("data-move");
+      for (const command of [MOVE_PAGE.status, MOVE_PAGE.dryRun, MOVE_PAGE.move]) await gvfx(command);
+      expect(await gvfx(MOVE_PAGE.verify)).toContain(": finished");
       expect(await readKey(`${KEYS.evidence}/data-move`)).toBe("pass");
       await expectNoClaim();
       await expectOneWorker("legacy");
@@ -154,7 +158,8 @@ describeUnless(labMissing(), "lifecycle", () => {
     15,
     async () => {
       let stopping: Promise<unknown> | undefined;
-      await gvfx("cutover run", {
+      for (const command of [CUTOVER_PAGE.status, CUTOVER_PAGE.plan]) await gvfx(command);
+      await gvfx(CUTOVER_PAGE.run, {
         accept: [1, 3],
         onLine: (line) => {
           if (stopping || !line.match(/^\d+\/\d+ no rollback trigger fails for /)) return;
@@ -181,7 +186,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     await setJobStopped(JOBS.worker, false);
     await expectOneWorker("nomad");
     await awaitAlert(since, RECOVER_WITHIN_S, isResolution);
-    await gvfx("cutover run");
+    for (const command of [CUTOVER_PAGE.run, ...CUTOVER_PAGE.verify]) await gvfx(command);
     expect((await readCutover()).state).toBe("done");
     expect(await readSwitches()).toEqual(["nomad", "nomad", "open"]);
     expect(await listLegacyProcesses()).toEqual([]);
@@ -309,9 +314,7 @@ describeUnless(labMissing(), "lifecycle", () => {
   });
 
   step("rollback: the runbook's commands return worker and traffic to legacy", 8, async () => {
-    const commands = readRollbackCommands();
-    expect(commands[0]).toBe("cutover roll-back");
-    for (const command of commands) await gvfx(command);
+    await followRollbackRunbook();
     expect((await readCutover()).state).toBe("back");
     expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
     expect(await listLegacyProcesses()).toEqual(["api", "frontend", "worker"]);

@@ -19,8 +19,9 @@ import {
   running,
 } from "./support/lab-fixture";
 import { awaitAlert, readAlerts, setDestinationStatus, type ReceivedAlert } from "./support/received-alerts";
-import { commandsIn, Operator, stepsIn } from "./support/runbook";
-import { check, log, step } from "./support/sequence";
+import { Operator } from "./support/runbook";
+import { commandsIn } from "./support/runbook-text";
+import { check, log, secondsSince, step } from "./support/sequence";
 
 const PROMETHEUS = "http://127.0.0.1:29090";
 const BOOKS = "positions:books";
@@ -97,25 +98,36 @@ describeUnless(dataTestsMissing(), "paging", () => {
   );
 
   for (const node of [nodeWithoutData(environment).name, environment.dataPlane.node])
-    check(`patch day: the reboot of ${node} sends no critical page`, 12, async () => {
+    check(`patch day: the reboot of ${node} sends no critical page, and loses no data`, 12, async () => {
       const operator = new Operator(environment.name);
-      const section = (title: string) => operator.section("docs/runbooks/patch-day.md", title);
-      await operator.logIn(section("Check"));
-      await operator.awaitChecks(commandsIn(section("Check")), 300);
+      const {
+        check: checks,
+        halt,
+        silence,
+        reboot,
+        wait,
+        endSilence,
+        resume,
+        verify,
+      } = await operator.open("patch-day");
+      await operator.awaitChecks(checks, 300);
+      await requestApp("DROP TABLE IF EXISTS kept; CREATE TABLE kept AS SELECT generate_series(1, 1000) AS n");
       const since = new Date();
-      // The lab's nodes cannot upgrade packages.
-      const [halt, , silence, , reboot, wait, endSilence, resume] = stepsIn(section("Action"));
+      // The lab's nodes cannot upgrade packages, so that step is left out.
       await operator.follow(halt);
       await operator.follow(silence, { values: { NAME: node } });
       await operator.follow(reboot, { on: node, accept: [0, 255] });
       // A container exits instead of rebooting. It stays down for longer than an outage needs to page.
       await run("docker", ["wait", `gvfx-lab-${node}`]);
       await pause(45_000);
+      const bootedAt = Date.now();
       await run("docker", ["start", `gvfx-lab-${node}`]);
       await operator.awaitChecks(commandsIn(wait), 300);
+      log(`  status is healthy ${secondsSince(bootedAt)} s after the boot began`);
       await operator.follow(endSilence, { values: { NAME: node } });
       await operator.follow(resume);
-      await operator.awaitChecks(commandsIn(section("Verification")), 120);
+      await operator.awaitChecks(verify, 120);
+      expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
       const alerts = await readAlerts(since);
       for (const { severity, summary } of alerts) log(`  ${severity} ${summary}`);
       expect(alerts.filter(({ severity }) => severity === "critical")).toEqual([]);

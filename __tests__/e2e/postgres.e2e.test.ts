@@ -23,8 +23,9 @@ import {
   running,
   setJobStopped,
 } from "./support/lab-fixture";
-import { commandsIn, GVFX, type Operator } from "./support/runbook";
+import type { Operator } from "./support/runbook";
 import { restoreOperator } from "./support/runbook-data-node";
+import { GVFX } from "./support/runbook-text";
 
 jest.setTimeout(Duration.minutes(10).milliseconds);
 
@@ -58,12 +59,11 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
   });
 
   /** Runs a page. Asserts that the stream continues, and that a base backup follows the server's restart. */
-  async function follow(page: string): Promise<void> {
+  async function follow({ commands }: { commands: readonly string[] }): Promise<void> {
     await awaitStream();
     const { stream } = await streamStatus();
-    for (const section of ["Check", "Action", "Verification"])
-      for (const command of commandsIn(operator.section(`docs/runbooks/${page}.md`, section)))
-        await (REPEATED.test(command) ? operator.awaitChecks([command], RECOVER_WITHIN_S) : operator.run(command));
+    for (const command of commands)
+      await (REPEATED.test(command) ? operator.awaitChecks([command], RECOVER_WITHIN_S) : operator.run(command));
     const [started] = await requestApp("SELECT floor(extract(epoch FROM pg_postmaster_start_time())) * 1000");
     await eventually(A_BACKUP, async () =>
       expect(Date.parse((await backupStatus()).base)).toBeGreaterThanOrEqual(Number(started)),
@@ -97,7 +97,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
     });
     expect(await requestApp("SHOW data_checksums")).toEqual(["off"]);
 
-    await follow("enable-checksums");
+    await follow(operator.read("enable-checksums"));
     expect(await requestApp("SHOW data_checksums")).toEqual(["on"]);
   });
 
@@ -123,7 +123,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
   test("a minor upgrade replaces the image, and the next base backup records it", async () => {
     const before = await serverImage();
     await publish("17-bookworm", `LABEL release=${Date.now()}`);
-    await follow("upgrade-postgres");
+    await follow(operator.read("upgrade-postgres"));
     expect(await serverImage()).not.toBe(before);
     const { name, volumesRoot } = nodeWithoutData(environment);
     const manifests = await inMachine(name, "grep", "-rh", '"image"', `${volumesRoot}/${JOBS.backup}/manifests`);

@@ -15,12 +15,12 @@ import { callConvex, connectToConvex } from "./support/convex-writer";
 import {
   awaitHealthy,
   expectHaltAndResume,
+  followRollbackRunbook,
   gvfx,
   interruptCommands,
   listLegacyProcesses,
   readCutover,
   readKey,
-  readRollbackCommands,
   readSwitches,
   RECOVER_WITHIN_S,
   runCli,
@@ -211,7 +211,7 @@ describe("real Convex", () => {
       await awaitHealthy();
       await storeModel();
       const models = await readVerifiedModels();
-      for (const command of readRollbackCommands()) await gvfx(command);
+      await followRollbackRunbook();
       expect((await readCutover()).state).toBe("back");
       expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
       expect(await listLegacyProcesses()).toEqual(["api", "frontend", "worker"]);

@@ -86,8 +86,8 @@ const gvfxSecrets = (
       .join(""),
   });
 /**
- * Returns values for the other secrets: digits, which suit a setting of any type. Consul itself must create the
- * snapshot token.
+ * Returns values for the other secrets: digits, which suit a setting of any type. The cookies must be JSON, and Consul
+ * itself must create the snapshot token.
  */
 async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
   const made = await requestConsul("/v1/acl/token", {
@@ -98,9 +98,11 @@ async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
     }),
   });
   const snapshots = (JSON.parse(made.text) as { SecretID: string }).SecretID;
-  return Object.fromEntries(
-    OTHERS.map(({ field }, n) => [field, field === "CONSUL_SNAPSHOT_TOKEN" ? snapshots : String(Date.now() + n)]),
-  );
+  return {
+    ...Object.fromEntries(OTHERS.map(({ field }, n) => [field, String(Date.now() + n)])),
+    CONSUL_SNAPSHOT_TOKEN: snapshots,
+    TRADINGVIEW_COOKIES: JSON.stringify([{ name: "sessionid", value: String(Date.now()), url: "http://127.0.0.1/" }]),
+  };
 }
 const holds = async (token: string): Promise<boolean> =>
   (await requestNomad("/v1/acl/token/self", { headers: { "x-nomad-token": token } })).status === 200;

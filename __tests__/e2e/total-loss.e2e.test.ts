@@ -8,10 +8,6 @@ import { existsSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
-import { laptopLostRunbook } from "../../scripts/build/runbooks/laptop-lost";
-import { listParagraphs, listSteps } from "../../scripts/build/runbooks/runbook";
-import { secretStoreLostRunbook } from "../../scripts/build/runbooks/secret-store-lost";
-import { totalLossRunbook } from "../../scripts/build/runbooks/total-loss";
 import { deployStack } from "../../scripts/deploy/deploy";
 import { readSecrets } from "../../scripts/keys/kit/secrets";
 import { selectLocalImagesToPush } from "../../scripts/lab/app-source";
@@ -46,8 +42,10 @@ import {
   startLabWithS3,
   stopWorker,
 } from "./support/off-site";
-import { commandsIn, GVFX, Operator } from "./support/runbook";
+import { Operator } from "./support/runbook";
+import { readRunbook } from "./support/runbook-parts";
 import { prepareMachines } from "./support/runbook-replace";
+import { GVFX } from "./support/runbook-text";
 import { log, secondsSince, step } from "./support/sequence";
 
 const CHECKOUT = process.cwd();
@@ -128,7 +126,7 @@ describeUnless(labMissing(), "total loss", () => {
     async () => {
       await useClone("second");
       const operator = new Operator(LAB);
-      const [restore, compare] = listSteps(laptopLostRunbook(operator.env, GVFX));
+      const { restore, compare } = operator.read("laptop-lost");
       await operator.act(restore, withKit("first"));
       expect(await operator.runAll(restore.checkCommands, withKit("first"))).not.toContain("written");
       // Stands in for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
@@ -149,21 +147,17 @@ describeUnless(labMissing(), "total loss", () => {
       await useClone("second");
       const operator = new Operator(LAB);
       const secrets = await storedSecrets();
-      const runbook = secretStoreLostRunbook(operator.env, GVFX);
-      const [find, restore, check] = listSteps(runbook);
+      const { loadKeys, find, restore, verify } = operator.read("secret-store-lost");
       await prepareMachines(operator, ["openbao"]);
       await operator.act(find);
       expect(await operator.runAll(find.checkCommands, { accept: [1] })).toContain("BACKUP_KEY");
       await operator.run(`${GVFX} data backups --from s3`, { accept: [1, 2] });
-      await operator.run(
-        `${commandsIn(listParagraphs(runbook).join("\n"))[0]}; ${GVFX} data backups --from s3`,
-        withKit("first"),
-      );
+      await operator.run(`${loadKeys}; ${GVFX} data backups --from s3`, withKit("first"));
       await operator.act(restore, withKit("first"));
       await operator.runAll(restore.checkCommands);
       expect(await storedSecrets()).toEqual(secrets);
-      await operator.act(check, withKit("first", "second"));
-      await operator.awaitChecks(check.checkCommands, 180);
+      await operator.act(verify, withKit("first", "second"));
+      await operator.awaitChecks(verify.checkCommands, 180);
       await backup();
     },
   );
@@ -194,7 +188,8 @@ describeUnless(labMissing(), "total loss", () => {
   );
 
   describe("rebuild", () => {
-    const [files, cluster, secrets, data, app, resume, verify] = listSteps(totalLossRunbook(environment, GVFX));
+    const page = readRunbook("total-loss", environment);
+    const { files, cluster, secrets, data, app, resume, verify } = page;
     const kits = withKit("second", "third");
     let began = Date.now();
 
@@ -202,7 +197,7 @@ describeUnless(labMissing(), "total loss", () => {
     async function openShell(): Promise<Operator> {
       await useClone("third");
       const operator = new Operator(REBUILT);
-      await operator.source(cluster.actions!.flatMap(commandsIn).find((command) => command.startsWith("eval"))!);
+      await operator.source(page.shell);
       return operator;
     }
 
@@ -233,9 +228,10 @@ describeUnless(labMissing(), "total loss", () => {
       5,
       async () => {
         const operator = await openShell();
-        await operator.act(secrets, kits);
-        await operator.runAll(secrets.checkCommands);
+        expect(await operator.follow(page.storeSecrets, kits)).toContain("Consul rejects CONSUL_SNAPSHOT_TOKEN");
         expect(await storedSecrets()).toEqual(readBefore().secrets);
+        await operator.follow(page.replaceToken);
+        await operator.runAll(secrets.checkCommands);
         expect([await readKey(KEYS.workerOwner), await readKey(KEYS.traffic)]).toEqual(["nobody", "nomad"]);
         expect(await operator.run(`${GVFX} deploy data-plane --alone`, { accept: [1] })).toContain(
           "not the first boot",
@@ -276,7 +272,7 @@ describeUnless(labMissing(), "total loss", () => {
       const operator = await openShell();
       await operator.act(resume, kits);
       await awaitStream();
-      await backup();
+      expect((await backup()).warning).toBeUndefined();
       await operator.awaitChecks([...resume.checkCommands, ...verify.checkCommands], 240);
       expect(await kitState(operator)).toBe("current");
     });

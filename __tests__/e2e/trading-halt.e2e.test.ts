@@ -18,7 +18,7 @@ import {
   setJobStopped,
 } from "./support/lab-fixture";
 import { requestApi } from "./support/order-attempts";
-import { commandsIn, Operator, stepsIn } from "./support/runbook";
+import { restoreOperator } from "./support/runbook-data-node";
 import { step } from "./support/sequence";
 
 const LEGACY_API = "http://127.0.0.1:18788";
@@ -126,12 +126,11 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
   );
 
   step("can be started and ended by following the stop-trading runbook with the operator's tokens", 3, async () => {
-    const operator = new Operator(LAB);
-    await operator.logIn(operator.section("docs/guides/restore.md", "Credentials"));
-    const section = (title: string) => operator.section("docs/runbooks/stop-trading.md", title);
-    await operator.runAll(stepsIn(section("Action")).flatMap(commandsIn));
-    expect(await operator.follow(section("Verification"))).toContain("TRADING IS HALTED");
-    await operator.follow(section("Resume"));
+    const operator = await restoreOperator(LAB);
+    const { halt, verification, resume } = operator.read("stop-trading");
+    await operator.follow(halt);
+    expect(await operator.follow(verification)).toContain("TRADING IS HALTED");
+    await operator.follow(resume);
     await scenario.awaitOrder();
   });
 

@@ -1,4 +1,4 @@
-/** Tests failed backups, full disks, old images, reboots and expired certificates. */
+/** Tests failed backups, full disks, old images and expired certificates. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { trimJob } from "../../constructs/jobs/trim";
 import { renderJob } from "../../constructs/nomad/render";
@@ -8,7 +8,6 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { imageLock } from "../../environments/files";
 import { nodeWithoutData } from "../../environments/schema";
-import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream, backup, backupStatus, rehearse, streamStatus } from "./support/backups";
 import { expireCertificates, setRecordedExpiry } from "./support/expired-certificates";
@@ -26,13 +25,15 @@ import {
   running,
 } from "./support/lab-fixture";
 import { expectAlert, readAlerts } from "./support/received-alerts";
-import { commandsIn, GVFX, Operator, stepsIn } from "./support/runbook";
-import { check, log, secondsSince } from "./support/sequence";
+import { Operator } from "./support/runbook";
+import { GVFX } from "./support/runbook-text";
+import { check } from "./support/sequence";
 
 const dataNode = environment.dataPlane.node;
 const { name: backupNode, volumesRoot } = nodeWithoutData(environment);
 const VOLUME = `${volumesRoot}/${JOBS.backup}`;
 const operator = new Operator(LAB);
+const STREAM_PAGE = { page: "backup-stream", severity: "critical" };
 
 const sh = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output.trim();
 const unhealthyStatus = async () => (await operator.run(`${GVFX} status`, { accept: [1] })).replace(/\s+/g, " ");
@@ -62,7 +63,11 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
         );
         await sh(backupNode, `touch ${VOLUME}/base-due`);
         await put(`job/${JOBS.backup}/periodic/force`);
-        await expectAlert(since, 300, new RegExp(`^critical the backup failed.*${file}`));
+        await expectAlert(since, 300, {
+          page: "backup:failed",
+          severity: "critical",
+          summary: expect.stringContaining(file),
+        });
         expect(await unhealthyStatus()).toContain(file);
         expect(await operator.run(`${GVFX} logs backup`)).toContain(file);
       } finally {
@@ -70,7 +75,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
         await sh(backupNode, `rm -f ${VOLUME}/base-due`);
       }
       await backup();
-      await expectAlert(since, 600, /^info the backup works again/);
+      await expectAlert(since, 600, { page: "backup:failed", change: "resolved" });
       expect(
         (await readAlerts(since)).filter(({ severity, kind }) => severity === "critical" && /backup|run/.test(kind)),
       ).toHaveLength(1);
@@ -85,10 +90,14 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     } finally {
       await sh(backupNode, `cp -al ${VOLUME}/hidden/. ${VOLUME}/restic/data; rm -r ${VOLUME}/hidden`);
     }
-    await expectAlert(since, 300, /^critical the restore rehearsal .*cannot be restored/);
+    await expectAlert(since, 300, {
+      page: "storage:local",
+      severity: "critical",
+      summary: expect.stringContaining("cannot be restored"),
+    });
     expect(await unhealthyStatus()).toContain("cannot be restored");
     await rehearse(["local"]);
-    await expectAlert(since, 660, /^info .*passes again/);
+    await expectAlert(since, 660, { page: "storage:local", change: "resolved" });
   });
 
   check(
@@ -155,44 +164,27 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
         await put(`var/${BACKUP_STATUS_VARIABLE}`, {
           Items: { ...(await backupStatus()), recoveryPoint: "2020-01-01T00:00:00Z" },
         });
-        await expectAlert(since, 60, /^warning .*full.*marketDataRetention/);
-        await expectAlert(since, 60, /^critical the newest backup is \d+ min old/);
-        await expectAlert(since, 200, /^critical .*not reported/);
+        await expectAlert(since, 60, { page: "storage:data:filling", severity: "warning" });
+        await expectAlert(since, 60, { page: "late:backup", severity: "critical" });
+        await expectAlert(since, 200, { ...STREAM_PAGE, change: "new" });
         await requestApp("SELECT pg_drop_replication_slot('gvfx_wal')");
       } finally {
         await put(`var/${DISK_USAGE_VARIABLE}`, { Items: disks });
         await docker("unpause", "mirror");
-        await expectAlert(since, 230, /^critical the newest recovery point/).finally(() => docker("unpause", "wal"));
+        await expectAlert(since, 230, { ...STREAM_PAGE, late: expect.stringMatching(/./) }).finally(() =>
+          docker("unpause", "wal"),
+        );
       }
-      await expectAlert(since, 300, /^critical the WAL chain broke/);
+      await expectAlert(since, 300, { ...STREAM_PAGE, brokenAt: expect.stringMatching(/./) });
       await awaitStream({ other: stream });
     },
   );
-
-  check("patch day: the data node recovers from a clean reboot", 12, async () => {
-    const section = (title: string) => operator.section("docs/runbooks/patch-day.md", title);
-    await operator.logIn(section("Check"));
-    await operator.awaitChecks(commandsIn(section("Check")), 120);
-    // The lab's nodes cannot upgrade packages.
-    const [halt, , , , reboot, wait, , resume] = stepsIn(section("Action"));
-    await operator.follow(halt);
-    await operator.follow(reboot, { on: dataNode, accept: [0, 255] });
-    // A container exits instead of rebooting.
-    await run("docker", ["wait", `gvfx-lab-${dataNode}`]);
-    const bootedAt = Date.now();
-    await run("docker", ["start", `gvfx-lab-${dataNode}`]);
-    await operator.awaitChecks(commandsIn(wait), 300);
-    log(`status is healthy ${secondsSince(bootedAt)} s after the boot began`);
-    await operator.follow(resume);
-    await operator.awaitChecks(commandsIn(section("Verification")), 120);
-    expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
-  });
 
   check(
     "the certificates-expired runbook recovers a Nomad cluster that lost its leader after its certificates expired, with no data lost",
     15,
     async () => {
-      const section = (title: string) => operator.section("docs/runbooks/certificates-expired.md", title);
+      const page = operator.read("certificates-expired");
       await put("var/kept", { Items: { kept: "yes" } });
       const end = new Date(Date.now() + 25_000);
       const { Servers } = await nomadJson<{ Servers: { Node: string; Leader: boolean }[] }>(
@@ -205,10 +197,10 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
       await eventually(60, async () =>
         expect(await sh(leader, "curl -sk https://127.0.0.1:4646/v1/status/leader")).toMatch(/No cluster leader/),
       );
-      expect(await operator.follow(section("Check"), { accept: [1] })).toContain("rotate certificates");
+      expect(await operator.follow(page.check, { accept: [1] })).toContain("rotate certificates");
 
-      await operator.follow(stepsIn(section("Action"))[0]);
-      expect(await operator.awaitChecks(commandsIn(section("Verification")), 300)).toMatch(/no change/i);
+      await operator.follow(page.rotate);
+      expect(await operator.awaitChecks(page.verify, 300)).toMatch(/no change/i);
       expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
       expect(await nomadJson(`/v1/var/kept?namespace=${namespace}`)).toMatchObject({ Items: { kept: "yes" } });
     },

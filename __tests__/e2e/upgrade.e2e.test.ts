@@ -1,5 +1,5 @@
 /**
- * One step of an upgrade of Nomad and Consul on the nodes, by an ordinary deploy, under load. The lab begins with the
+ * One step of an upgrade of Nomad and Consul on the nodes, by its runbook, under load. The lab begins with the
  * newer versions: it is taken to the older ones first, which is no upgrade and is not measured.
  *
  * GVFX_UPGRADE_FROM_NOMAD, GVFX_UPGRADE_FROM_CONSUL: versions to go from (default 2.0.4 and 1.20.2).
@@ -14,14 +14,14 @@ import { ZipFile } from "yazl";
 import { kvPaths } from "../../contracts/kv";
 import { PROGRAM_CACHE } from "../../constructs/cluster/paths";
 import { containerName } from "../../constructs/lab/names";
-import type { Environment } from "../../environments/schema";
+import { lab } from "../../environments/lab";
 import { run } from "../../scripts/systems/run";
-import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
-import { Terraform } from "../../scripts/systems/terraform/terraform";
-import { synthesize } from "../../synth";
 import { describeUnless } from "../systems/terraform/support/terraform";
+import { awaitHealthy, gvfx } from "./support/lab-cli";
+import { editLabEnvironment, workInClone } from "./support/lab-clone";
+import { Operator } from "./support/runbook";
 import { loadMissing } from "./support/sustainable-rate";
-import { requestConsul, environment, eventually, gvfxLease, inMachine, namespace } from "./support/lab-fixture";
+import { requestConsul, environment, inMachine, LAB, namespace } from "./support/lab-fixture";
 import { underLoad } from "./support/under-load";
 
 const PROGRAMS = ["nomad", "consul"] as const;
@@ -52,7 +52,6 @@ describeUnless(
   missing(),
   `from Nomad ${FROM.nomad} and Consul ${FROM.consul} to ${TO.nomad} and ${TO.consul}, under load`,
   () => {
-    const terraform = new Terraform(environment);
     const folder = mkdtempSync(join(tmpdir(), "upgrade-"));
     let archives: Readonly<Record<string, string>>;
 
@@ -76,25 +75,12 @@ describeUnless(
       }
       return createHash("sha256").update(readFileSync(archive)).digest("hex");
     }
-    const at = (versions: Versions): Environment => ({
-      ...environment,
-      versions: {
-        ...environment.versions,
-        ...Object.fromEntries(
-          PROGRAMS.map((program) => [
-            program,
-            {
-              ...environment.versions[program],
-              version: versions[program],
-              sha256: archives[`${program} ${versions[program]}`],
-            },
-          ]),
-        ),
-      },
-    });
-    const deploy = async (versions: Versions): Promise<void> => {
-      synthesize(at(versions), LAB_SYNTH_OUTPUT_FOLDER);
-      await terraform.apply("foundation");
+    const pin = (versions: Versions): void => {
+      const pins = PROGRAMS.map((program) => [
+        program,
+        { ...lab.versions[program], version: versions[program], sha256: archives[`${program} ${versions[program]}`] },
+      ]);
+      editLabEnvironment({ versions: { ...lab.versions, ...Object.fromEntries(pins) } });
     };
     /** Returns the versions that the agents report. */
     const running = (): Promise<string[]> =>
@@ -113,6 +99,7 @@ describeUnless(
         ),
       );
 
+    workInClone();
     beforeAll(async () => {
       archives = Object.fromEntries(
         await Promise.all(
@@ -127,21 +114,23 @@ describeUnless(
       expect(
         (await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" })).status,
       ).toBe(200);
-      await deploy(FROM);
+      pin(FROM);
+      await gvfx("deploy foundation --yes");
       expect(await running()).toEqual(NODES.map(() => `${FROM.nomad} ${FROM.consul}`));
-      await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
+      await awaitHealthy();
     }, 480_000);
-    afterAll(async () => {
-      rmSync(folder, { recursive: true, force: true });
-      for (const node of NODES) await inMachine(node, "sh", "-c", `rm -f ${PROGRAM_CACHE}/*.zip`);
-      await synthesizeLab();
-      await terraform.apply("foundation");
-    }, 300_000);
+    afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
     test("nodes upgrade one at a time: no request fails, quorum holds, and only one worker runs", async () => {
+      const operator = new Operator(LAB);
+      await operator.runAll(operator.read("upgrade-nomad-consul").notes.checkCommands);
+      const { snapshot, consul, nodes, diff, deploy, verify } = await operator.open("upgrade-nomad-consul");
+      await operator.runAll([...snapshot.checkCommands, ...consul.checkCommands]);
+      pin(TO);
+      await operator.follow(diff, { accept: [2] });
       const { longestGapMs, leaderlessMs, smallestQuorum, ...measured } = await underLoad(
         `upgrade to Nomad ${TO.nomad} and Consul ${TO.consul}`,
-        () => deploy(TO),
+        () => operator.follow(deploy),
       );
       expect(measured).toMatchObject({
         failed: { GET: 0, POST: 0 },
@@ -153,6 +142,8 @@ describeUnless(
       expect(longestGapMs).toBeLessThan(10_000);
       expect(leaderlessMs).toBeLessThan(15_000);
       expect(await running()).toEqual(NODES.map(() => `${TO.nomad} ${TO.consul}`));
-    }, 480_000);
+      expect(await operator.runAll(nodes.checkCommands)).not.toContain(FROM.nomad);
+      await operator.awaitChecks(verify.checkCommands, 180);
+    }, 900_000);
   },
 );

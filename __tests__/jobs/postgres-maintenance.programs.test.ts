@@ -11,7 +11,7 @@ import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 import { checkPostgresImageCompatibility } from "../../scripts/deploy/postgres-image";
 import { checkPostgresChecksumsAndCollation } from "../../scripts/health/doctor/checks/node-postgres";
 import { postgresVersionFile } from "../../scripts/health/doctor/probe/plan";
-import { commandsIn, GVFX } from "../e2e/support/runbook";
+import { commandsIn, GVFX } from "../e2e/support/runbook-text";
 import { describeWithEngine, until } from "../lab/frontend/support/double-container";
 import { environment, pinned } from "./support/example-environment";
 

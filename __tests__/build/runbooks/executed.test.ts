@@ -1,12 +1,41 @@
-/** The hand-written runbooks, read as the end-to-end tests read them: a changed order fails here, without a lab. */
-import { commandsIn, GVFX, Operator, stepsIn } from "../../e2e/support/runbook";
+/** The runbooks, read as the lab tests read them: a changed step or order fails here, without a lab. */
+import { readdirSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
+import { loadEnvironment } from "../../../environments/load";
+import { GUIDE_PARTS, RUNBOOK_PARTS } from "../../e2e/support/runbook-parts";
+import { commandsIn, GVFX, pick, readSection, stepsIn } from "../../e2e/support/runbook-text";
 
-const operator = new Operator("lab");
-const section = (page: string, title: string): string => operator.section(`docs/runbooks/${page}.md`, title);
+const lab = loadEnvironment("lab");
+const section = (page: string, title: string): string => readSection(lab, `docs/runbooks/${page}.md`, title);
 const commandsByStep = (page: string): string[][] =>
   stepsIn(section(page, "Action")).map((step) => commandsIn(step).map((command) => command.replace(`${GVFX} `, "")));
 const stepsWith = (page: string, marker: string): number[] =>
   stepsIn(section(page, "Action")).flatMap((step, index) => (step.includes(marker) ? [index + 1] : []));
+
+test.each([...Object.entries(RUNBOOK_PARTS), ...Object.entries(GUIDE_PARTS)])(
+  "the page %s has every step and command that the lab tests execute",
+  (_, read) => {
+    const parts = Object.entries(read(lab));
+    expect(parts.filter(([, part]) => !part || part.length === 0)).toEqual([]);
+  },
+);
+
+test("a step cannot be selected by a keyword that no step has, that two steps have, or that is out of order", () => {
+  expect(pick(["a b", "b c"], { first: "a", second: "c" })).toEqual({ first: "a b", second: "b c" });
+  expect(() => pick(["a b", "b c"], { step: "d" })).toThrow("0 items");
+  expect(() => pick(["a b", "b c"], { step: "b" })).toThrow("2 items");
+  expect(() => pick(["a b", "b c"], { first: "c", second: "a" })).toThrow("has moved");
+});
+
+test("every runbook is read by a lab test, or by a test with real programs", () => {
+  const tests = readdirSync("__tests__", { recursive: true, encoding: "utf8" })
+    .filter((file) => /^e2e\/.+\.ts$|\.programs\.test\.ts$/.test(file))
+    .map((file) => readFileSync(`__tests__/${file}`, "utf8"))
+    .join();
+  const isRead = (name: string) =>
+    new RegExp(name in RUNBOOK_PARTS ? `(read|open|readRunbook)\\("${name}"` : `RUNBOOK = .*/${name}\\.md`).test(tests);
+  expect(readdirSync("docs/runbooks").filter((file) => !isRead(basename(file, ".md")))).toEqual([]);
+});
 
 test("the data-node-lost runbook restores the data before any deploy, and resumes trading before it deploys the app stack", () => {
   expect(commandsByStep("data-node-lost")).toEqual([
@@ -20,8 +49,6 @@ test("the data-node-lost runbook restores the data before any deploy, and resume
     [],
     ["data backups", "data export --from nomad --out FILE"],
   ]);
-  const markers = ["`dataPlane.node", "--in-place", "deploy data-plane", "(resume-trading.md)", "`CONVEX_URL`"];
-  expect(markers.map((marker) => stepsWith("data-node-lost", marker))).toEqual([[2], [3], [4], [5], [8]]);
   expect(commandsIn(section("data-node-lost", "Verification"))).toEqual([
     `${GVFX} lease status`,
     `${GVFX} trading status`,
@@ -47,7 +74,7 @@ test("the nomad-servers-lost runbook halts trading before it restores Nomad's sn
     ["data restore --beside"],
     ["nomad operator snapshot restore FILE"],
     ["systemctl restart nomad"],
-    ["nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null"],
+    ["nomad node status", "nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null"],
     ["deploy foundation"],
     [],
     ["lease give nomad --legacy-worker-stopped"],
@@ -56,7 +83,7 @@ test("the nomad-servers-lost runbook halts trading before it restores Nomad's sn
 });
 
 test("the restore guide's Credentials section exports the operator's NOMAD_TOKEN and CONSUL_HTTP_TOKEN", () => {
-  expect(operator.section("docs/guides/restore.md", "Credentials")).toMatch(
+  expect(readSection(lab, "docs/guides/restore.md", "Credentials")).toMatch(
     /```sh\neval .+\nexport NOMAD_TOKEN=.+ operator-token\)"\nexport CONSUL_HTTP_TOKEN=.+\n```/,
   );
 });

@@ -85,7 +85,7 @@ export async function loseNode(node: string, workers: WorkerWatch): Promise<void
       expect(output).toMatch(new RegExp(`Consul +leader 100.*${node} unhealthy[^]*${node} not alive`));
       expect(output).toMatch(/gvfx-worker +service +1 +1 +1 /);
     });
-    await expectAlert(since, 120, new RegExp(`^critical .*${node}`));
+    await expectAlert(since, 120, { severity: "critical", summary: expect.stringContaining(node) });
     // A worker does not start without its stores.
     if (node !== environment.dataPlane.node) {
       expect((await workers.expectOneWorker("nomad")).machine).not.toBe(node);

@@ -5,7 +5,7 @@ import { JOBS } from "../../../contracts/services";
 import { awaitStream, streamStatus } from "./backups";
 import { connectToConvex, insertRow, storeFile } from "./convex-writer";
 import { environment, eventually, inTask, setJobStopped } from "./lab-fixture";
-import { awaitAlert } from "./received-alerts";
+import { expectAlert } from "./received-alerts";
 import { log, secondsSince } from "./sequence";
 
 const TABLE = "filler";
@@ -101,12 +101,11 @@ export async function growData(bytes: number): Promise<void> {
 
   const resumed = new Date();
   await setJobStopped(JOBS.backupStream, false);
-  const isChainPage = ({ severity, summary }: { severity: string; summary: string }) =>
-    severity === "critical" && /WAL chain/i.test(summary);
-  const page = (await awaitAlert(resumed, 120, isChainPage)).find(isChainPage);
-  expect(page).toBeDefined();
+  await expectAlert(resumed, 120, {
+    page: "backup-stream",
+    severity: "critical",
+    brokenAt: expect.stringMatching(/./),
+  });
   await awaitStream({ seconds: 300 + bytes / 2e6, other: before.stream });
-  log(
-    `  broken WAL chain: paged after ${page!.afterSeconds.toFixed(0)} s, new base backup after ${secondsSince(resumed.getTime())} s`,
-  );
+  log(`  broken WAL chain: new base backup after ${secondsSince(resumed.getTime())} s`);
 }

@@ -1,9 +1,10 @@
 /** Runs gvfx commands for the tests that follow an operator's procedure, and reads the state of the migration. */
-import { readFileSync } from "node:fs";
 import { kvPaths } from "../../../contracts/kv";
 import type { CutoverStatus } from "../../../scripts/migration/cutover/format";
 import { run, type RunOptions } from "../../../scripts/systems/run";
-import { requestConsul, eventually, GVFX_LAB, LAB, namespace, onLegacy } from "./lab-fixture";
+import { requestConsul, environment, eventually, GVFX_LAB, LAB, namespace, onLegacy } from "./lab-fixture";
+import { readRunbook } from "./runbook-parts";
+import { GVFX } from "./runbook-text";
 import { log } from "./sequence";
 
 export const RECOVER_WITHIN_S = 180;
@@ -17,8 +18,9 @@ export const selectEnvironment = (selector: string): void => void (selected = se
 /** Interrupts the commands that a timed-out test left running. */
 export const interruptCommands = (): void => ended.abort();
 
+/** Runs gvfx with these arguments, or a command line from a runbook. */
 export const runCli = (command: string, options: RunOptions = {}) =>
-  run(process.execPath, ["scripts/gvfx.mjs", ...command.split(" ")], {
+  run(process.execPath, ["scripts/gvfx.mjs", ...command.replace(`${GVFX} `, "").split(" ")], {
     env: { ...GVFX_LAB, GVFX_ENV: selected },
     signal: ended.signal,
     ...options,
@@ -26,7 +28,7 @@ export const runCli = (command: string, options: RunOptions = {}) =>
 
 /** Runs a command and logs its output. @throws RunFailed unless it exits with 0, or with a status in `accept` */
 export async function gvfx(command: string, options: RunOptions = {}): Promise<string> {
-  log(`$ gvfx ${command}`);
+  log(`$ gvfx ${command.replace(`${GVFX} `, "")}`);
   const lines: string[] = [];
   await runCli(command, {
     ...options,
@@ -62,9 +64,8 @@ export async function listLegacyProcesses(): Promise<string[]> {
   return names.filter((name) => output.includes(`${name} running`));
 }
 
-/** The gvfx commands in the runbook's code blocks, each once. */
-export function readRollbackCommands(): string[] {
-  const page = readFileSync("docs/runbooks/roll-back.md", "utf8");
-  const commands = [...page.matchAll(/^npm run gvfx -- ([^#\n]+)/gm)].map(([, command]) => command.trim());
-  return [...new Set(commands)];
+/** Runs the rollback, and then each check of its runbook once. */
+export async function followRollbackRunbook(): Promise<void> {
+  const { run: rollBack, commands } = readRunbook("roll-back", environment);
+  for (const command of new Set([rollBack, ...commands])) await gvfx(command);
 }

@@ -6,7 +6,8 @@ import { LAB_S3 } from "../../../environments/lab-s3";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { awaitStream, backup, type Fingerprint } from "./backups";
 import { requestConsul, eventually, gvfxData, gvfxLab, gvfxLease, lab, LAB, namespace } from "./lab-fixture";
-import { GVFX, Operator } from "./runbook";
+import { Operator } from "./runbook";
+import { GVFX } from "./runbook-text";
 
 /** The lab after its first boot: an empty volume is refused. */
 export const REBUILT = "lab-rebuilt";

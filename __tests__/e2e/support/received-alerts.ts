@@ -46,10 +46,19 @@ export async function awaitAlert(
   }
 }
 
-/** Waits for an alert whose severity and summary match. */
-export async function expectAlert(since: Date, seconds: number, pattern: RegExp): Promise<void> {
-  const alerts = await awaitAlert(since, seconds, ({ severity, summary }) => pattern.test(`${severity} ${summary}`));
-  const lines = alerts.map(({ severity, summary, afterSeconds }) => `${severity} ${summary} (after ${afterSeconds} s)`);
-  expect(lines).toContainEqual(expect.stringMatching(pattern));
-  log(lines.find((line) => pattern.test(line))!);
+/** Fields of an alert, as values or Jest's asymmetric matchers. */
+interface AlertPattern extends Readonly<Record<string, unknown>> {
+  /** Id of a page that the alert concerns. */
+  readonly page?: unknown;
+}
+
+/** Waits for an alert that has these fields. */
+export async function expectAlert(since: Date, seconds: number, { page, ...fields }: AlertPattern): Promise<void> {
+  const pages = page ? { pages: expect.arrayContaining([expect.objectContaining({ id: page })]) } : {};
+  const pattern = expect.objectContaining({ ...fields, ...pages });
+  const matches = (alert: ReceivedAlert): boolean => pattern.asymmetricMatch(alert);
+  const alerts = await awaitAlert(since, seconds, matches);
+  expect(alerts).toContainEqual(pattern);
+  const { severity, summary, afterSeconds } = alerts.find(matches)!;
+  log(`${severity} ${summary} (after ${afterSeconds} s)`);
 }

@@ -7,14 +7,13 @@ import { request } from "../../../scripts/systems/http";
 import { awaitStream } from "./backups";
 import { requestApp, requestConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy } from "./lab-fixture";
 import { requestApi } from "./order-attempts";
-import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
+import { Operator } from "./runbook";
+import { GUIDE_PARTS } from "./runbook-parts";
 import { replaceMachines } from "./runbook-replace";
+import { commandsIn, GVFX } from "./runbook-text";
 
-const RESTORE_PAGE = "docs/guides/restore.md";
-const DATA_NODE_PAGE = "docs/runbooks/data-node-lost.md";
-export const RESUME_PAGE = "docs/runbooks/resume-trading.md";
 /** The lab's environment with the edits that the page asks for. */
-export const MOVED = "lab-without-server-1";
+const MOVED = "lab-without-server-1";
 const MOVED_CONVEX = "http://127.0.0.1:23310";
 
 export interface DataNodeLoss {
@@ -48,6 +47,7 @@ export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNo
   await awaitNodeMarkedLost();
 
   let operator = await restoreOperator(LAB);
+  const page = operator.read("data-node-lost");
   const scratch = mkdtempSync(join(tmpdir(), "gvfx-runbook-"));
   const values = { FILE: join(scratch, "export.zip") };
   const outputs = new Map<string, string>();
@@ -60,24 +60,24 @@ export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNo
     began += Date.now() - start;
   };
   try {
-    for (const step of stepsIn(operator.section(DATA_NODE_PAGE, "Action"))) {
+    for (const step of page.steps) {
       for (const command of commandsIn(step)) outputs.set(command, await operator.run(command, { values }));
-      if (step.includes("`dataPlane.node")) operator = await restoreOperator(MOVED);
+      if (step === page.edit) operator = await restoreOperator(MOVED);
       // Out of order, both are refused at once, and the next step still works.
-      if (step.includes("--in-place"))
+      if (step === page.restore)
         await untimed(async () => {
           expect(await operator.run(`${GVFX} data restore --start`, { accept: [1] })).toContain("deploy data-plane");
           expect(await operator.run(`${GVFX} deploy app --alone`, { accept: [1] })).toContain("a restore in place");
         });
-      if (step.includes("deploy data-plane")) {
+      if (step === page.deployData) {
         expect((await request(`${MOVED_CONVEX}/version`)).status).toBe(200);
         await untimed(async () => outputs.set("fingerprint", await operator.run(`${GVFX} data fingerprint`)));
       }
-      if (step.includes("(resume-trading.md)")) {
+      if (step === page.resume) {
         recoverySeconds = ((await resumeTrading(operator, marker, beforeResume)) - began) / 1_000;
         process.stderr.write(`  data node lost: the API served after ${recoverySeconds.toFixed(0)} s of the runbook\n`);
       }
-      if (step.includes("`CONVEX_URL`")) {
+      if (step === page.editLegacy) {
         const { convexUrl, envFiles } = environment.dataMove;
         await onLegacy(`sed -i 's|${convexUrl}|${operator.env.dataMove.convexUrl}|' ${envFiles.join(" ")}`);
       }
@@ -93,8 +93,7 @@ export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNo
   expect(restored).toContainEqual(expect.stringMatching(/^ingestion_runs [1-9]/));
   expect(live).toEqual(expect.arrayContaining(omitBackendBookkeeping(restored)));
   expect(await claimKinds()).not.toContain("restore");
-  const verification = commandsIn(operator.section(DATA_NODE_PAGE, "Verification"));
-  expect(await operator.awaitChecks(verification, 90)).toContain("server-2");
+  expect(await operator.awaitChecks(page.verify, 90)).toContain("server-2");
   expect((await request("http://127.0.0.1:29090/-/healthy")).status).toBe(200);
   // Infinite if the runbook lost its step that resumes trading.
   expect(recoverySeconds).toBeLessThan(Infinity);
@@ -112,11 +111,11 @@ export async function replaceDataNode(): Promise<{ environment: string }> {
 
 export async function restoreOperator(selector: string): Promise<Operator> {
   const operator = new Operator(selector);
-  await operator.logIn(operator.section(RESTORE_PAGE, "Credentials"));
+  await operator.logIn(GUIDE_PARTS.restore(operator.env).login);
   return operator;
 }
 
-export async function claimKinds(): Promise<string[]> {
+async function claimKinds(): Promise<string[]> {
   const { status, text } = await requestConsul(`/v1/kv/${kvPaths(namespace).claims}?raw`);
   return status === 404 ? [] : (JSON.parse(text) as { kind: string }[]).map(({ kind }) => kind);
 }
@@ -124,16 +123,17 @@ export async function claimKinds(): Promise<string[]> {
 /** Waits until the runbook's Check shows the node as lost. Nomad needs longest to notice the loss of its own leader. */
 async function awaitNodeMarkedLost(): Promise<void> {
   const operator = await restoreOperator(MOVED);
-  const check = commandsIn(operator.section(DATA_NODE_PAGE, "Check"));
+  const { check } = operator.read("data-node-lost");
   await eventually(90, async () => expect(await operator.runAll(check)).toMatch(/server-1 .* (down|disconnected)/));
 }
 
 /** @returns when the API first answered with restored data */
 async function resumeTrading(operator: Operator, marker: number, beforeResume?: () => Promise<void>): Promise<number> {
   let servedAt = Infinity;
-  for (const step of stepsIn(operator.section(RESUME_PAGE, "Action"))) {
+  const { steps, reconcile } = operator.read("resume-trading");
+  for (const step of steps) {
     await operator.runAll(commandsIn(step));
-    if (step.includes("(reconcile.md)")) {
+    if (step === reconcile) {
       await eventually(60, async () => expect((await requestApi("/agent/config")).body.daily_loss_limit).toBe(marker));
       servedAt = Date.now();
       expect(await operator.run(`${GVFX} trading status`, { accept: [0, 4] })).toMatch(/platform kill switch +on$/m);
@@ -150,6 +150,6 @@ function omitBackendBookkeeping(hashes: readonly string[]): readonly string[] {
 }
 
 /** "name rows hash" of each table in a command's output. */
-function tableHashes(output: string): string[] {
+export function tableHashes(output: string): string[] {
   return [...output.matchAll(/^ *(\S+) +(\d+) +([0-9a-f]{8,})$/gm)].map((match) => match.slice(1).join(" "));
 }

@@ -3,7 +3,6 @@ import { containerName } from "../../../constructs/lab/names";
 import { BACKUP_STATUS_VARIABLE } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { nodeWithoutData } from "../../../environments/schema";
-import { nodeLossRunbook } from "../../../scripts/build/runbooks/node-loss";
 import { deployStack } from "../../../scripts/deploy/deploy";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
@@ -30,20 +29,19 @@ export async function prepareMachines({ env }: Operator, names: readonly string[
 
 /** Steps 4 and 5 of "A node is lost", for machines that are lost for good. */
 export async function replaceMachines(operator: Operator, names: readonly string[]): Promise<void> {
-  const [, , , replace, check] = await operator.open(nodeLossRunbook);
-  const [, , purge, , , install, accept] = replace.actions!;
+  const { replace, verify, purgeNode, install, acceptRepository } = await operator.open("node-loss");
   const nodes = JSON.parse(await operator.run("nomad node status -json")) as { ID: string; Name: string }[];
   for (const { ID } of nodes.filter(({ Name }) => names.includes(Name)))
-    await operator.follow(purge, { values: { NODE_ID: ID } });
+    await operator.follow(purgeNode, { values: { NODE_ID: ID } });
   await prepareMachines(operator, names);
   await operator.follow(install);
-  await operator.follow(accept, { on: nodeWithoutData(operator.env).name });
+  await operator.follow(acceptRepository, { on: nodeWithoutData(operator.env).name });
   const installedAt = Date.now();
   expect((await operator.awaitChecks(replace.checkCommands, 240)).match(/eligible +ready|4648 +alive/g)).toHaveLength(
     5,
   );
-  for (const instruction of check.otherwise) await operator.follow(instruction);
-  await operator.awaitChecks(check.checkCommands, 240);
+  for (const instruction of verify.otherwise) await operator.follow(instruction);
+  await operator.awaitChecks(verify.checkCommands, 240);
   await eventually(A_BACKUP, async () => {
     const { Items } = await nomadJson<{ Items: { lastSuccess: string } }>(
       `/v1/var/${BACKUP_STATUS_VARIABLE}?namespace=${namespace}`,

@@ -4,24 +4,22 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, mkdirSync, readFileSync } from "node:fs";
+import { appendFileSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
 import { quoted } from "../../../contracts/shell";
 import { loadEnvironment } from "../../../environments/load";
-import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
-import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../../scripts/build/runbooks/runbook";
+import type { RunbookStep } from "../../../scripts/build/runbooks/runbook";
 import { sshCommandForServer } from "../../../scripts/build/runbooks/shell";
 import { readLabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
 import { readStackOutputs } from "../../../scripts/systems/terraform/state-outputs";
 import { writeSshLoginFiles } from "../../../scripts/systems/lab/ssh-login";
 import { run } from "../../../scripts/systems/run";
+import { readRunbook, type RunbookName, type RunbookParts } from "./runbook-parts";
+import { codeBlocksIn, commandsIn } from "./runbook-text";
 
-export const GVFX = "npm run gvfx --";
-const COMMAND =
-  /`((?:npm|eval|nomad|consul|vault|terraform|systemctl|journalctl|printf|touch|NOMAD_TOKEN=\S+) [^`]+)`/g;
 const LOG = ".gvfx/lab/logs/runbooks.log";
 const KIT_PROMPTS = ["? Passphrase of the kit:", "? Passphrase of the new kit:", "? Repeat it:"];
 const TWO_WORKERS = /two workers|more than one worker/i;
@@ -58,7 +56,7 @@ export class Operator {
 
   /** Runs the shell block of the text, and keeps what it exports. */
   async logIn(text: string): Promise<void> {
-    const block = /```sh\n([^]*?)```/.exec(text)![1];
+    const [block] = codeBlocksIn(text);
     await this.source(block);
     // The lab's `open --env` also exports management tokens, which the page must have replaced.
     const named = /NOMAD_TOKEN=.* -raw ([\w-]+)/.exec(block)![1];
@@ -73,22 +71,15 @@ export class Operator {
     this.variables = JSON.parse(output) as NodeJS.ProcessEnv;
   }
 
-  /** Logs in as a generated runbook says. */
-  async open(source: (env: Environment, gvfx: string) => Runbook): Promise<RunbookStep[]> {
-    const runbook = source(this.env, GVFX);
-    await this.logIn(listParagraphs(runbook).join("\n"));
-    return listSteps(runbook);
+  read<Name extends RunbookName>(name: Name): RunbookParts<Name> {
+    return readRunbook(name, this.env);
   }
 
-  /** A section of a written page, with the lab's name and output folder in place of production's. */
-  section(file: string, title: string): string {
-    const found = readFileSync(file, "utf8")
-      .split(/^#+ /m)
-      .find((text) => text.split(/\r?\n/)[0] === title);
-    if (!found) throw new Error(`${file} has no section "${title}"`);
-    return found
-      .replaceAll("--confirm production", `--confirm ${this.env.name}`)
-      .replaceAll(`${outputFolder("production")}/`, `${outputFolder(this.env.name)}/`);
+  /** Reads a runbook that has its own credentials, and logs in as it says. */
+  async open<Name extends RunbookName>(name: Name): Promise<RunbookParts<Name>> {
+    const parts = this.read(name);
+    await this.logIn((parts as { login: string }).login);
+    return parts;
   }
 
   /** Runs every command that an instruction quotes. @returns their output */
@@ -179,8 +170,3 @@ function answerTo(output: string, unsealKey = ""): string | undefined {
   if (output.endsWith("Enter a value: ")) return "yes";
   return /type the stack's name \((\S+)\): $/.exec(output)?.[1];
 }
-
-export const commandsIn = (text: string): string[] => [...text.matchAll(COMMAND)].map(([, command]) => command);
-
-/** The items of a section's numbered list. */
-export const stepsIn = (section: string): string[] => section.match(/^\d+\. .*/gm) ?? [];

@@ -35,7 +35,8 @@ export async function findCarriedRate(url: string): Promise<void> {
     process.stderr.write(`GVFX_E2E_RATE sets ${carriedRate()} requests a second\n`);
     return;
   }
-  process.env.GVFX_E2E_RATE = "0";
+  // A complete run may skip nothing, so it risks the lowest rate on a machine that is too busy for it.
+  process.env.GVFX_E2E_RATE = process.env.GVFX_E2E === "all" ? String(RATES.at(-1)) : "0";
   for (const rate of RATES) {
     const idle = await idleDuring(startLoadTest({ url, rate, duration: Duration.seconds(8) }).done);
     process.stderr.write(`${rate} requests a second leave ${(100 * idle).toFixed(0)} % of this machine\n`);

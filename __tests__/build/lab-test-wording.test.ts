@@ -1,0 +1,76 @@
+/** The lab tests take hours, so the product's text that they match or rewrite is checked here, without a lab. */
+import { readdirSync, readFileSync } from "node:fs";
+import { parse } from "@babel/parser";
+import { traverseFast, type Node } from "@babel/types";
+import { guardianJob } from "../../constructs/jobs/guardian";
+import { metricsJob } from "../../constructs/metrics/job";
+import { renderJob } from "../../constructs/nomad/render";
+import { production } from "../../environments/example";
+import { imageLock } from "../../environments/files";
+import { parseEnvironment } from "../../environments/parse";
+import { loosenRules, shortenResolution } from "../e2e/support/alert-variants";
+
+const PRODUCT_FOLDERS = ["constructs", "contracts", "environments", "lab", "runtime", "scripts", "stacks"];
+/** Transcripts hold the phrases that the product composes from several parts. */
+const TRANSCRIPTS = "__tests__/command/transcripts";
+const MATCHERS = /^(toContain|toMatch|stringContaining|stringMatching|includes|startsWith|endsWith|RegExp)$/;
+/** Phrases that Terraform, Nomad, Docker and other programs print. */
+const FOREIGN_PHRASES: readonly string[] = [];
+
+const listFiles = (folder: string, pattern: RegExp): string[] =>
+  readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((file) => pattern.test(file) && !file.includes("node_modules"))
+    .map((file) => `${folder}/${file}`);
+
+/** Returns a source file without its comment lines, and with concatenated literals joined. */
+const readWording = (file: string): string =>
+  readFileSync(file, "utf8")
+    .replace(/^\s*(\/\*|\*|\/\/).*/gm, "")
+    .replace(/["'`] \+\s+["'`]/g, "");
+
+/** Returns the literal text in a matcher's argument. */
+function listLiterals(node: Node | undefined): string[] {
+  if (node?.type === "StringLiteral") return [node.value];
+  return node?.type === "TemplateLiteral" ? node.quasis.map(({ value }) => value.cooked ?? "") : [];
+}
+
+/** Returns each run of two or more words in a test's regular expressions and text matchers. */
+function listMatchedPhrases(source: string): string[] {
+  const patterns: string[] = [];
+  traverseFast(parse(source, { sourceType: "module", plugins: ["typescript"] }) as Node, (node) => {
+    if (node.type === "RegExpLiteral") patterns.push(node.pattern);
+    if (node.type !== "CallExpression" && node.type !== "NewExpression") return;
+    const callee = node.callee.type === "MemberExpression" ? node.callee.property : node.callee;
+    if (callee.type === "Identifier" && MATCHERS.test(callee.name)) patterns.push(...listLiterals(node.arguments[0]));
+  });
+  return patterns.flatMap(
+    (pattern) => pattern.replace(/\\.|\[[^\]]*\]|.[?*]/g, "|").match(/[a-z][a-z'-]*( [a-z][a-z'-]*)+/gi) ?? [],
+  );
+}
+
+test("phrases are found in regular expressions, templates and string matchers, but not in titles", () => {
+  const source = 'test("a title", () => expect(a).toMatch(/rolled back: \\d+ of all/).toContain(`was ${b} not run`));';
+  expect(listMatchedPhrases(source).sort()).toEqual(["not run", "of all", "rolled back"]);
+});
+
+test("every phrase that a lab test matches occurs in the product, or is listed as another program's", () => {
+  const product = [
+    ...PRODUCT_FOLDERS.flatMap((folder) => listFiles(folder, /\.(ts|sh)$/)),
+    ...listFiles(TRANSCRIPTS, /\.txt$/),
+  ].map(readWording);
+  const matched = new Set(
+    listFiles("__tests__/e2e", /\.ts$/).flatMap((file) => listMatchedPhrases(readFileSync(file, "utf8"))),
+  );
+  const text = product.join("\n");
+  expect([...matched].filter((phrase) => !text.includes(phrase)).sort()).toEqual(FOREIGN_PHRASES.toSorted());
+});
+
+test("the alerts test can rewrite the thresholds and waits of the metrics and guardian jobs", () => {
+  const env = parseEnvironment("production", production);
+  const [metrics, guardian] = [metricsJob, guardianJob].map((job) =>
+    JSON.stringify(renderJob(job(env, imageLock(env)))),
+  );
+  expect(JSON.parse(loosenRules(env, metrics))).not.toEqual(JSON.parse(metrics));
+  expect(JSON.parse(shortenResolution(guardian))).not.toEqual(JSON.parse(guardian));
+  expect(() => loosenRules(env, guardian)).toThrow("nothing matches");
+});

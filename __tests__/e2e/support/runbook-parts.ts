@@ -1,0 +1,269 @@
+/**
+ * The parts of each runbook and guide that the lab tests execute, found by keyword. `npm test` reads them all, so an
+ * edit of a page that would break a lab test fails without a lab.
+ */
+import { readFileSync } from "node:fs";
+import type { Environment } from "../../../environments/schema";
+import { appNodesLostRunbook } from "../../../scripts/build/runbooks/app-nodes-lost";
+import { laptopLostRunbook } from "../../../scripts/build/runbooks/laptop-lost";
+import { nodeLossRunbook } from "../../../scripts/build/runbooks/node-loss";
+import { quorumLossRunbook } from "../../../scripts/build/runbooks/quorum-loss";
+import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../../scripts/build/runbooks/runbook";
+import { secretStoreLostRunbook } from "../../../scripts/build/runbooks/secret-store-lost";
+import { totalLossRunbook } from "../../../scripts/build/runbooks/total-loss";
+import { upgradeRunbook } from "../../../scripts/build/runbooks/upgrade";
+import { vaultSealedRunbook } from "../../../scripts/build/runbooks/vault-sealed";
+import { blockCommandsIn, codeBlocksIn, commandsIn, GVFX, pick, readSection, stepsIn } from "./runbook-text";
+
+function readWritten(env: Environment, name: string) {
+  const section = (title: string) => readSection(env, `docs/runbooks/${name}.md`, title);
+  const [check, action, verification] = ["Check", "Action", "Verification"].map(section);
+  return { section, check, action, steps: stepsIn(action), verification };
+}
+
+/** Renders a generated runbook for the lab. Its paragraphs hold the commands that log in. */
+function readGenerated(env: Environment, create: (env: Environment, gvfx: string) => Runbook) {
+  const runbook = create(env, GVFX);
+  return { steps: listSteps(runbook), login: listParagraphs(runbook).join("\n") };
+}
+
+/** Returns the command with which a step sets up the operator's shell. */
+const findShellSetup = ({ actions = [] }: RunbookStep) => pick(actions.flatMap(commandsIn), { shell: "eval " });
+
+function readPostgresRunbook(env: Environment, name: string) {
+  const { check, action, verification } = readWritten(env, name);
+  return { commands: [check, action, verification].flatMap(commandsIn) };
+}
+
+const RECOVERY_ENDING = {
+  data: "restore the data",
+  app: "start the app",
+  resume: "resume trading",
+  verify: "check the platform",
+};
+
+export const RUNBOOK_PARTS = {
+  "app-nodes-lost"(env: Environment) {
+    const keywords = { voter: "only voter", replace: "replace both", ...RECOVERY_ENDING };
+    const steps = pick(readGenerated(env, appNodesLostRunbook).steps, keywords);
+    return {
+      ...steps,
+      ...findShellSetup(steps.voter),
+      ...pick(steps.replace.actions, { install: "deploy foundation", acceptRepository: "accept-repository" }),
+      ...pick(steps.app.actions, { start: "restore --start", purgeJobs: "-purge", deploy: "deploy app" }),
+    };
+  },
+  "certificates-expired"(env: Environment) {
+    const { check, steps, verification } = readWritten(env, "certificates-expired");
+    return { check, ...pick(steps, { rotate: "rotate certificates" }), verify: commandsIn(verification) };
+  },
+  cutover(env: Environment) {
+    const { check, action, verification } = readWritten(env, "cutover");
+    const steps = readFileSync("docs/runbooks/cutover.md", "utf8").split(/^### /m).slice(1);
+    const firstChange = steps.indexOf(pick(steps, { stop: "`stop-legacy-worker`. " }).stop);
+    const listChecks = (some: string[]) => [...new Set(some.flatMap(blockCommandsIn))];
+    return {
+      ...pick(blockCommandsIn(check), { status: "cutover status", plan: "cutover plan" }),
+      ...pick(blockCommandsIn(action), { run: "cutover run" }),
+      checksBefore: listChecks(steps.slice(0, firstChange)),
+      checksAfter: listChecks(steps.slice(firstChange)),
+      verify: commandsIn(verification),
+    };
+  },
+  "data-move"(env: Environment) {
+    const { check, action, verification } = readWritten(env, "data-move");
+    return {
+      ...pick(blockCommandsIn(check), { status: "move status", dryRun: "--dry-run" }),
+      ...pick(blockCommandsIn(action), { move: "data move" }),
+      ...pick(commandsIn(action), { resume: "--resume", undo: "undo" }),
+      ...pick(commandsIn(verification), { verify: "move status" }),
+    };
+  },
+  "data-node-lost"(env: Environment) {
+    const { check, steps, verification } = readWritten(env, "data-node-lost");
+    const named = pick(steps, {
+      edit: "`dataPlane.node",
+      restore: "--in-place",
+      deployData: "deploy data-plane",
+      resume: "(resume-trading.md)",
+      editLegacy: "`CONVEX_URL`",
+    });
+    return { check: commandsIn(check), steps, ...named, verify: commandsIn(verification) };
+  },
+  "enable-checksums": (env: Environment) => readPostgresRunbook(env, "enable-checksums"),
+  "laptop-lost": (env: Environment) =>
+    pick(readGenerated(env, laptopLostRunbook).steps, { restore: "restore the kit", compare: "compare the states" }),
+  "node-loss"(env: Environment) {
+    const { steps, login } = readGenerated(env, nodeLossRunbook);
+    const named = pick(steps, {
+      find: "find the lost node",
+      worker: "check the worker",
+      app: "check the app",
+      replace: "is replaced",
+      verify: "check the platform",
+    });
+    return {
+      login,
+      ...named,
+      ...pick(named.worker.otherwise, { explainWorker: "why gvfx-worker", purgeDisconnected: "/purge" }),
+      ...pick(named.app.otherwise, { explainJobs: " why`" }),
+      ...pick(named.replace.actions, {
+        purgeNode: "/purge",
+        install: "deploy foundation",
+        acceptRepository: "accept-repository",
+      }),
+      ...pick(named.replace.otherwise, { readLogs: "journalctl" }),
+    };
+  },
+  "nomad-servers-lost"(env: Environment) {
+    const { action, steps, verification } = readWritten(env, "nomad-servers-lost");
+    const named = pick(steps, {
+      halt: "trading halt",
+      synth: "diff foundation",
+      install: " apply ",
+      fetch: "--beside",
+      restore: "snapshot restore",
+      restart: "systemctl restart",
+      removeNodes: "/purge",
+      deploy: "deploy foundation",
+      giveLease: "lease give",
+    });
+    return {
+      login: action,
+      ...named,
+      ...pick(commandsIn(named.removeNodes), { listNodes: "node status", purgeNode: "/purge" }),
+      snapshotPath: /<folder>([^`]+)/.exec(named.fetch)![1],
+      verify: commandsIn(verification),
+    };
+  },
+  "patch-day"(env: Environment) {
+    const { check, steps, verification } = readWritten(env, "patch-day");
+    const named = pick(steps, {
+      halt: "trading halt",
+      silence: "--for",
+      reboot: "systemctl reboot",
+      wait: " status`",
+      endSilence: "--end",
+      resume: "trading resume",
+    });
+    return { login: check, check: commandsIn(check), ...named, verify: commandsIn(verification) };
+  },
+  "quorum-loss"(env: Environment) {
+    const { steps, login } = readGenerated(env, quorumLossRunbook);
+    const named = pick(steps, {
+      find: "find the servers",
+      restart: "restart the servers",
+      recover: "only voter",
+      verify: "check the platform",
+    });
+    return {
+      login,
+      ...named,
+      ...pick(named.restart.actions, { startNomad: "systemctl start nomad" }),
+      ...pick(named.recover.actions, { writePeers: "systemctl stop nomad" }),
+      ...pick(named.verify.otherwise, { cutoverStatus: "cutover status" }),
+    };
+  },
+  reconcile(env: Environment) {
+    const { section, check, action, steps, verification } = readWritten(env, "reconcile");
+    const repairs = [...action.matchAll(/^\|.*\[(\w)([\w ]+)\]\(#.*/gm)].map(([row, first, rest]) => ({
+      row,
+      sql: codeBlocksIn(section(first.toUpperCase() + rest), "sql")[0],
+    }));
+    return {
+      ...pick(commandsIn(check), { status: "trading status", psql: "psql" }),
+      ...pick(codeBlocksIn(check, "sql"), { listTrades: "FROM trades" }),
+      ...pick(steps, { halt: "trading halt", resume: "trading resume" }),
+      ...pick(commandsIn(section("A rejected key, address or clock")), { rotateKey: "secrets rotate" }),
+      repairs,
+      verification,
+    };
+  },
+  "restore-in-place"(env: Environment) {
+    const { check, steps, verification } = readWritten(env, "restore-in-place");
+    return {
+      check: blockCommandsIn(check),
+      ...pick(steps, { restore: "--in-place" }),
+      exampleTime: /--time (\S+)/.exec(check)![1],
+      fingerprint: `${GVFX} ${/`gvfx (data fingerprint)`/.exec(verification)![1]}`,
+    };
+  },
+  "resume-trading"(env: Environment) {
+    const { action, steps } = readWritten(env, "resume-trading");
+    return { action, steps, ...pick(steps, { reconcile: "(reconcile.md)" }) };
+  },
+  "roll-back": (env: Environment) => ({
+    commands: blockCommandsIn(readFileSync("docs/runbooks/roll-back.md", "utf8")),
+    ...pick(blockCommandsIn(readWritten(env, "roll-back").action), { run: "cutover roll-back" }),
+  }),
+  "secret-store-lost"(env: Environment) {
+    const { steps, login } = readGenerated(env, secretStoreLostRunbook);
+    return {
+      ...pick(commandsIn(login), { loadKeys: "kit keys" }),
+      ...pick(steps, { find: "missing secrets", restore: "restore the secrets", verify: "check the platform" }),
+    };
+  },
+  "stop-trading"(env: Environment) {
+    const { section, steps, verification } = readWritten(env, "stop-trading");
+    const blocks = codeBlocksIn(section("Without the laptop"));
+    return {
+      ...pick(steps, { halt: "trading halt" }),
+      ...pick(blocks, { viaApp: "kill-switch", viaConsul: "X-Consul-Token", checkLayers: "/.gvfx/trading" }),
+      verification,
+      resume: section("Resume"),
+    };
+  },
+  "total-loss"(env: Environment) {
+    const keywords = { files: "the kit", cluster: "empty cluster", secrets: "the secrets", ...RECOVERY_ENDING };
+    const steps = pick(readGenerated(env, totalLossRunbook).steps, keywords);
+    return {
+      ...steps,
+      ...findShellSetup(steps.cluster),
+      ...pick(steps.secrets.actions, { storeSecrets: "--secrets", replaceToken: "CONSUL_SNAPSHOT_TOKEN" }),
+    };
+  },
+  "upgrade-nomad-consul"(env: Environment) {
+    const { steps, login } = readGenerated(env, upgradeRunbook);
+    const named = pick(steps, {
+      notes: "upgrade notes",
+      snapshot: "snapshot",
+      consul: "own Consul",
+      nodes: "the nodes",
+      verify: "check the platform",
+    });
+    return { login, ...named, ...pick(named.nodes.actions, { diff: "diff foundation", deploy: "deploy foundation" }) };
+  },
+  "upgrade-postgres": (env: Environment) => readPostgresRunbook(env, "upgrade-postgres"),
+  "vault-sealed"(env: Environment) {
+    const { steps, login } = readGenerated(env, vaultSealedRunbook);
+    const named = pick(steps, { find: "sealed servers", unseal: "unseal each", verify: "check the platform" });
+    const fixes = pick(named.verify.otherwise, { replaceAllocation: "alloc stop", forceBackup: "periodic force" });
+    return { login, ...named, ...fixes };
+  },
+};
+
+export const GUIDE_PARTS = {
+  app(env: Environment) {
+    const section = (title: string) => readSection(env, "docs/guides/app.md", title);
+    return {
+      ...pick(stepsIn(section("Add a setting, a secret or a job")), {
+        grant: "deploy foundation",
+        putSecret: "secrets put",
+        deploy: "deploy`",
+        printSetting: "printenv",
+      }),
+      ...pick(stepsIn(section("Run a script")), { forceRun: "periodic force", readLogs: " logs " }),
+      ...pick(commandsIn(section("Open psql")), { psql: "psql" }),
+      ...pick(codeBlocksIn(section("Read Convex's data")), { openConvex: "http://CONVEX_ADDRESS" }),
+    };
+  },
+  "data-move": (env: Environment) =>
+    pick(codeBlocksIn(readSection(env, "docs/guides/data-move.md", "Load an archived table")), { load: "ARCHIVE" }),
+  restore: (env: Environment) => ({ login: readSection(env, "docs/guides/restore.md", "Credentials") }),
+};
+
+export type RunbookName = keyof typeof RUNBOOK_PARTS;
+export type RunbookParts<Name extends RunbookName> = ReturnType<(typeof RUNBOOK_PARTS)[Name]>;
+
+export const readRunbook = <Name extends RunbookName>(name: Name, env: Environment) =>
+  RUNBOOK_PARTS[name](env) as RunbookParts<Name>;
