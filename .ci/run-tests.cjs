@@ -1,17 +1,26 @@
 "use strict";
 /**
  * Runs the test sets in test-sets.cjs, and reports the tests that did not run. A set that changes the checkout fails.
- * Usage: `node .ci/run-tests.cjs [--list] [SET...]`. By default, it runs the sets that are required for every commit.
+ * Usage: `node .ci/run-tests.cjs [--list] [--fail-on-skip] [SET...]`. By default, it runs the sets that are required
+ * for every commit. For `--record [--minutes N] [--since COMMIT]`, see "Release a version" in CONTRIBUTING.md.
  */
 const { execFileSync, spawnSync } = require("node:child_process");
 const { existsSync, lstatSync, readFileSync } = require("node:fs");
 const { join, relative, resolve } = require("node:path");
 const { parseArgs } = require("node:util");
 const { createTemporaryFolder } = require("../__tests__/jest/temporary-folder.cjs");
+const { recordSets } = require("./record-tests.cjs");
 const { commit, scheduled } = require("./test-sets.cjs");
 
 const ROOT = join(__dirname, "..");
 const SETS = { ...commit, ...scheduled };
+const OPTIONS = {
+  list: { type: "boolean" },
+  "fail-on-skip": { type: "boolean" },
+  record: { type: "boolean" },
+  minutes: { type: "string" },
+  since: { type: "string" },
+};
 /** Cache of the test files that each npm script selects. @type {Record<string, string[]>} */
 const filesByScript = {};
 
@@ -25,17 +34,41 @@ function listFiles(name) {
   return filesByScript[script].filter((file) => matches(file, only) && !matches(file, except)).sort();
 }
 
-/** @param {string} name @param {string} output file for Jest's report @returns {{ ok: boolean, lines: string[] }} */
-function runSet(name, output) {
+/** Returns the variables of a set. In a lab, those that name the app or Convex would replace the doubles. */
+function buildVariables(name) {
+  const { lab, app, convex } = SETS[name];
+  return {
+    ...(name in scheduled && { GVFX_E2E: "all" }),
+    ...process.env,
+    ...(lab && !app && { GVFX_APP_SOURCE: undefined }),
+    GVFX_LAB_CONVEX: convex ? (process.env.GVFX_LAB_CONVEX ?? "official") : undefined,
+  };
+}
+
+/**
+ * @param {string} name
+ * @param {string} output file for Jest's report
+ * @param {boolean} failsOnSkip
+ * @returns {{ ok: boolean, lines: string[] }}
+ */
+function runSet(name, output, failsOnSkip) {
   const files = listFiles(name);
   if (files.length === 0) return { ok: false, lines: [`${name}: FAILED, no test file matches`] };
   console.log(`\n== tests: ${name}`);
   const began = Date.now();
-  const args = ["--ci", "--json", "--outputFile", output, "--runTestsByPath", ...files];
+  const args = [
+    ...(SETS[name].serial ? ["--runInBand"] : []),
+    "--ci",
+    "--json",
+    "--outputFile",
+    output,
+    "--runTestsByPath",
+    ...files,
+  ];
   const { status } = spawnSync("npm", ["run", "--silent", SETS[name].script, "--", ...args], {
     cwd: ROOT,
     stdio: "inherit",
-    env: { ...(name in scheduled && { GVFX_E2E: "all" }), ...process.env },
+    env: buildVariables(name),
   });
   if (!existsSync(output)) return { ok: false, lines: [`${name}: FAILED before it could report`] };
 
@@ -44,7 +77,7 @@ function runSet(name, output) {
     .flatMap((file) => file.assertionResults)
     .filter((test) => !["passed", "failed"].includes(test.status));
   const complete = skipped.length === 0 && numPassedTests > 0;
-  const required = name in scheduled || (name === "lifecycle" && Boolean(process.env.GVFX_REQUIRE_LAB));
+  const required = failsOnSkip || name in scheduled || (name === "lifecycle" && Boolean(process.env.GVFX_REQUIRE_LAB));
   const ok = status === 0 && (complete || !required);
   const verdict = !ok ? "FAILED" : numPassedTests > 0 ? "ok" : "NOT RUN";
   const seconds = Math.round((Date.now() - began) / 1_000);
@@ -68,9 +101,9 @@ function readModificationTimes() {
 }
 
 /** Runs a set, and fails it if a file of the checkout was created, edited or deleted meanwhile. */
-function runSetWithoutChanges(name, output) {
+function runSetWithoutChanges(name, output, failsOnSkip) {
   const before = readModificationTimes();
-  const result = runSet(name, output);
+  const result = runSet(name, output, failsOnSkip);
   const after = readModificationTimes();
   const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
     (file) => before.get(file) !== after.get(file),
@@ -83,17 +116,32 @@ function runSetWithoutChanges(name, output) {
   return { ok: false, lines: [...result.lines, ...lines] };
 }
 
-const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: "boolean" } } });
-const names = positionals.length > 0 ? positionals : Object.keys(commit);
-const unknown = names.filter((name) => !Object.hasOwn(SETS, name));
-if (unknown.length > 0) {
-  console.error(`Unknown test set: ${unknown.join(", ")}.\nFix: choose from ${Object.keys(SETS).join(", ")}`);
-  process.exitCode = 2;
-} else if (values.list) {
-  console.log(JSON.stringify(Object.fromEntries(names.map((name) => [name, listFiles(name)])), null, 2));
-} else {
+/** @returns {Promise<number>} the exit status @throws Error for wrong arguments, or if no set can run */
+async function main() {
+  const { values, positionals } = parseArgs({ allowPositionals: true, options: OPTIONS });
+  const unknown = positionals.filter((name) => !Object.hasOwn(SETS, name));
+  if (unknown.length > 0)
+    throw new Error(`Unknown test set: ${unknown.join(", ")}.\nFix: choose from ${Object.keys(SETS).join(", ")}`);
+  if (values.record && !values.list) return recordSets(positionals, values);
+  if (values.minutes !== undefined || values.since !== undefined)
+    throw new Error("--minutes and --since apply only to a recorded run.\nFix: use npm run test:all");
+  const names = positionals.length > 0 ? positionals : Object.keys(values.record ? SETS : commit);
+  if (values.list) {
+    console.log(JSON.stringify(Object.fromEntries(names.map((name) => [name, listFiles(name)])), null, 2));
+    return 0;
+  }
   const reports = createTemporaryFolder();
-  const results = names.map((name) => runSetWithoutChanges(name, join(reports, `${name}.json`)));
+  const results = names.map((name) =>
+    runSetWithoutChanges(name, join(reports, `${name}.json`), values["fail-on-skip"]),
+  );
   console.log(["\n== summary", ...results.flatMap(({ lines }) => lines)].join("\n"));
-  process.exitCode = results.every(({ ok }) => ok) ? 0 : 1;
+  return results.every(({ ok }) => ok) ? 0 : 1;
 }
+
+main().then(
+  (status) => (process.exitCode = status),
+  (error) => {
+    console.error(error.message);
+    process.exitCode = 2;
+  },
+);

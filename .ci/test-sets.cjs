@@ -30,6 +30,7 @@ const SLOW = [
   "stacks/edits.",
   "systems/terraform/synthesized.",
   // The tooling of the lab and of CI.
+  "build/record-tests.",
   "build/test-sets.",
   "drill/",
   "lab/",
@@ -57,56 +58,55 @@ const SCHEDULED_PROGRAMS = [
   // The lifecycle test already covers a data move on every commit.
   "migration/data-move/rehearsal.",
 ];
-/** Program tests that need a checkout of the app. */
-const APP_PROGRAMS = ["lab/convex/app-functions."];
-/** Simulated hours of the app's real worker. They also need a checkout of the app. */
-const MARKET_DATA = ["market-data/"];
+/** Program tests that need a checkout of the app: its Convex functions, and simulated hours of its worker. */
+const APP_PROGRAMS = ["lab/convex/app-functions.", "market-data/"];
 
 /** Runs the default workflows, and so all quick tests, in a clone. */
 const FIRST_RUN = ["build/first-run."];
 
-const labSet = (...names) => ({ script: "test:e2e", only: names.map((name) => `e2e/${name}.`) });
+/** Test files that share one lab, and run in alphabetical order. */
+const sharedLab = (...names) => ({ script: "test:e2e", only: names.map((name) => `e2e/${name}.`), lab: true });
+/** A test file that creates its own lab. */
+const ownLab = (name) => ({ script: `test:${name}`, lab: true });
 
 /**
  * The test sets, by CI trigger and name. A set runs the npm script `script`, limited by the path prefixes (below
- * __tests__) in `only` and `except`. Each set that uses a lab gets a new one.
+ * __tests__) in `only` and `except`. A set with `lab` gets a new lab. One with `app` needs a checkout of the app in
+ * GVFX_APP_SOURCE, and one with `convex` the real Convex. `serial` runs one file at a time.
  */
 module.exports = {
   /** Run by .ci/run. */
   commit: {
     quick: { script: "test" },
     slow: { script: "test:node", only: SLOW },
-    "core-programs": { script: "test:programs", except: [...SCHEDULED_PROGRAMS, ...MARKET_DATA, ...FIRST_RUN] },
-    lifecycle: { script: "test:lifecycle" },
+    "core-programs": { script: "test:programs", except: [...SCHEDULED_PROGRAMS, ...APP_PROGRAMS, ...FIRST_RUN] },
+    lifecycle: ownLab("lifecycle"),
   },
-  /** Run by .github/workflows/scheduled.yml, one job each. A skipped test fails the set. */
+  /** Run by .github/workflows/scheduled.yml, one job each. A skipped test fails the set. Disasters come first. */
   scheduled: {
-    programs: { script: "test:programs", except: [...APP_PROGRAMS, ...MARKET_DATA, ...FIRST_RUN] },
+    "total-loss": ownLab("total-loss"),
+    "app-nodes-lost": ownLab("app-nodes-lost"),
+    runbooks: sharedLab("runbooks"),
+    "data-loss": ownLab("data-loss"),
+    aging: sharedLab("alerts", "unattended"),
+    paging: sharedLab("halt-without-laptop", "paging"),
+    faults: sharedLab("egress", "failures", "recovery", "singleton"),
+    data: sharedLab("backfill", "backup", "data-move", "pairs"),
+    cutover: sharedLab("cutover"),
+    platform: sharedLab("access", "cloud", "data-flow", "diff", "metrics", "platform", "teardown", "first-deploy"),
+    rollout: sharedLab("postgres", "rollout", "upgrade"),
+    rotation: sharedLab("rotation"),
+    changes: ownLab("changes"),
+    "earlier-release": ownLab("earlier-release"),
+    programs: { script: "test:programs", only: SCHEDULED_PROGRAMS, except: APP_PROGRAMS },
     "first-run": { script: "test:programs", only: FIRST_RUN },
-    platform: labSet("access", "cloud", "data-flow", "diff", "metrics", "platform", "teardown", "first-deploy"),
-    existing: { script: "test:existing" },
-    faults: labSet("egress", "failures", "singleton"),
-    "trading-halt": labSet("halt-without-laptop", "trading-halt"),
-    recovery: labSet("recovery"),
-    data: labSet("backfill", "backup", "data-move", "pairs"),
-    "data-loss": { script: "test:data-loss" },
-    "app-nodes-lost": { script: "test:app-nodes-lost" },
-    "total-loss": { script: "test:total-loss" },
-    "earlier-release": { script: "test:earlier-release" },
-    cutover: labSet("cutover"),
-    rollout: labSet("postgres", "rollout", "upgrade"),
-    rotation: labSet("rotation"),
-    aging: labSet("alerts", "unattended"),
-    paging: labSet("paging"),
-    runbooks: labSet("runbooks"),
-    "app-functions": { script: "test:programs", only: APP_PROGRAMS },
-    "market-data": { script: "test:market-data" },
-    "app-images": labSet("real-app", "real-app-browser", "trading-halt"),
-    release: labSet("release"),
-    "app-work": { script: "test:app-work" },
-    exchange: { script: "test:exchange" },
-    positions: { script: "test:positions" },
-    changes: { script: "test:changes" },
-    "real-convex": { script: "test:real-convex" },
+    existing: { ...ownLab("existing"), app: true },
+    "app-images": { ...sharedLab("real-app", "real-app-browser", "trading-halt"), app: true },
+    release: { ...sharedLab("release"), app: true },
+    "app-work": { ...ownLab("app-work"), app: true },
+    exchange: { ...ownLab("exchange"), app: true },
+    positions: { ...ownLab("positions"), app: true },
+    "market-data": { script: "test:programs", only: APP_PROGRAMS, serial: true, app: true },
+    "real-convex": { ...ownLab("real-convex"), app: true, convex: true },
   },
 };

@@ -16,7 +16,7 @@ const runSets = (args: readonly string[], env = process.env) =>
 const listSets = (...names: string[]) =>
   Object.values(JSON.parse(runSets(["--list", ...names]).stdout) as Record<string, string[]>);
 
-test("every test file is in a test set that CI runs, and the safety-critical tests run on every commit", () => {
+test("every test file is in exactly one test set that CI runs, and the safety-critical tests run on every commit", () => {
   const workflow = parse(read(".github/workflows/scheduled.yml")) as {
     jobs: { tests: { strategy: { matrix: { set: string[] } } } };
   };
@@ -24,7 +24,7 @@ test("every test file is in a test set that CI runs, and the safety-critical tes
   const all = [...commit, ...listSets(...workflow.jobs.tests.strategy.matrix.set)];
   const tests = sources.filter((file) => file.includes(".test."));
   expect(all).not.toContainEqual([]);
-  expect([...new Set(all.flat())].sort()).toEqual(tests.sort());
+  expect(all.flat().sort()).toEqual(tests.sort());
   const safety = tests.filter((file) =>
     /^__tests__\/(lease|guardian|migration\/cutover|data\/restore|e2e\/lifecycle)/.test(file),
   );
@@ -54,8 +54,8 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
   afterEach(() => rmSync(folder, { recursive: true }));
   const writeDouble = (name: string, script: string) =>
     writeFileSync(join(folder, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  const run = (set: string, variables = {}) =>
-    runSets([set], { PATH: `${folder}:${process.env.PATH}`, TMPDIR: folder, ...variables });
+  const run = (args: string, variables = {}) =>
+    runSets(args.split(" "), { PATH: `${folder}:${process.env.PATH}`, TMPDIR: folder, ...variables });
 
   test.each([
     ["programs", ["passed"], 0],
@@ -63,6 +63,7 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
     ["programs", ["passed", "todo"], 1],
     ["programs", [], 1],
     ["core-programs", ["passed", "pending"], 0],
+    ["core-programs --fail-on-skip", ["passed", "pending"], 1],
     ["core-programs", ["passed", "failed"], 1],
   ])("given the test set %s with the test results %j, exits with %i", (set, results: string[], status) => {
     const count = (result: string) => results.filter((it) => it === result).length;
@@ -73,7 +74,7 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
     };
     writeDouble(
       "npm",
-      `case "$*" in *--listTests*) echo '["__tests__/a.programs.test.ts"]'; exit;; esac
+      `case "$*" in *--listTests*) echo '["__tests__/lab/a.programs.test.ts", "__tests__/a.programs.test.ts"]'; exit;; esac
       while [ "$1" != --outputFile ]; do shift; done
       echo '${JSON.stringify(report)}' >"$2"; exit ${count("failed")}`,
     );
@@ -90,12 +91,24 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
     utimesSync(join(folder, "checkout-a"), 0, 0);
     writeDouble(
       "npm",
-      `case "$*" in *--listTests*) echo '["__tests__/a.programs.test.ts"]'; exit;; esac
+      `case "$*" in *--listTests*) echo '["__tests__/lab/a.programs.test.ts", "__tests__/a.programs.test.ts"]'; exit;; esac
       while [ "$1" != --outputFile ]; do shift; done
       echo '{"numPassedTests":1,"numFailedTests":0,"testResults":[]}' >"$2"; cd "${folder}"; ${change}`,
     );
     const { status: actual, stdout } = run("programs");
     expect([actual, /the checkout changed.*checkout-[ab]/.test(stdout)]).toEqual([status, status === 1]);
+  });
+
+  test.each([
+    ["lifecycle", "app= convex="],
+    ["existing", "app=checkout convex="],
+    ["real-convex", "app=checkout convex=image"],
+  ])("gives the lab of the set %s only the real app and Convex that it is written for: %s", (set, variables) => {
+    writeDouble(
+      "npm",
+      `case "$*" in *--listTests*) echo '["__tests__/a.e2e.test.ts"]';; *) echo "app=$GVFX_APP_SOURCE convex=$GVFX_LAB_CONVEX.";; esac`,
+    );
+    expect(run(set, { GVFX_APP_SOURCE: "checkout", GVFX_LAB_CONVEX: "image" }).stdout).toContain(`${variables}.`);
   });
 
   test.each([
