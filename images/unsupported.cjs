@@ -37,7 +37,7 @@ function findUnsupportedInputs(source, paths, git) {
   ))
     if (!["unspecified", "unset"].includes(filter) && git("config", `filter.${filter}.smudge`).trim() === "")
       problems.push(
-        `${file} needs Git's filter ${filter}. Fix: remove that from .gitattributes, run git add --renormalize . and commit`,
+        `${file} needs the Git filter ${filter}, which is not configured. Fix: remove the filter from .gitattributes, run git add --renormalize . and commit`,
       );
   if (isCopied("bun.lock") && modes.has(".npmrc") && /^[^#;\n]*registry\s*=/m.test(read(".npmrc")))
     problems.push(
@@ -57,14 +57,19 @@ function checkManifest(source, file) {
   return [
     ...(workspaces.packages ?? workspaces)
       .filter((/** @type {string} */ path) => !/^(!|packages\/|(backend|frontend)\/?$)/.test(normalize(path)))
-      .map((/** @type {string} */ path) => `the workspace ${path} is not copied. Fix: move it into packages/`),
+      .map(
+        (/** @type {string} */ path) =>
+          `the package.json workspace ${path} is not copied into the image. Fix: move it into packages/`,
+      ),
     ...Object.values(patchedDependencies)
       .filter((path) => !normalize(path).startsWith("patches/"))
-      .map((path) => `the patch ${path} is not copied. Fix: move it into patches/`),
+      .map((path) => `the dependency patch ${path} is not copied into the image. Fix: move it into patches/`),
     ...Object.entries({ ...devDependencies, ...dependencies })
       .filter(([, version]) => /^(file:|link:|[./])/.test(version))
       .map(([name]) => `${file} takes ${name} from a local path. Fix: make it a workspace in packages/`),
-    ...(isUnbuilt ? [`${file} names ${main}, which is not committed. Fix: point main at the source`] : []),
+    ...(isUnbuilt
+      ? [`${file} sets "main" to ${main}, which is not committed. Fix: set "main" to a committed source file`]
+      : []),
   ];
 }
 

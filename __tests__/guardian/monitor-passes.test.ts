@@ -61,7 +61,7 @@ test("two very late data source monitor runs, or orders placed at regular interv
   expect(detectionTimes(timerTicks(0, 7_200), { orders: timerTicks(100, 7_200) })).toEqual([]);
 });
 
-test("a single worker whose monitor interval differs from the configured one is not mistaken for two", () => {
+test("one worker that checks its data sources more or less often than configured is not mistaken for two workers", () => {
   for (const interval of timerTicks(0, 1_200, 60))
     for (const actual of [60, 120, 180, 300, 600])
       expect([interval, actual, detectionTimes(timerTicks(0, 3_600, actual), { interval })]).toEqual([

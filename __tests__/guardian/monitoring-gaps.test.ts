@@ -87,8 +87,8 @@ test.each(["server-1", "server-2"])(
         summary:
           "No guardian ran for up to 3 min 5 s, from its last checkpoint at 2026-03-01 02:01:04 UTC to 2026-03-01 02:04:09 UTC. " +
           `Node ${node} booted at 2026-03-01 02:03:44 UTC, after a power loss, crash or reboot. ` +
-          "Ingestion and trading may have stopped without a page. " +
-          "Fix: run gvfx status, and check that the agent runs and that the positions match the exchange's.",
+          "Ingestion and trading may have stopped without an alert. " +
+          "Fix: run gvfx status, and check that the trading agent runs and that the positions match the exchange's.",
       },
     ]);
   },

@@ -151,8 +151,8 @@ export class Witness extends Construct {
     TerraformStack.of(this).addOverride("check.witness-public-address.assert", {
       condition: Fn.contains([...known], subnet),
       error_message:
-        `The witness's reserved address ${subnet} is not in egress.addresses, so the exchange would refuse the app through a new witness. ` +
-        `Fix: add it to the API key at the exchange, then to egress.addresses.`,
+        `The witness's reserved address ${subnet} is not in egress.addresses, so the exchange would refuse app requests sent from that address. ` +
+        `Fix: add it to the API key's IP allowlist at the exchange, then to egress.addresses.`,
     });
   }
 }

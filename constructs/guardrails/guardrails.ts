@@ -183,8 +183,8 @@ function marketVariableViolations({ items = {} }: ResourceArguments, overridden:
   const messages = catalogErrors(catalog);
   if (!overridden && items.BINGX_MARKET_DATA_PAIRS !== ingestedPairs(catalog).join(","))
     messages.push(
-      "BINGX_MARKET_DATA_PAIRS is not the union of gold and crypto in their order, without aliases: a symbol would be ingested twice, or not at all. " +
-        "Fix: build the variable from one catalog, or set markets.bingxOverride",
+      "BINGX_MARKET_DATA_PAIRS is not MARKET_GOLD_PAIRS followed by MARKET_CRYPTO_PAIRS, with aliases removed: a symbol would be ingested twice, or not at all. " +
+        "Fix: build all three with catalogEnv (contracts/markets.ts), or set markets.bingxOverride",
     );
   return messages.map((message) => `[one-catalog] ${MARKET_VARIABLE}: ${message}`);
 }

@@ -107,13 +107,14 @@ function settingsViolations(job: UnvalidatedJob, task: UnvalidatedTask): (string
   const { workerOwner, workerLease } = kvPaths(job.Namespace ?? "");
   return [
     settings.owner !== "nomad" &&
-      `would run while the owner is ${JSON.stringify(settings.owner)}: legacy's worker has its own lease program. Fix: set owner to "nomad"`,
+      `has owner ${JSON.stringify(settings.owner)} in its lease settings: this worker must run only while Consul's worker-owner key is "nomad". Fix: set owner to "nomad"`,
     (settings.keys?.owner !== workerOwner || settings.keys.lease !== workerLease) &&
       `takes a lease on ${JSON.stringify(settings.keys?.lease)} under owner key ` +
         `${JSON.stringify(settings.keys?.owner)}: other workers of namespace ${job.Namespace} use ${workerLease} ` +
         `and ${workerOwner}, and would run alongside it. Fix: use those keys`,
     settings.containment !== "container" &&
-      `has containment ${JSON.stringify(settings.containment)}: in a container every process except init and the lease program must be killed. Fix: set containment to "container"`,
+      `has containment ${JSON.stringify(settings.containment)} in its lease settings: ` +
+        `stopping the worker must kill every process in its container except init and the lease program. Fix: set containment to "container"`,
     settings.fence !== "kernel-timer" &&
       `has fence ${JSON.stringify(settings.fence)}: ` +
         `on a node paused past the lease's expiry, the worker could write again before the lease program stops it. ` +

@@ -116,7 +116,11 @@ export const JOB_RULES: readonly JobRule[] = [
       "a batch job on every node without restart policy",
     ],
     check: (job) => [
-      ...(job.Meta?.rationale?.trim() ? [] : ["has no rationale for its timings. Fix: set rationale"]),
+      ...(job.Meta?.rationale?.trim()
+        ? []
+        : [
+            "has no Meta.rationale, which explains its timeouts and update policy. Fix: set rationale in the job's spec",
+          ]),
       ...checkEachGroup(job, (group) => [
         ...(group.Services ?? []).map(
           (service) =>
@@ -161,7 +165,7 @@ export const JOB_RULES: readonly JobRule[] = [
         ...(task.Templates ?? []).map(
           (t) =>
             t.ChangeMode !== "noop" &&
-            `template ${t.DestPath} has change_mode ${t.ChangeMode}: a changed value would bypass the ordered restart of a rotation. Fix: use noop`,
+            `template ${t.DestPath} has change_mode ${t.ChangeMode}: a rotated secret would reach the task before gvfx restarts the jobs in order. Fix: use noop`,
         ),
       ]),
   },

@@ -50,7 +50,7 @@ function policyViolations(
     if (excess.length === 0 || !matchesSecretPaths(pattern, catalog)) return [];
     return [
       `[own-secrets] policy ${name}: grants ${excess.join(", ")} on ${pattern}, which covers secrets: ` +
-        "a job may only read its own, and the reader token none. Fix: name exact paths",
+        "a job may only read its own secrets, and the read-only token may read none. Fix: grant read only on the exact paths of the job's own secrets",
     ];
   });
 }

@@ -111,7 +111,8 @@ function taskViolations(
     (task.Identity?.Env === true || task.Identity?.File === true) &&
       jobsWithSecrets(catalog).some((reader) => reader === job) &&
       !NOMAD_API_TASKS.has(`${job}/${task.Name}`) &&
-      "gets its Nomad token (Identity.Env or Identity.File): any process in the task could read all of its job's secret variables with it. Fix: remove callsNomad",
+      "gets its Nomad token (Identity.Env or Identity.File): any process in the task could read all of its job's secret variables with it. " +
+        "Fix: remove callsNomad from the task's spec",
   ];
 }
 

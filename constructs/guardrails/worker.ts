@@ -54,7 +54,7 @@ function workerJobViolations(job: UnvalidatedJob): string[] {
     ...(count === 1 ? [] : [`has ${count} groups: each would run a worker. Fix: keep one`]),
     ...checkEachGroup(job, (group) => [
       group.Count !== 1 &&
-        `count is ${group.Count}: two workers ingest and reconcile twice. Fix: use a singleton group`,
+        `count is ${group.Count}: exactly one worker must run, or market data ingestion and trade reconciliation would run twice. Fix: set the group's kind to "singleton"`,
       (group.Scaling?.Min !== 1 || group.Scaling.Max !== 1) &&
         "scaling is not bounded from 1 to 1: `nomad job scale` could start a second worker. Fix: use a singleton group",
       !group.Update &&
@@ -66,7 +66,7 @@ function workerJobViolations(job: UnvalidatedJob): string[] {
         "has a spread: it applies only to multiple replicas. Fix: use a singleton group",
       disconnectViolation(group),
       Object.keys(group.RestartPolicy ?? {}).length === 0 &&
-        "has an empty restart policy: Nomad's default gives up after two attempts, and a minute without ingestion is a gap. Fix: set one",
+        "has an empty restart policy: Nomad's default gives up after two attempts, and each minute without the worker leaves a gap in the market data. Fix: set a restart policy",
     ]),
   ];
 }
@@ -81,7 +81,8 @@ function entryPointViolations(job: UnvalidatedJob): string[] {
   const running = (job.TaskGroups ?? []).flatMap((group) => group.Tasks ?? []).filter(runsWorker);
   return running.length > 1
     ? [
-        `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): two workers ingest and reconcile twice. Fix: keep one`,
+        `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): ` +
+          `market data ingestion and trade reconciliation would run twice. Fix: keep one of these tasks`,
       ]
     : [];
 }
@@ -183,7 +184,7 @@ export const readsOnlyOwnVariablesRule: JobRule = {
             (path) =>
               `template ${template.DestPath} reads ` +
               `${path === undefined ? "variables without naming their path" : `variable ${path}`}: ` +
-              `another service's tuning could start a second scheduler, and its secrets are denied to this job. ` +
+              `another service's settings could start that service's scheduled work in this job too, and this job may not read its secrets. ` +
               `Fix: read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
           ),
       ),

@@ -256,7 +256,7 @@ function clientOwnsTags(
     condition: expression(`sort(${present}) == sort(${wanted}) || length(${unowned}) == 0`),
     errorMessage:
       `${name} already has ${expression(`join(", ", ${unowned})`)}, which the OAuth client's ${client} does not own. ` +
-      `Tagging keeps a device's tags by setting them again, which this client may not do. ` +
+      `Adding a tag sets all of the device's tags again, and the client may set only tags that it owns. ` +
       `Fix: in the admin console (Access controls), add "${client}" to the tagOwners of each, then deploy again.`,
   };
 }

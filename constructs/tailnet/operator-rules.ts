@@ -176,7 +176,7 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
       errorMessage: [
         'The tailnet\'s policy has neither a "grants" nor an "acls" section, which means that every device may reach every other.',
         "The platform's grants would end that, and cut every connection that other users rely on.",
-        "Fix: in the admin console (Access controls), write down what must stay reachable.",
+        "Fix: in the admin console (Access controls), add a grant for each connection that must stay open.",
         ...replacementRules(environment),
       ].join("\n"),
     },
@@ -207,7 +207,7 @@ export function buildOwnerRulesWarning(environment: TailnetEnvironment): { condi
         "These rules stay and still apply to the user's other devices, but no longer match those machines by user, as source or destination:",
       indentedLines(local("lapsingRules")),
       "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their address or tag.",
-      "Fix: add one for each such service, for example:",
+      "Fix: add a grant to the tailnet policy for each other service that must stay reachable, for example:",
       `  ${JSON.stringify({ src: [tailnet.operators[0]], dst: [nodes[0].tailnetAddress], ip: ["tcp:8080"] })}`,
       `Tailscale SSH needs an "ssh" rule for ${tailnetTags(environment).server}; OpenSSH does not.`,
     ].join("\n"),

@@ -14,10 +14,11 @@ export function findSettingsWithMissingFiles(
   const problems: Record<string, string> = {};
   for (const key of FILE_SETTINGS)
     if (env[key] && !exists(env[key]))
-      problems[key] = `${key} names ${env[key]}, which the backend image lacks. Fix: remove it from tuning`;
+      problems[key] =
+        `${key} names ${env[key]}, which the backend image lacks. Fix: remove it from the tuning section of the environment file`;
   if (usesBrowser(env) && !env.TRADINGVIEW_PLAYWRIGHT_EXECUTABLE_PATH && !BROWSERS.some((path) => exists(path)))
     problems.TRADINGVIEW_USE_BROWSER =
-      "TRADINGVIEW_USE_BROWSER is set, but the backend image has no browser, so most ideas are missed. " +
+      "TRADINGVIEW_USE_BROWSER is set, but the backend image has no browser, so most TradingView trade ideas are not ingested. " +
       "Fix: run gvfx release, which builds one with Chromium";
   return problems;
 }

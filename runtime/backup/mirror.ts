@@ -53,7 +53,7 @@ export class ObjectMirror {
       } catch (error) {
         const cause = connection.signal.reason ?? error;
         const fix = [403, 404].includes(cause.status)
-          ? ". Fix: if this lasts, deploy data-plane, which creates the marker's bucket and the backup's policy"
+          ? ". Fix: if this persists, deploy data-plane, which creates the bucket for the mirror's marker object and the backup's MinIO policy"
           : "";
         const problem = `objects are not mirrored: ${describeError(cause)}${fix}`;
         if (problem !== this.problem) this.log(problem);

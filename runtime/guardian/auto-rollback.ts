@@ -86,7 +86,7 @@ export class AutoRollback {
       );
       const summary =
         `The guardian's rollback failed, and is being retried: ${describeError(error)}. ` +
-        "Status 403 means that foundation was not deployed with guardianMode act. Fix: gvfx cutover roll-back";
+        "HTTP 403 means that the foundation stack was not deployed with cutover.guardianMode set to act. Fix: gvfx cutover roll-back";
       this.pages.raise("rollback-failed", "rollback-failed", { severity: "critical", summary, facts });
     }
     return undefined;

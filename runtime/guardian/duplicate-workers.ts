@@ -135,7 +135,7 @@ export class DuplicateWorkerGuard {
   private async setSwitch(): Promise<string[]> {
     if (this.hold === "held") this.hold = "due";
     const ids = await this.listAgents();
-    if (ids.length === 0) throw new Error("GET /agents lists no agent");
+    if (ids.length === 0) throw new Error("GET /agents lists no trading agent, so no kill switch can be turned on");
     for (const id of ids) {
       const now = await this.requestApi<Partial<KillSwitch>>("POST", `/agents/${encodeURIComponent(id)}/kill-switch`, {
         enabled: true,

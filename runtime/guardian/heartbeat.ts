@@ -41,7 +41,7 @@ export class HeartbeatSender {
       this.pages.resolve("heartbeat", "Resolved: the dead man's switch accepts the heartbeat.");
     } catch (error) {
       this.recordFailure(`not delivered: ${describeError(error)}`);
-      const summary = `The heartbeat was ${this.failure}. The loss of both app nodes may go unreported. Fix: check alerts.deadManUrl`;
+      const summary = `The heartbeat to the dead man's switch was ${this.failure}. The loss of both app nodes may go unreported. Fix: check alerts.deadManUrl`;
       this.pages.raise("heartbeat", "heartbeat", { severity: "warning", summary, delayMs: WARN_AFTER_MS });
     }
   }

@@ -154,7 +154,7 @@ export class PositionMonitor {
         ? "gvfx deploy foundation"
         : "run gvfx trading status, and compare them at the exchange";
     const summary =
-      `The positions could not be compared for ${WARN_AFTER_MS / 60_000} minutes, ` +
+      `The app's positions could not be compared with the exchange's for ${WARN_AFTER_MS / 60_000} minutes, ` +
       `so a difference would go unnoticed (${joinWithLimit(texts, 2, "; ")}). Fix: ${fix}`;
     const facts = { condition: "unread" };
     this.pages.raise("positions:unread", "positions", { severity: "warning", summary, facts, delayMs: WARN_AFTER_MS });

@@ -92,7 +92,8 @@ export function createProcessGroupContainment(log: LeaseLogger): WorkerProcessCo
       });
       return status === 0 && stdout.includes(`${RUN_MARKER_VARIABLE}=probe`)
         ? undefined
-        : `ps ${PS_ARGUMENTS.join(" ")} does not show processes with their environments, so the worker's termination could not be verified. Fix: make it work for this user`;
+        : `ps ${PS_ARGUMENTS.join(" ")} does not show processes with their environments, so the worker's termination could not be verified. ` +
+            `Fix: allow this user to run that command and see process environments`;
     },
     start(command, env, options) {
       if (run) throw new Error("the previous worker's processes are still alive, so no new worker is started");

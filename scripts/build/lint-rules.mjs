@@ -59,7 +59,8 @@ function findViolation(from, to) {
   const allowed = to === "migration" ? ["registry", "gvfx"].includes(from) : LAYERS.indexOf(to) < LAYERS.indexOf(from);
   return allowed
     ? undefined
-    : `${from} may not import ${to}: imports go one way. Fix: move the shared code down, or pass it in from the registry`;
+    : `${from} may not import ${to}: imports go one way (see LAYERS in scripts/build/lint-rules.mjs). ` +
+        `Fix: move the shared code to an earlier layer, or pass it in from scripts/registry.ts`;
 }
 
 /**
@@ -72,7 +73,7 @@ function findLabImport(importer, imported) {
   const [from, to] = [importer, imported].map((path) => relative(resolve(SCRIPTS, ".."), path).replaceAll(sep, "/"));
   const mayImport = LAB_CODE.test(from) || OUTSIDE_CORE.test(from) || LAB_SWITCHES.includes(from);
   return LAB_CODE.test(to) && !mayImport
-    ? `the core may not import the lab. Fix: move the shared code out of it, or go through ${LAB_SWITCHES.join(" or ")}`
+    ? `production code may not import lab code. Fix: move the shared code out of the lab's folders, or go through ${LAB_SWITCHES.join(" or ")}`
     : undefined;
 }
 

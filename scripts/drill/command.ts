@@ -70,7 +70,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
         const requestedCases = flags.cases ? findCasesById(flags.cases) : DRILL_CASES;
         const cases = flags.skipLong ? requestedCases.filter(({ long }) => !long) : requestedCases;
         if (flags.again && !flags.continue)
-          throw new Error("--again repeats runs of the newest drill, so it needs --continue");
+          throw new Error("--again reruns cases of the most recent drill, so it requires --continue");
         if (cases.length === 0)
           throw new Error(
             "--skip-long skips all the selected drill cases, because they are long-running; remove --skip-long",

@@ -50,7 +50,7 @@ export class WorkerJobOperatorActions {
         throw new ProblemError(
           "not-reverted",
           { job: JOBS.worker },
-          `Nomad has not reverted the crashing version within ${REVERT_TIMEOUT}.\n` +
+          `Nomad has not auto-reverted the drill's deliberately crashing version of the worker job within ${REVERT_TIMEOUT}.\n` +
             `Fix: see why: npm run gvfx -- why ${JOBS.worker}`,
         );
       await wait(Duration.seconds(1));

@@ -10,7 +10,7 @@ const HEARTBEAT_INTERVAL = Duration.seconds(4);
 export const CLAIM_HEARTBEAT_TIMEOUT = Duration.seconds(13);
 
 const EXPIRED =
-  `this command lost its claim, because Consul did not renew it for ${CLAIM_HEARTBEAT_TIMEOUT}\n` +
+  `this command lost its claim (a cluster-wide lock in Consul), because it could not be renewed for ${CLAIM_HEARTBEAT_TIMEOUT}\n` +
   "It stopped, because another command could start meanwhile.\nFix: check Consul with gvfx status, then run this command again";
 
 /** A claim (a cluster-wide lock in Consul) that this process holds. */

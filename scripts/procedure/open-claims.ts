@@ -139,7 +139,7 @@ async function takeOrConfirm(
     // A failed release must not hide the result of the work.
     const warn = (error: unknown): void =>
       task.logError(
-        `the claim could not be released (${firstLine(error)}).\nFix: check it with ${gvfxInvocation(task.connection.env.name)} status`,
+        `this command's claim (a cluster-wide lock in Consul) could not be released (${firstLine(error)}).\nFix: check it with ${gvfxInvocation(task.connection.env.name)} status`,
       );
     return { ...held, release: () => held.release().catch(warn), abandon: () => held.abandon().catch(warn) };
   } catch (error) {
@@ -149,7 +149,8 @@ async function takeOrConfirm(
     );
     if (task.yes || (await confirm(task))) return undefined;
     throw new UserError(
-      "stopped, because two procedures at once can start two workers or lose data.\n" +
+      "stopped, because Consul cannot confirm that no data move, cutover, restore or deploy is running. " +
+        "Two such procedures at once can start two workers or lose data.\n" +
         "Fix: restore access to Consul; or make sure that no other procedure is in progress, and add --yes",
     );
   }

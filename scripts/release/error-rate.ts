@@ -151,7 +151,7 @@ export async function measureErrorRates(options: ErrorRateOptions): Promise<Reco
   await sampler.run();
   if (sampler.isOffline())
     throw new Error(
-      `${sampler.formatErrors()}\nA bad release would go unnoticed. Nothing was changed.\nFix: see which gateways run with gvfx status`,
+      `${sampler.formatErrors()}\nWithout a gateway's error rates, a faulty release would go unnoticed. Nothing was changed.\nFix: see which gateways run with gvfx status`,
     );
   return Object.fromEntries(SERVICES.map((service) => [service, rateOf(sampler.total(service))]));
 }

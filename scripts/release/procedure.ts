@@ -109,7 +109,10 @@ export class ReleaseProcedure {
   resume(): Promise<ReleaseResult> {
     return this.underClaim(async (serving) => {
       const { pending } = this.history;
-      if (!pending) throw new Error(`another process has finished the release\nFix: ${this.context.gvfx} release list`);
+      if (!pending)
+        throw new Error(
+          `there is no release to resume: another process has finished it\nFix: see its result with ${this.context.gvfx} release list`,
+        );
       this.context.write(`Resuming ${formatRelease(pending)}, which ${pending.by} began at ${pending.at}`);
       if (pending.kind === "rollback") return this.restore(pending, pending, true);
       if (pending.failure !== undefined) return this.restore(pending, serving, true);

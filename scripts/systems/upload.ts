@@ -28,6 +28,6 @@ if [ -e "$to" ] && matches "$to"; then echo all; else touch "$to.partial"; wc -c
   if (stored === "all") return;
   for await (const part of createReadStream(file, { start: Number(stored), highWaterMark: PART_BYTES }))
     await run(`base64 -d >>"$to.partial" <<'GVFX_END'\n${(part as Buffer).toString("base64")}\nGVFX_END`);
-  await run(`matches "$to.partial" || { rm "$to.partial"; echo "$to arrived damaged. Fix: resume, to send it again" >&2; exit 1; }
+  await run(`matches "$to.partial" || { rm "$to.partial"; echo "$to was damaged in transit (wrong checksum). Fix: resume the data move to upload it again" >&2; exit 1; }
 sync "$to.partial"; mv "$to.partial" "$to"`);
 }

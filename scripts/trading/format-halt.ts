@@ -81,8 +81,8 @@ function adviseOnKillSwitch({ killSwitches }: TradingHaltState): string[] {
   const enabled = killSwitches.filter(({ state }) => state === "on");
   return enabled.length > 0 && enabled.every(({ reason }) => !parseKillSwitchReason(reason))
     ? [
-        "The kill switch was not set by a halt, so a resume leaves it on.",
-        "Fix: turn it off in the app when it is safe to trade",
+        "The app's kill switch was not turned on by `gvfx trading halt`, so `gvfx trading resume` leaves it on.",
+        "Fix: turn the kill switch off in the app when it is safe to trade",
       ]
     : ["Not every layer is confirmed to accept orders.", "Fix: gvfx trading resume"];
 }

@@ -116,7 +116,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
       await server.start();
     }, "after-crash"));
 
-  test("holds the recovery point while its connection hangs, then reconnects; a hung connection delays Postgres's shutdown by under 20 s", () =>
+  test("does not advance the recovery point while its connection hangs, then reconnects; a hung connection delays Postgres's shutdown by under 20 s", () =>
     expectContinues(async () => {
       const mark = receiver.mark();
       receiver.hangConnections();

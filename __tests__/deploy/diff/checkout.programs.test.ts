@@ -45,7 +45,7 @@ test.each([
   "(commit aaaaaaaaaaaa) to sha256:bbbbbbbbbbbb… (commit bbbbbbbbbbbb)",
   /haproxy.cfg: \+ .*https:\/\/a-long-name-of-a-dashboard.somebodys-tailnet.ts.net$/m,
   "settings.json: mode advise to act",
-  /contains the pairs.*Fix: .* release$/m,
+  /trading pairs are built into.*Fix: .* release$/m,
   /new image without its Convex functions.*Fix: .* release$/m,
 ])("after edits to a real checkout, the output of gvfx review diff contains %s", (text) => expect(diff).toMatch(text));
 

@@ -91,7 +91,7 @@ describe("the offline diff of the platform's stacks", () => {
   test("identical revisions show no stack changes, and the diff notes that it was made for the example environment", async () => {
     const { expectScene, markdown } = await diff(base, base, example);
     expectScene("the example, unchanged");
-    expect(markdown).toMatch(/not a live plan[^]*is the example[^]*No stack changes/);
+    expect(markdown).toMatch(/not a live plan[^]*placeholder machines[^]*No stack changes/);
   });
 
   test("the warning that the Postgres job would be destroyed is printed before the harmless changes of an earlier stack", async () => {

@@ -94,7 +94,7 @@ test('an import reads whole numbers as int64 if the table\'s generated_schema.js
 });
 
 test.each([
-  ["a shape that it does not read", '"{\\"n\\": int64}"\n', 'reads "uniform"'],
+  ["a shape that it does not read", '"{\\"n\\": int64}"\n', 'supports only the schemas "uniform"'],
   ["what is no JSON", "uniform\n", "JSON"],
 ])(
   "the import preview refuses a snapshot whose generated_schema.jsonl is unsupported (case: %s)",

@@ -3,7 +3,7 @@ import { mutationGeneric, queryGeneric } from "convex/server";
 
 function throwPlaceholderError(): never {
   throw new Error(
-    "this is the lab's stand-in for a function of the app: deploy the app's own (gvfx data move --app-source)",
+    "this Convex function is a lab placeholder and cannot run: deploy the app's real functions (gvfx data move --app-source)",
   );
 }
 

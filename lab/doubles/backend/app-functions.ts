@@ -50,7 +50,9 @@ export function createAppFunctions(settings: BackendSettings, store: BackendStor
       return rows.length;
     },
     getTimescaleSql() {
-      throw new Error("the double's candles have their time of writing, so the preload needs no SQL");
+      throw new Error(
+        "the backend test double has no SQL client: its candle rows already include their write time, so no SQL query is expected",
+      );
     },
     // The double has no gap monitor, so it has no events to resolve.
     listOpenDataGapEvents: async () => [],

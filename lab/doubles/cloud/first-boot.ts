@@ -19,13 +19,13 @@ interface TailnetJoinSettings {
  */
 export function parseTailnetJoinSettings(userData: string): TailnetJoinSettings {
   if (!userData.startsWith("#cloud-config\n"))
-    throw new Error("the user data is no cloud-config: nothing would be done with it");
+    throw new Error("the user data does not start with #cloud-config, so cloud-init would not apply it");
   const content = (file: string, mode: string): string | undefined =>
     new RegExp(`^  - path: ${file}\\n    permissions: "${mode}"\\n    content: (".*")$`, "m").exec(userData)?.[1];
   const [hostname, authKey] = [content(HOSTNAME_FILE, "0644"), content(AUTH_KEY_FILE, "0600")];
   if (!hostname || !authKey)
     throw new Error(
-      `the user data has no file ${hostname ? AUTH_KEY_FILE : HOSTNAME_FILE}: the machine would never join`,
+      `the user data has no file ${hostname ? AUTH_KEY_FILE : HOSTNAME_FILE}: the machine would never join the tailnet`,
     );
   return { hostname: JSON.parse(hostname) as string, authKey: JSON.parse(authKey) as string };
 }

@@ -88,7 +88,7 @@ async function bindObjectStore(store: DocumentStore, place: string): Promise<voi
   if (bound === undefined) await store.setFact("objects", place);
   else if (bound !== place)
     throw new Error(
-      `the database's files are in ${bound}, and this configuration says ${place}: set the S3_* and AWS_* variables as they were, or start with an empty database`,
+      `this database's file storage is ${bound}, but ${place} is configured: restore the previous S3_* and AWS_* variables, or start with an empty database`,
     );
 }
 

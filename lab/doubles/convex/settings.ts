@@ -98,7 +98,7 @@ function readPostgresSettings(env: Env, instanceName: string, notes: string[]): 
   const url = new URL(env.POSTGRES_URL);
   if (url.pathname !== "" && url.pathname !== "/")
     throw new Error(
-      `POSTGRES_URL has the path ${url.pathname}: it must have none, the database is ${instanceName.replaceAll("-", "_")}, after INSTANCE_NAME`,
+      `POSTGRES_URL has the path ${url.pathname}: remove it, because the database name (${instanceName.replaceAll("-", "_")}) is derived from INSTANCE_NAME`,
     );
   url.pathname = `/${instanceName.replaceAll("-", "_")}`;
   const maxConnections = Number(env.POSTGRES_MAX_CONNECTIONS ?? 128);

@@ -47,7 +47,7 @@ export function verifyArtifact(data: Buffer, expectedChecksum: string | null | u
     }
   })();
   if (typeof made !== "object" || made === null || (made as { double?: unknown }).double !== "rl-service")
-    throw new Error("not an artifact of this double: it cannot run real models");
+    throw new Error("the model artifact was not created by this test double, which cannot run real models");
 }
 
 export interface ScoredSignal {

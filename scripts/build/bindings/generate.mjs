@@ -62,7 +62,7 @@ function loadGenerator() {
     if (error.code !== "MODULE_NOT_FOUND") throw error;
     throw new BindingsError(
       `cdktf-cli's generator is not installed (${error.message.split("\n")[0]}).`,
-      "it turns provider schemas into TypeScript.",
+      "the generator is needed to turn provider schemas into TypeScript bindings.",
       'run "npm ci" (with development dependencies).',
     );
   } finally {

@@ -73,7 +73,7 @@ export function formatCoverageGapAdvice({ cells }: CoverageReport, worker: Marke
       ? [`The worker's report cannot be read, so the exchange's own holes count as missing: ${worker.message}`]
       : []),
     worker === undefined
-      ? "Fix: Nomad's worker fills missing candles and funding rates, but is not running. Legacy's never does: " +
+      ? "Fix: only the worker on Nomad fills missing candles and funding rates, and it is not running. If you have not migrated yet, continue: " +
         "the cutover starts with such gaps, and waits for Nomad's worker to fill them."
       : "Fix: the worker fills missing candles and funding rates, usually within minutes: repeat with --wait 20m.",
     "If the history starts late, run gvfx data backfill. If that reports exhausted, shorten coverage.history.",

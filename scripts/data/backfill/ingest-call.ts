@@ -36,8 +36,8 @@ export interface BackfillClients {
 export class DatabaseMismatchError extends Error {
   constructor(api: string, convex: string) {
     super(
-      `the API at ${api} ingested, but Convex at ${convex} has no record of it: that API uses another Convex.\n` +
-        `Fix: after the data move, use --side nomad; if you did, update the gateway: gvfx deploy app`,
+      `the API at ${api} ran the ingestion, but Convex at ${convex} has no record of it: that API uses another Convex instance.\n` +
+        `Fix: if the data has been moved to Nomad, use --side nomad; if you already used it, update the gateway: gvfx deploy app`,
     );
     this.name = "DatabaseMismatchError";
   }

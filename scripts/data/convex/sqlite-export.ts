@@ -95,7 +95,7 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
     problems.push(
       `legacy's Convex is on SQLite and exports ${exportPageSize} rows at a time, loading the rest of the table for each page: ` +
         `every export would block it for about ${formatDuration(reloadMs)}. ` +
-        `Fix: ${restart}, such as in front of \`npx convex dev\`. ${START_MEMORY_NOTE}`,
+        `Fix: ${restart}, for example by putting the variables before \`npx convex dev\`. ${START_MEMORY_NOTE}`,
     );
   return problems;
 }

@@ -276,7 +276,7 @@ async function performStep(
     case "prove-idle": {
       const users = await operations.volumeUsers();
       if (users.length > 0)
-        throw new Error(`a volume is still in use, and this run renamed nothing: ${users.join("; ")}`);
+        throw new Error(`a volume is still in use, so this run did not swap in the restored data: ${users.join("; ")}`);
       return "no volume is in use";
     }
     case "swap":

@@ -82,7 +82,9 @@ function describeNeededRelease({ action, type, address, before, after }: Planned
   const pairs = ({ items }: JsonObject): unknown =>
     isRecord(items) && [items.MARKET_GOLD_PAIRS, items.MARKET_CRYPTO_PAIRS];
   if (type === "nomad_variable" && after.path === MARKET_VARIABLE && !isSameJson(pairs(before), pairs(after)))
-    return ["the frontend's image contains the pairs, so it shows the old ones until a release. Fix: gvfx release"];
+    return [
+      "the trading pairs are built into the frontend's image, so it shows the old ones until a release. Fix: gvfx release",
+    ];
   const isApp = Object.values(APP_SERVICE_JOB).some((job) => address === `nomad_job.${job}`);
   return isApp && findImageChange(parseJobspec(before), parseJobspec(after))
     ? [

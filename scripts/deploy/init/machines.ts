@@ -47,7 +47,9 @@ export async function chooseMachines(
     throw new UserError(`The platform has two app nodes, not ${chosen.length}.\nFix: --nodes FIRST,SECOND`);
   chosen.push(parse(await interview.ask("witness")));
   if (new Set(chosen.map(({ device }) => device)).size < 3)
-    throw new UserError("The nodes and the witness are Nomad's three voters.\nFix: name three different machines");
+    throw new UserError(
+      "A machine is named twice: the two app nodes and the witness each run a Nomad server.\nFix: name three different machines",
+    );
   const legacy = parse(await interview.ask("legacy"));
   if (legacy.device === chosen[2].device)
     throw new UserError(

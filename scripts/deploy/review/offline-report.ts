@@ -32,7 +32,7 @@ export function offlineDiffCommentMarker(environment: string): string {
 function listExampleWarning({ environment, offline }: OfflineDiff): string[] {
   return offline.example
     ? [
-        `The environment is the example, not your machines. Fix: commit the gvfx.${environment}.ts that gvfx init writes.`,
+        `This diff uses the example configuration's placeholder machines, not yours. Fix: commit the gvfx.${environment}.ts that gvfx init writes.`,
       ]
     : [];
 }

@@ -32,7 +32,8 @@ export function createApiLoadTarget(node: string, url: string, token: string | u
       const options = { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT } as const;
       const { status, text } = await sendAppRequest(`${url}${CONVEX_ROUTE}`, options);
       if (status !== 200) throw new Error(`${CONVEX_ROUTE} answered ${status}`);
-      if (!Array.isArray(parseJson(text))) throw new Error(`${CONVEX_ROUTE} answered 200 without a list`);
+      if (!Array.isArray(parseJson(text)))
+        throw new Error(`${CONVEX_ROUTE} returned status 200, but the body is not a JSON array`);
     },
   };
 }

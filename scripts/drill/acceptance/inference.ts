@@ -208,7 +208,7 @@ async function loseNode(run: Run, steps: number, startInference: () => void): Pr
     ]);
     if (lostAt === undefined)
       throw new Error(
-        `${lost} still answers after ${LOSS_TIMEOUT_MS / 1_000} s, so nothing was tested.\nFix: run the drill again, and cut the power when it asks`,
+        `${lost} still answers after ${LOSS_TIMEOUT_MS / 1_000} s, so nothing was tested.\nFix: run the drill again, and cut that machine's power when prompted`,
       );
     say(`${lost}: ${instruct ? "stopped answering" : "killed"}`);
     await waitFor(run, "the two trainings to end", Infinity, () => {

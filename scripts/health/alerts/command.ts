@@ -82,6 +82,6 @@ function formatResult(
     return `The test alert was not delivered: ${alertError}.\nOutages do not reach you.\nFix: correct alerts.destination or its secrets (docs/guides/alerts.md)`;
   const accepted = "The destination accepted the test alert. Check that your phone shows it.";
   if (heartbeatError !== null)
-    return `${accepted}\nThe heartbeat was ${heartbeatError}.\nFix: check alerts.deadManUrl, and run: ${gvfx} status`;
+    return `${accepted}\nThe heartbeat to the dead man's switch was ${heartbeatError}.\nFix: check alerts.deadManUrl, and run: ${gvfx} status`;
   return `${accepted}\n${hasHeartbeat ? "The heartbeat was accepted." : "alerts.deadManUrl is not set: the loss of both app nodes would go unreported."}`;
 }

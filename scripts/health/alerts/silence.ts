@@ -137,7 +137,7 @@ async function changeSilence(
   const done = silence
     ? `${id} is silenced until ${formatAlertSilenceExpiry(silence.until)}. A new or worse condition still pages.`
     : `The silence of ${id} has ended.`;
-  const unconfirmed = `The change is stored, but the guardian has not confirmed it: ${obstacle}\nFix: ${gvfx} deploy foundation cutover`;
+  const unconfirmed = `The change to the silence is stored, but the guardian (the alerting job) has not confirmed it: ${obstacle}\nFix: ${gvfx} deploy foundation cutover`;
   printResult({ id, until: silence?.until ?? null, isConfirmed: !obstacle }, obstacle ? unconfirmed : done);
   return obstacle ? EXIT_CODE.inconclusive : EXIT_CODE.ok;
 }

@@ -93,5 +93,5 @@ function formatRepair({ percent, repairedRows, unserved }: HistoryRepairProgress
 
 function formatOpenGaps(gaps: readonly CandleSpan[]): string {
   const series = formatTruncatedList(gaps.map(({ pair, interval }) => `${pair} ${interval}`));
-  return `open in ${series}, which can block the agent. Fix: see docs/reference/app-faults.md, An open gap event`;
+  return `unresolved candle gaps in ${series} can block the trading agent's decisions. Fix: see docs/reference/app-faults.md#an-open-gap-event`;
 }

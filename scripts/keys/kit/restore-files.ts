@@ -124,7 +124,7 @@ function requirePathInEnvironment(path: string, environment: () => Environment):
   throw new ProblemError(
     "kit-path-outside",
     { path },
-    `${path} was not written: it is outside this folder, and ${why}.\n` +
-      `Fix: set GVFX_ENV and repeat the command, or extract the entry outside${path} from the archive (docs/guides/restore.md#the-recovery-kit)`,
+    `${path} was not written: it is outside the working directory, and ${why}.\n` +
+      `Fix: set GVFX_ENV and repeat the command, or extract the entry "outside${path}" from the kit's archive (docs/guides/restore.md#the-recovery-kit)`,
   );
 }

@@ -143,8 +143,10 @@ async function describeRemainingSecrets(env: Environment, store: SecretStore): P
     const remaining = secrets.flatMap(({ secret, required, state }) =>
       required && state !== "present" ? `${secret.field} (${state})` : [],
     );
-    return remaining.length > 0 ? `still required: ${remaining.join(", ")}.\nFix: ${gvfx} secrets init` : undefined;
+    return remaining.length > 0
+      ? `required secrets that are still unavailable: ${remaining.join(", ")}.\nFix: ${gvfx} secrets init`
+      : undefined;
   } catch (error) {
-    return `not checked for further required secrets: ${errorMessage(error)}.\nFix: ${gvfx} secrets check`;
+    return `could not check whether required secrets are still missing: ${errorMessage(error)}.\nFix: ${gvfx} secrets check`;
   }
 }

@@ -36,8 +36,8 @@ export function createAclBootstrapClient(
       // that token.
       if (status === 200)
         throw new Error(
-          "Nomad's ACLs could be bootstrapped again by anyone who can reach its API, " +
-            "because an earlier rotation was killed: a management token was created but not stored. " +
+          "Nomad's ACL bootstrap was open to anyone who can reach its API, " +
+            "because an earlier rotation was killed. This command's check therefore created a management token, which was not stored. " +
             "Fix: run the same command again, which first disables further bootstrapping and deletes that token at the end",
         );
       const index = /reset index: (\d+)/.exec(text)?.[1];

@@ -99,7 +99,8 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
         const shared = what.flatMap((name) => SHARED_KEYS_BY_NAME[name] ?? []);
         if (writeOnly && shared.length < what.length)
           throw new Error(
-            `--write-only is for ${Object.keys(SHARED_KEYS_BY_NAME).join(" and ")}, which are rotated in steps; this command rotates the others in a single deploy`,
+            `--write-only applies only to ${Object.keys(SHARED_KEYS_BY_NAME).join(" and ")}, which are rotated over several deploys; ` +
+              `to rotate anything else, omit the flag`,
           );
         if (!writeOnly)
           requireConfirmation(

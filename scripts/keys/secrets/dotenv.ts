@@ -76,8 +76,8 @@ export function requireSecretAbsentFromDotenv(
       : undefined;
   if (where === undefined) return;
   throw new Error(
-    `${field} is not in ${file}, but ${where}: if that line is meant to set it, a new value would be generated instead, ` +
-      `and callers with the old one would be refused; ` +
+    `${field} is not in ${file}, but ${where}: that line may be a mistyped assignment of this secret. A new value would then be generated, ` +
+      `and clients that use the old value would be rejected; ` +
       `nothing was done.\nFix: write ${field}=VALUE there, or put # before the line if it is something else`,
   );
 }

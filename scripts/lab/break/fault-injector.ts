@@ -209,7 +209,7 @@ export class FaultInjector {
     if (target.kind === "job") return this.planJobInjections(action, target.name, options);
     if (action !== "partition")
       throw new Error(
-        `${NOMAD_SERVERS_TARGET} can only be partitioned (from each other, so there is no quorum): ` +
+        `${NOMAD_SERVERS_TARGET} supports only the partition fault, which isolates the Nomad servers from each other. Other faults would affect more, because ` +
           `the servers share their machines with clients and tasks. To target those machines instead: ${action} ${this.serverNames().join(" ")}`,
       );
     const servers = filterNomadServers(this.props.machines);

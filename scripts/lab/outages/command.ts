@@ -50,7 +50,10 @@ export function registerOutagesCommand(
           { minutes, only }: { readonly minutes: number; readonly only: readonly OutageTarget[] },
         ) => {
           const outages = only.filter((outage) => outage !== "openbao" || env.vault);
-          if (outages.length === 0) throw new Error(`"${env.name}" has no OpenBao; name another outage`);
+          if (outages.length === 0)
+            throw new Error(
+              `"${env.name}" has no OpenBao, so its outage cannot be tested; pass another service to --only`,
+            );
           const began = Date.now();
           const say = json
             ? () => undefined

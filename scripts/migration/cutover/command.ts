@@ -308,7 +308,7 @@ function readPlan(file: string, direction: CutoverDirection, { commands }: Cutov
   const { hash, ...rest } = plan;
   if (hashJson(rest) !== hash)
     throw new Error(
-      `${file} was modified after it was saved, so a gate may be missing. Fix: create a new plan: ${commands.plan} --save ${file}`,
+      `${file} was modified after it was saved, so a safety check may have been removed. Fix: create a new plan: ${commands.plan} --save ${file}`,
     );
   if (plan.direction !== direction)
     throw new Error(
@@ -334,7 +334,7 @@ function parseAcceptOption(text: string, before: ReadonlyMap<string, string>): R
   const [, step, reason] = /^([a-z-]+)=(.*\S.*)$/s.exec(text) ?? [];
   if (step === undefined)
     throw new InvalidArgumentError(
-      'expected a step and the reason to record for accepting it, for example smoke="the RL service has no model yet"',
+      'expected STEP=REASON: a step whose inconclusive result you accept, and why, for example smoke="the RL service has no model yet"',
     );
   return new Map([...before, [step, reason.trim()]]);
 }

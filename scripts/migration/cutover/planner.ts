@@ -114,7 +114,7 @@ function findPlanProblems(inputs: PlanInputs, state: LedgerState): string[] {
       problems.push(`the cutover is already done; for details: ${commands.status}; to roll back: ${commands.rollBack}`);
     if (evidence.dataMove !== "pass")
       problems.push(
-        `the gate "data-move" has ${evidence.dataMove === "none" ? "no verdict" : `the verdict "${evidence.dataMove}"`}, ` +
+        `the data move has not passed: its check (data-move) has ${evidence.dataMove === "none" ? "no verdict" : `the verdict "${evidence.dataMove}"`}, ` +
           `so legacy and Nomad may use different Convex instances, and a cutover would lose rows. Fix: move the data first: ${commands.move}`,
       );
   } else {

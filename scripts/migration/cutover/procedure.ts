@@ -54,7 +54,7 @@ export type CutoverRunResult =
   /** A rollback trigger detected a problem, so `step` was not started. `changed`: a rollback has something to revert. */
   | { readonly outcome: "triggered"; readonly step: string; readonly detail: string; readonly changed: boolean }
   | { readonly outcome: "interrupted"; readonly step: string }
-  /** The ledger's lock or the claim was lost, which stops the run like an interrupt. */
+  /** The run lost its lock on the ledger or its Consul lock against other commands, and stops as after an interrupt. */
   | { readonly outcome: "lock-lost"; readonly step: string }
   /** The run was refused before it changed anything. */
   | { readonly outcome: "refused"; readonly why: "locked"; readonly holder: CompetingLedgerLockHolder }

@@ -140,13 +140,14 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   async function preconditions(): Promise<void> {
     if (hasLegacyRestartBegun(journalState) && !giveUpNewWrites && journalState.state !== "undoing")
       throw createMoveRefusalError([
-        `the thaw has begun, so the legacy processes may have written to the platform's Convex, ` +
+        `the move has begun to switch the legacy processes to the platform's Convex, so they may have written to it, ` +
           `and an undo would lose those rows. Fix: resume the move (${settings.commands.resume}); ` +
           `or undo it and discard them: ${settings.commands.undo} --give-up-new-writes`,
       ]);
     if (!hasLegacyRestartBegun(journalState) && haltedByHand)
       throw createMoveRefusalError([
-        `${HALTED_BY_HAND_FLAG} is for an undo after the thaw; until then the move keeps trading halted. Fix: ${settings.commands.undo}`,
+        `${HALTED_BY_HAND_FLAG} applies only once the move has begun to switch the legacy processes to the platform's Convex; ` +
+          `until then, the move itself handles the trading halt. Fix: ${settings.commands.undo}`,
       ]);
     await requireLegacyOwnsWorkerAndTraffic(clients, settings);
   }

@@ -38,7 +38,7 @@ export function describeTradingHaltRisk({ positions, positionsError, lostFeeds }
     positions
       ? `Warning: ${pluralize(positions.length, "open live position")}: ${listed!.join(", ")}${positions.length > MAX_LISTED_POSITIONS ? " and more" : ""}.`
       : `Warning: the open live positions could not be read: ${positionsError}.`,
-    "The app sets no stop orders, and cannot close a position during the halt. Fix: close them first, or set stop orders at the exchange.",
+    "The app sets no stop orders, and cannot close a position while trading is halted. Fix: close the open positions first, or set stop orders at the exchange.",
     lost,
   ];
 }

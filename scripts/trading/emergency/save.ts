@@ -45,8 +45,9 @@ export function saveStandaloneTradingCli(
   } catch (error) {
     if (existsSync(candidate)) rmSync(candidate);
     warn(
-      `Warning: ${file} was not updated (${errorMessage(error).split("\n")[0]}). A halt needs it when the checkout is broken.\n` +
-        "Fix: gvfx trading status",
+      `Warning: ${file} was not updated (${errorMessage(error).split("\n")[0]}). ` +
+        `This standalone copy of gvfx trading lets you halt trading when the checkout is broken.\n` +
+        "Fix: correct that error, then save the copy again by running: gvfx trading status",
     );
   }
 }

@@ -85,7 +85,7 @@ describe("the data-plane restart drill", () => {
         "t",
       );
       await send(never);
-      await expect(send(never)).rejects.toThrow("without a list");
+      await expect(send(never)).rejects.toThrow("not a JSON array");
       await expect(send(never)).rejects.toThrow("answered 500");
       expect([...seen]).toEqual(["/sync/runs Bearer t nomad"]);
     } finally {

@@ -42,7 +42,8 @@ export class RequestTracker {
         signal: AbortSignal.timeout(REPORT_TIMEOUT_MS),
       });
       const { count } = (await response.json()) as { count?: number };
-      if (typeof count !== "number") throw new Error("no count in the exchange's answer");
+      if (typeof count !== "number")
+        throw new Error("the exchange double's response has no count of how often this request was received");
       return { here, everywhere: count };
     } catch {
       this.unreported += 1;

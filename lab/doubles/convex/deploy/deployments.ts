@@ -102,7 +102,7 @@ export class DeploymentStore {
     const { appDefinition: app, componentDefinitions, functions } = request;
     if (componentDefinitions.length > 0)
       throw new InvalidPushError(
-        `the push has ${componentDefinitions.length} components, and the Convex double takes none`,
+        `the pushed code has ${componentDefinitions.length} Convex components, but the Convex test double does not support components`,
       );
     const known = new Map(this.current?.modules.map((module) => [module.path, module.sha256]));
     const lost = app.unchangedModuleHashes.find(({ path, sha256 }) => known.get(path) !== sha256);
@@ -168,7 +168,9 @@ export class DeploymentStore {
   ): Promise<{ push: EvaluatedPush; before: ConvexCodeDeployment | undefined }> {
     const push = this.pending.get(id);
     if (!push)
-      throw new InvalidPushError("the push was not started on this backend, or it was restarted since: deploy again");
+      throw new InvalidPushError(
+        "the code push was not started on this backend, or the backend has restarted since: deploy again",
+      );
     const before = this.current;
     const deployment: ConvexCodeDeployment = { ...push.next, deployedAt: new Date().toISOString(), message };
     await this.store.make(deployment.declared.tables);

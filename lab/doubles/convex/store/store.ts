@@ -156,7 +156,8 @@ export class DocumentStore {
   private writer(sql: SqlExecutor, written: DocumentChange[]): DocumentWriter {
     const relation = (name: string) => {
       const found = this.relation(sql, name);
-      if (!found) throw new Error(`table ${name} was not announced by the mutation that writes it`);
+      if (!found)
+        throw new Error(`a mutation writes to table ${name}, which is not in the list of tables passed to mutate()`);
       return found;
     };
     return {

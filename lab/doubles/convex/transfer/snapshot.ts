@@ -82,7 +82,7 @@ export class SnapshotZipReader {
     if (shape === "uniform") return "uniform";
     if (shape === "any") return "legacy";
     throw new Error(
-      `InvalidGeneratedSchema: cannot parse ${tableSchemaEntryPath(table)}: the Convex double reads "uniform" (what exports say) and "any", and this is ${first?.slice(0, 100)}`,
+      `InvalidGeneratedSchema: cannot parse ${tableSchemaEntryPath(table)}: the Convex double supports only the schemas "uniform" and "any", but found ${first?.slice(0, 100)}`,
     );
   }
 
@@ -110,7 +110,8 @@ export async function* readSnapshotBatches(
       if (numberInId === undefined) throw new Error(`invalid _id '${document.id}'`);
       // A table that _tables does not list has the number of its first id.
       tableNumber ??= numberInId;
-      if (numberInId !== tableNumber) throw new Error(`_id ${document.id} cannot be imported: it is of another table`);
+      if (numberInId !== tableNumber)
+        throw new Error(`_id ${document.id} cannot be imported: it belongs to another table`);
       batch.push(document);
     } catch (error) {
       throw new Error(

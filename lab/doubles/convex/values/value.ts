@@ -24,7 +24,9 @@ export function encodeInt64(value: bigint): string {
 export function decodeInt64(encoded: string): bigint {
   const bytes = Buffer.from(encoded, "base64");
   if (bytes.length !== 8)
-    throw new Error(`$integer: ${JSON.stringify(encoded)} has ${bytes.length} bytes; it must be base64 of 8`);
+    throw new Error(
+      `$integer: ${JSON.stringify(encoded)} decodes to ${bytes.length} bytes; it must be 8 bytes in base64`,
+    );
   return bytes.readBigInt64LE();
 }
 

@@ -140,7 +140,8 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
 
   async function swapBack(): Promise<void> {
     const users = (await on(buildListVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
-    if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
+    if (users.length > 0)
+      throw new Error(`a volume is still in use, so the previous data was not swapped back in: ${users.join("; ")}`);
     await haltTradingBeforeVolumeSwap(context);
     hasSwapBegun = true;
     output.push(...(await on(buildUndoSwapScript(volumesRoot, formatFileTimestamp(now())))));

@@ -88,7 +88,9 @@ export class JobLogSearch {
     };
     while (!signal.aborted) {
       const tasks = await nomad.tasks(this.job).catch((error: unknown) => {
-        noteOnce(`New allocations are not followed while Nomad fails: ${errorMessage(error)}. Fix: ${gvfx} status`);
+        noteOnce(
+          `Logs of new allocations are not streamed while requests to Nomad fail: ${errorMessage(error)}. Fix: ${gvfx} status`,
+        );
         return [];
       });
       for (const task of tasks.filter((it) => it.running && !followed.has(taskKey(it))))
@@ -96,7 +98,9 @@ export class JobLogSearch {
           taskKey(task),
           this.followTask(task)
             .catch((error: unknown) =>
-              noteOnce(`${label(task)}: not followed: ${errorMessage(error)}. Fix: check the node with ${gvfx} status`),
+              noteOnce(
+                `${label(task)}: its log cannot be streamed: ${errorMessage(error)}. Fix: check the node with ${gvfx} status`,
+              ),
             )
             .finally(() => followed.delete(taskKey(task))),
         );
@@ -176,7 +180,7 @@ export class JobLogSearch {
     const reason = error instanceof LogsUnavailable ? error.reason : "unreachable";
     return {
       collected: "Nomad has garbage-collected the files",
-      denied: "the Nomad token may not read logs. Fix: set NOMAD_TOKEN to foundation's operator-token",
+      denied: "the Nomad token may not read logs. Fix: set NOMAD_TOKEN to the foundation stack's output operator-token",
       unreachable: `${node} did not send the files (${errorMessage(error)}). Fix: check the node with ${this.context.gvfx} status`,
     }[reason];
   }

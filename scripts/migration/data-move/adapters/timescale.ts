@@ -121,7 +121,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
     return transfer("rehearsal").then(
       () => [],
       (error: Error) => [
-        `the schema ${named.schema} of TIMESCALE_URL cannot be created in the platform's database (${error.message}), so the copy would fail during the freeze. ` +
+        `the schema ${named.schema} of TIMESCALE_URL cannot be created in the platform's database (${error.message}), so the copy would fail while the app is stopped. ` +
           `Fix: check dataMove.timescale.schema, and create in the platform's database what the error names`,
       ],
     );

@@ -28,7 +28,8 @@ export async function createSnapshotWithoutMarketData(
   const found = tables.filter(({ documents }) => documents > 0);
   if (problems.length > 0 || !isDeepStrictEqual([found, files], [expected, complete.files]))
     throw createMoveRefusalError([
-      `${path} is not the export without its market rows (${problems[0]?.what ?? "the digests differ"}), so it was not imported. ` +
+      `${path} should equal the Convex export minus the archived market data tables, but does not ` +
+        `(${problems[0]?.what ?? "the digests differ"}), so it was not imported. ` +
         "Fix: check this machine's disk, and resume the move",
     ]);
   return { file: path, bytes, sha256, tables, files };

@@ -12,7 +12,10 @@ export async function measureDataSize(
 ): Promise<DataSize> {
   const convex = { ...(await source.size(counts)), concurrentExports: (await source.markWrites()) !== undefined };
   if (!movesPostgres) return { ...convex, postgresBytes: 0 };
-  if (!timescale) throw new Error("dataMove.timescale does not name the database of TIMESCALE_URL");
+  if (!timescale)
+    throw new Error(
+      "dataMove.timescale is not set, so the size of the Postgres database at TIMESCALE_URL cannot be measured",
+    );
   return { ...convex, postgresBytes: await timescale.bytes() };
 }
 

@@ -330,7 +330,8 @@ export function requireExportHasAllNonEmptyTables(
   const missing = [...counts].filter(([name, rows]) => rows > 0 && !name.startsWith("_") && !exported.has(name));
   if (missing.length > 0)
     throw createMoveRefusalError([
-      `${path} has no rows of ${missing.map(([name]) => name).join(", ")}, which would be lost when the platform's Convex is replaced. ` +
+      `the export ${path} has no rows of ${missing.map(([name]) => name).join(", ")}, although the platform's Convex has some. ` +
+        `They would be lost when its data is replaced. ` +
         `Fix: check that Convex's log, and repeat the command`,
     ]);
 }

@@ -43,18 +43,18 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
 
 /** Error message for when `--app-cannot-trade` contradicts the legacy host's settings. */
 export const APP_CANNOT_TRADE_FLAG_ERROR =
-  `--app-cannot-trade states that this app keeps no agents, but ${TRADING_IN_POSTGRES_ENV_VARIABLE} is on at the legacy host, ` +
+  `--app-cannot-trade asserts that the app has no trading agents, but ${TRADING_IN_POSTGRES_ENV_VARIABLE} is on at the legacy host, ` +
   `in an env file or in the environment of a running process. ` +
-  `Such an app keeps agents, and would keep trading during the move. ` +
-  `Fix: omit the option and repair the API's store (see backend-api.log there). ` +
+  `With that setting, the app stores trading agents in Postgres, and would keep trading during the move. ` +
+  `Fix: omit the option and restore the API's access to its database (see backend-api.log there). ` +
   `If the app should not trade, switch ${TRADING_IN_POSTGRES_ENV_VARIABLE} off and restart worker and API`;
 
 /** Returns the error message, with its fix, for a kill switch that cannot be read. */
 export function describeUnreadableKillSwitch({ message }: TradingDatabaseUnavailable): string {
   return (
     `the app's kill switch cannot be read (${message}), so trading cannot be halted. ` +
-    `Fix: check backend-api.log on the legacy host, and repair the API's store. ` +
-    `An app whose TIMESCALE_RL_OPS_ENABLED is off keeps no agents and cannot trade: in that case, pass --app-cannot-trade`
+    `Fix: check backend-api.log on the legacy host, and restore the API's access to its database. ` +
+    `An app whose TIMESCALE_RL_OPS_ENABLED is off has no trading agents and cannot trade: in that case, pass --app-cannot-trade`
   );
 }
 
@@ -123,7 +123,8 @@ export async function restoreKillSwitch({
   const stored = await clients.api.killSwitch();
   if (stored.enabled && stored.reason === formatDataMoveHaltReason(move))
     throw new Error(
-      "trading is still halted by this move: the API did not store the kill switch. Fix: check backend-api.log on the legacy host",
+      "trading is still halted by this move: the API did not save the request to restore the kill switch's earlier setting. " +
+        "Fix: check backend-api.log on the legacy host",
     );
 }
 
@@ -172,8 +173,9 @@ export async function haltTradingForUndo(
       return emergency;
     }
     const problem =
-      `${why}\n  Nothing was stopped yet: legacy's own Convex has no record of orders since the thaw. ` +
-      `Fix: resolve that (see backend-api.log on the legacy host), and retry; ` +
+      `${why}\n  Nothing was stopped yet: the undo must first halt trading and settle open orders, ` +
+      `because it discards the records of orders placed since the switch to the platform's Convex. ` +
+      `Fix: resolve the error above (see backend-api.log on the legacy host), and retry; ` +
       `or halt trading and settle or cancel every open order at the exchange manually, then run: ` +
       `${settings.commands.undo} ${HALTED_BY_HAND_FLAG}`;
     throw new UserError(problem, { problems: [problem], unchanged: !reachedApi });

@@ -62,7 +62,7 @@ export async function waitUntilNoLiveOrderIsOpen(
     const count = `${pluralize(open.length, "order")} ${open.length === 1 ? "is" : "are"}`;
     if (now() >= until)
       throw createMoveRefusalError([
-        `${count} still open after ${settings.ordersWithin}: the other database would miss the outcome. ` +
+        `${count} still open after ${settings.ordersWithin}: a later fill or cancellation would be missing from the database that the app switches to. ` +
           `Trading is halted; no process was stopped. Fix: follow ${RECONCILE_RUNBOOK_PATH}, and ${next}.` +
           open.map((order) => `\n      ${describeOrder(order)}`).join(""),
       ]);

@@ -139,7 +139,7 @@ export async function runPreflight({
       const keys = await clients.keys.unwritable();
       if (keys.length > 0)
         problems.push(
-          `Consul's token may not write ${keys.join(", ")}, so the move would stop during the freeze. Fix: set CONSUL_HTTP_TOKEN to a token that may`,
+          `Consul's token may not write ${keys.join(", ")}, so the move would fail while the app is stopped. Fix: set CONSUL_HTTP_TOKEN to a token with write access`,
         );
     }),
     tryCheck("the app's functions", () => clients.app.check()),
@@ -215,7 +215,7 @@ export async function runPreflight({
     if (bytes !== undefined && bytes < settings.room.bytes)
       problems.push(
         `${formatBytes(bytes)} are free ${where}, and a move needs ${settings.room} (dataMove.room): ` +
-          `an export that fills the disk would fail during the freeze. Fix: free disk space, or lower dataMove.room if the data is known to be smaller`,
+          `the export could fill the disk and fail while the app is stopped. Fix: free disk space, or lower dataMove.room if the data is known to be smaller`,
       );
   }
   const sqlite =

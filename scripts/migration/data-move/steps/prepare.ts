@@ -129,7 +129,7 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
     for (const line of lines) say(line);
     if (ask && risk.positions?.length !== 0 && !isYes(await ask("Halt trading with these positions open? [y/N] ")))
       throw createMoveRefusalError([
-        "the halt was declined, and legacy still trades. Fix: close or protect the positions, and resume the move",
+        "you declined to halt trading, so the legacy app is still trading. Fix: close the open positions or set stop orders at the exchange, and resume the move",
       ]);
     const deliveryError = await clients.announce(
       `data move ${move} of "${environment}" begins: trading halts now, and the legacy worker and API stop until the data is moved and checked. ${lines.join(" ")}`,

@@ -75,7 +75,7 @@ export async function requireHostReachesTargetConvex(
   if (imported && targetImports.length === 0)
     throw createMoveRefusalError([
       `the platform's Convex, ${clients.target.address}, shows no completed import, ` +
-        `although this move has just imported into it. Its imports identify it, ` +
+        `although this move has just imported into it. The move recognizes that instance by its import ids, ` +
         `so it is unknown whether the legacy host reaches it at ${convexUrl}. Fix: check its log; ` +
         `then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
     ]);

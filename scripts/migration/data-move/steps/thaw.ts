@@ -87,9 +87,9 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
     const by = parseMoveId(record);
     if (verdict !== "pass" || by !== move)
       throw createMoveRefusalError([
-        `the evidence of this move is not in Consul (verdict: ${verdict ?? "none"}, ` +
+        `the record that this move passed validation is not in Consul (found verdict: ${verdict ?? "none"}, ` +
           `by ${by === undefined ? "no move" : `the move ${by}`}): CONVEX_URL is changed only after a recorded validation. ` +
-          `The evidence has changed. Fix: undo and start over: ${settings.commands.undo}`,
+          `The record was changed or deleted. Fix: undo and start over: ${settings.commands.undo}`,
       ]);
     const values = await newEnvValues(context);
     const { envFiles } = fact("preflight");
@@ -106,7 +106,7 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
       const mismatchedKeys = keys.filter((key) => read[key] !== values[key]);
       if (mismatchedKeys.length > 0)
         throw new Error(
-          `${path} was changed, and a shell still reads ${mismatchedKeys.map((key) => formatRedactedAssignment(key, read[key])).join(" and ")} from it; ` +
+          `the move edited ${path}, but a shell that sources it still reads ${mismatchedKeys.map((key) => formatRedactedAssignment(key, read[key])).join(" and ")} from it; ` +
             `something in the file overrides it. ` +
             `Fix: correct it manually, and resume the move`,
         );

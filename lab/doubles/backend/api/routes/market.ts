@@ -150,7 +150,7 @@ const requireBingxSource =
   (call) => {
     if (call.params.source !== "bingx")
       throw ["tradingview", "telegram"].includes(call.params.source)
-        ? new HttpError(501, { error: `the double of the api does not ingest from ${call.params.source}` })
+        ? new HttpError(501, { error: `the API test double does not support ingestion from ${call.params.source}` })
         : new HttpError(400, { error: "Unknown source" });
     return handler(call);
   };
