@@ -5,7 +5,7 @@ import { App } from "cdktf";
 import { RESOURCE_RULES, findSecretsInStackJson } from "./constructs/guardrails/guardrails";
 import { JOB_RULES } from "./constructs/guardrails/rules";
 import { clearForeignBackendCache } from "./constructs/state/initialization";
-import { findMissingState, setPlanRefusal } from "./constructs/state/missing-state";
+import { findMissingState, syncMissingStateGuardFile } from "./constructs/state/missing-state";
 import { stackFiles, synthesizeToOutputFolder } from "./constructs/state/output-folder";
 import { danglingReferences } from "./constructs/state/platform-stack";
 import { makeStatesPrivate } from "./constructs/state/privacy";
@@ -15,7 +15,11 @@ import { otherEnvironmentsTerraformBackends } from "./environments/load";
 import type { Environment } from "./environments/schema";
 import { declareStacks } from "./stacks/platform";
 
-export { readCaFile, imageLock, rotationOf } from "./environments/files";
+export {
+  readCaFile,
+  readEnvironmentImageLock as imageLock,
+  readKeyRotationFile as rotationOf,
+} from "./environments/files";
 /** @deprecated Use `readCaFile`. */
 export { readCaFile as authorityOf } from "./environments/files";
 export { declareStacks, STACK_IDS };
@@ -52,7 +56,8 @@ export function synthesizeInPlace(environment: Environment, cdktfOutdir?: string
   clearForeignBackendCache(folder, STACK_IDS, otherEnvironmentsTerraformBackends(environment.name));
   for (const file of stackFiles(folder)) writeStatePathOverride(environment, join(folder, dirname(file)));
   makeStatesPrivate(environment, folder);
-  for (const stack of STACK_IDS) setPlanRefusal(join(folder, "stacks", stack), findMissingState(environment, stack));
+  for (const stack of STACK_IDS)
+    syncMissingStateGuardFile(join(folder, "stacks", stack), findMissingState(environment, stack));
   return folder;
 }
 

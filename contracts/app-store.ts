@@ -19,14 +19,15 @@ export type PostgresStorageFlag = (typeof POSTGRES_STORAGE_FLAGS)[keyof typeof P
 const FALSE_VALUES = ["", "0", "false", "no", "off"];
 
 /** Returns whether the app parses the value of a boolean variable as true. An unset variable is false. */
-export const isOn = (value: string | undefined): boolean => !FALSE_VALUES.includes((value ?? "").trim().toLowerCase());
+export const isEnvFlagEnabled = (value: string | undefined): boolean =>
+  !FALSE_VALUES.includes((value ?? "").trim().toLowerCase());
 
 /**
  * Returns whether the app stores a kind of data in Postgres, according to the POSTGRES_STORAGE_FLAGS variable `key`.
  * @param tuning the API's or the worker's tuning; validation ensures that both set these variables identically
  */
-export const inPostgres = (tuning: Readonly<Record<string, string>>, key: PostgresStorageFlag): boolean =>
-  isOn(tuning[key] ?? "true");
+export const isStoredInPostgres = (tuning: Readonly<Record<string, string>>, key: PostgresStorageFlag): boolean =>
+  isEnvFlagEnabled(tuning[key] ?? "true");
 
 /**
  * For each environment variable in POSTGRES_STORAGE_FLAGS, the Convex tables that the app stops reading when that variable is
@@ -69,3 +70,7 @@ export { POSTGRES_STORAGE_FLAGS as STORE_SWITCHES };
 export type { PostgresStorageFlag as StoreSwitch };
 /** @deprecated Use {@link REPLACED_CONVEX_TABLES}. */
 export { REPLACED_CONVEX_TABLES as TABLES_REPLACED_BY };
+/** @deprecated Use {@link isEnvFlagEnabled}. */
+export { isEnvFlagEnabled as isOn };
+/** @deprecated Use {@link isStoredInPostgres}. */
+export { isStoredInPostgres as inPostgres };

@@ -5,7 +5,7 @@
  * two.
  */
 import * as z from "zod";
-import { BACKUP_MOUNT, RUN_FOLDER } from "./backup";
+import { BACKUP_MOUNT, BACKUP_RUN_DATA_FOLDER } from "./backup";
 
 /** Folder on the backup volume with one subfolder per stream, named by the stream's id. */
 export const STREAMS_FOLDER = "stream";
@@ -93,14 +93,14 @@ export const STREAM_SNAPSHOT_PATHS = {
   /** Folder with the `identity`, `mark`, `wal` and `objects` entries of STREAM_FILES. */
   stream: `${BACKUP_MOUNT}/staged`,
   /** Folder with the Nomad, Consul and Vault snapshots of the backup run, laid out as in a base backup. */
-  cluster: `${RUN_FOLDER}/cluster`,
+  cluster: `${BACKUP_RUN_DATA_FOLDER}/cluster`,
 } as const;
 
 /**
  * Prefixes of the restic tags that link base backups to stream snapshots. Snapshot ids cannot link them, because a copy
  * in S3 gets a new id. A base backup without a `stream:` tag restores only a single point in time.
  */
-export const TAG_PREFIXES = {
+export const RESTIC_STREAM_TAG_PREFIXES = {
   /** Tag prefix for the id of the backup run that made a base backup. */
   run: "run:",
   /** Tag prefix for the stream's id, on both base backups and stream snapshots. */
@@ -154,3 +154,5 @@ export { streamRecoveryPointSchema as streamMarkSchema };
 export type { StreamRecoveryPoint as StreamMark };
 /** @deprecated Use {@link IMPORT_LAG_DEADLINE_FILE}. */
 export { IMPORT_LAG_DEADLINE_FILE as IMPORT_UNTIL_FILE };
+/** @deprecated Use {@link RESTIC_STREAM_TAG_PREFIXES}. */
+export { RESTIC_STREAM_TAG_PREFIXES as TAG_PREFIXES };

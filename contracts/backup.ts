@@ -21,7 +21,7 @@ export const SNAPSHOT_TAG = "gvfx";
  * Prefixes of a base backup's restic tags, in addition to those in backup-stream.ts. Backups made by earlier releases
  * lack these tags.
  */
-export const BASE_TAG_PREFIXES = {
+export const BASE_BACKUP_TAG_PREFIXES = {
   /** Tag prefix for the backup's start time (`startedAt` in its manifest). */
   started: "started:",
   /** Tag prefix for the Postgres cluster's system identifier. */
@@ -49,13 +49,13 @@ export const RETENTION_TAG_PREFIXES = {
 export const RECOPIED_TAG = "gvfx-recopied";
 
 /** Folder shared by the tasks of a backup run, and the root of all paths inside a snapshot. */
-export const RUN_FOLDER = "/alloc/data";
+export const BACKUP_RUN_DATA_FOLDER = "/alloc/data";
 
 /**
  * Folder in which the tasks of a backup run record their results for each other. It is not included in snapshots.
  * @deprecated Kept only for backward compatibility.
  */
-export const STEPS_FOLDER = `${RUN_FOLDER}/steps`;
+export const STEPS_FOLDER = `${BACKUP_RUN_DATA_FOLDER}/steps`;
 
 /** Paths inside a base backup's restic snapshot. */
 export const BACKUP_PATHS = {
@@ -63,15 +63,15 @@ export const BACKUP_PATHS = {
    * Physical base backup in plain format, with its WAL and backup_manifest; verified by pg_verifybackup before it was
    * stored.
    */
-  postgres: `${RUN_FOLDER}/postgres`,
+  postgres: `${BACKUP_RUN_DATA_FOLDER}/postgres`,
   /** MinIO objects: one folder per bucket, with each object stored under its key. */
-  objects: `${RUN_FOLDER}/objects`,
+  objects: `${BACKUP_RUN_DATA_FOLDER}/objects`,
   /** Inventory of the objects: one JSON line (InventoryLine) per object. */
-  inventory: `${RUN_FOLDER}/objects.jsonl`,
+  inventory: `${BACKUP_RUN_DATA_FOLDER}/objects.jsonl`,
   /** Folder with `nomad.snap`, `consul.snap` and `vault.snap`, as far as the environment permits these snapshots. */
-  cluster: `${RUN_FOLDER}/cluster`,
+  cluster: `${BACKUP_RUN_DATA_FOLDER}/cluster`,
   /** File with the BackupManifest. */
-  manifest: `${RUN_FOLDER}/manifest.json`,
+  manifest: `${BACKUP_RUN_DATA_FOLDER}/manifest.json`,
 } as const;
 
 /** The systems whose own snapshots a backup can include. */
@@ -260,3 +260,8 @@ export function parseBackupManifest(text: string): BackupManifest {
     `manifest.json is not a backup's manifest; choose another restore point\n${parsed.error.issues.map(({ path, message }) => `  ${path.join(".")}: ${message}`).join("\n")}`,
   );
 }
+
+/** @deprecated Use {@link BASE_BACKUP_TAG_PREFIXES}. */
+export { BASE_BACKUP_TAG_PREFIXES as BASE_TAG_PREFIXES };
+/** @deprecated Use {@link BACKUP_RUN_DATA_FOLDER}. */
+export { BACKUP_RUN_DATA_FOLDER as RUN_FOLDER };

@@ -73,7 +73,7 @@ function parseItem(item: string, { name, min, max, names = [], relative }: Field
 }
 
 /** Returns whether a schedule restricts both the day of the month and the weekday. Nomad runs it when either matches. */
-export function restrictsBothDays(expression: string): boolean {
+export function restrictsDayOfMonthAndWeekday(expression: string): boolean {
   const [, , day = "*", , weekday = "*"] = expression.split(/ +/);
   return day !== "*" && weekday !== "*";
 }
@@ -98,7 +98,7 @@ export function isTimeZone(name: string): boolean {
  * Returns the hours of a cron schedule that a daylight saving change skips or repeats. Returns none for an hourly
  * schedule.
  */
-export function findShiftedHours(expression: string, timeZone: string, from = Date.now()): number[] {
+export function findDstAffectedHours(expression: string, timeZone: string, from = Date.now()): number[] {
   const [, hours] = parseCron(expression);
   if (hours.length === 24) return [];
   const format = new Intl.DateTimeFormat("en", { timeZone, hour: "numeric", hourCycle: "h23" });
@@ -109,3 +109,6 @@ export function findShiftedHours(expression: string, timeZone: string, from = Da
   });
   return hours.filter((hour) => shifted.includes(hour));
 }
+
+/** @deprecated Use {@link findDstAffectedHours}. */
+export { findDstAffectedHours as findShiftedHours };

@@ -30,7 +30,7 @@ export interface GraphAnnotation {
 }
 
 /** Settings and queries for the status summary at the top of the metrics page. */
-export interface CurrentState {
+export interface StatusSummaryConfig {
   readonly nodes: readonly string[];
   readonly maxLagSeconds: number;
   readonly queries: Readonly<
@@ -56,7 +56,7 @@ export interface CurrentState {
 /** The metrics page's definition, which the browser loads as JSON. */
 export interface Dashboard {
   readonly environment: string;
-  readonly state: CurrentState;
+  readonly state: StatusSummaryConfig;
   /** PromQL query for the open alerts that the guardian (monitoring service) has sent to the operator. */
   readonly pages: string;
   readonly sections: readonly Section[];

@@ -11,7 +11,7 @@ export interface WriteRates {
 }
 
 /** Measured write rates of the app with the default pairs and market data in Postgres (docs/reference/measured.md). */
-export const REFERENCE_RATES: WriteRates = {
+export const REFERENCE_WRITE_RATES: WriteRates = {
   growthPerDay: Size.mebibytes(1_200),
   walPerDay: Size.mebibytes(7_500),
   compression: { data: 0.13, wal: 0.27 },
@@ -65,7 +65,7 @@ export interface DiskForecast {
 export function forecastDisk(
   dataBytes: number,
   settings: RetentionSettings,
-  { growthPerDay, walPerDay, compression }: WriteRates = REFERENCE_RATES,
+  { growthPerDay, walPerDay, compression }: WriteRates = REFERENCE_WRITE_RATES,
   growthDays: number = PEAK_SIZE_IN_GROWTH_DAYS,
 ): DiskForecast {
   const data = dataBytes + growthPerDay.bytes * growthDays;
@@ -116,3 +116,5 @@ export const estimatePeakGrowthDays = (retention: Duration = Duration.days(30)):
 export { PEAK_SIZE_IN_GROWTH_DAYS as TRIMMED_GROWTH_DAYS };
 /** @deprecated Use {@link estimatePeakGrowthDays}. */
 export { estimatePeakGrowthDays as trimmedGrowthDays };
+/** @deprecated Use {@link REFERENCE_WRITE_RATES}. */
+export { REFERENCE_WRITE_RATES as REFERENCE_RATES };

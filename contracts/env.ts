@@ -28,7 +28,9 @@ export interface EnvDeclarations {
 /** Returns ENV_CONTRACT plus an environment's `app.settings` and `app.secrets`. Built-in entries take precedence. */
 export function buildEnvContract({ app }: EnvDeclarations): readonly EnvEntry[] {
   const declare = (key: string, kind: EnvKind, secret: boolean): EnvEntry => {
-    const services = APP_SERVICES.filter((service) => !entriesFor(service).some((entry) => entry.key === key));
+    const services = APP_SERVICES.filter(
+      (service) => !listServiceEnvEntries(service).some((entry) => entry.key === key),
+    );
     return { key, kind, secret, services, required: false, default: null };
   };
   return [
@@ -93,7 +95,7 @@ export function findUnsupportedReason(key: string, value: string): string | unde
 }
 
 /** Returns the contract entries of the environment variables that a service reads. */
-export function entriesFor(service: AppService, contract: readonly EnvEntry[] = ENV_CONTRACT): EnvEntry[] {
+export function listServiceEnvEntries(service: AppService, contract: readonly EnvEntry[] = ENV_CONTRACT): EnvEntry[] {
   return contract.filter((e) => e.services.includes(service));
 }
 
@@ -136,7 +138,7 @@ export function valueError(entry: EnvEntry, value: string): string | undefined {
 
 /** Returns all violations of the contract in a service's environment variables, or an empty list. */
 export function validateEnv(service: AppService, env: EnvSpec, contract: readonly EnvEntry[] = ENV_CONTRACT): string[] {
-  const entries = new Map(entriesFor(service, contract).map((e) => [e.key, e]));
+  const entries = new Map(listServiceEnvEntries(service, contract).map((e) => [e.key, e]));
   const errors: string[] = [];
   for (const [key, source] of Object.entries(env)) {
     const entry = entries.get(key);
@@ -179,3 +181,5 @@ function productionErrors(env: EnvSpec): string[] {
 
 /** @deprecated Use {@link buildEnvContract}. */
 export { buildEnvContract as contractOf };
+/** @deprecated Use {@link listServiceEnvEntries}. */
+export { listServiceEnvEntries as entriesFor };

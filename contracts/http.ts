@@ -10,10 +10,10 @@ import type { GatewayService } from "./services";
  * Gateway timeout for ordinary calls. Slightly longer than the 45 s timeout of the frontend's proxy
  * (BACKEND_PROXY_TIMEOUT_MS).
  */
-export const ORDINARY_TIMEOUT = Duration.seconds(50);
+export const DEFAULT_GATEWAY_TIMEOUT = Duration.seconds(50);
 
 /** Duration of the app's longest HTTP call, a training run. Connection draining lasts equally long. */
-export const LONGEST_CALL = Duration.minutes(20);
+export const LONGEST_REQUEST_DURATION = Duration.minutes(20);
 
 /**
  * HTTP methods that change nothing, and are therefore safe to retry (RFC 9110, 9.2.1). Other requests are sent only
@@ -63,10 +63,22 @@ export const LONG_ROUTES: readonly LongRoute[] = (Object.keys(WRITE_ROUTES_BY_SE
   (service) =>
     WRITE_ROUTES_BY_SERVICE[service].flatMap(({ method, path, long }) =>
       long
-        ? [{ service, method, path: `^${path.replaceAll(/:[A-Za-z]+/g, "[^/]+")}$`, timeout: LONGEST_CALL, why: long }]
+        ? [
+            {
+              service,
+              method,
+              path: `^${path.replaceAll(/:[A-Za-z]+/g, "[^/]+")}$`,
+              timeout: LONGEST_REQUEST_DURATION,
+              why: long,
+            },
+          ]
         : [],
     ),
 );
 
 /** @deprecated Use {@link WRITE_ROUTES_BY_SERVICE}. */
 export { WRITE_ROUTES_BY_SERVICE as WRITES };
+/** @deprecated Use {@link DEFAULT_GATEWAY_TIMEOUT}. */
+export { DEFAULT_GATEWAY_TIMEOUT as ORDINARY_TIMEOUT };
+/** @deprecated Use {@link LONGEST_REQUEST_DURATION}. */
+export { LONGEST_REQUEST_DURATION as LONGEST_CALL };

@@ -78,4 +78,4 @@ export const LOCAL_JWKS_URL = `https://127.0.0.1:${CLUSTER_PORTS.nomadHttp}/.wel
 export const APP_NODE_META = { key: "gvfx_role", value: "app" } as const;
 
 /** @deprecated Import from the module that defines it. */
-export { PLATFORM_SERVICES, servicesOf } from "./services";
+export { PLATFORM_SERVICES, listJobConsulServices as servicesOf } from "./services";

@@ -1,7 +1,7 @@
 /** TCP keepalive settings. They distinguish a dead node from a busy process, whose kernel still answers the probes. */
 
 /** A call to a dead node fails within this time. */
-export const DEAD_NODE_LIMIT_MS = 30_000;
+export const DEAD_NODE_DETECTION_TIMEOUT_MS = 30_000;
 
 /** Kernel keepalive settings that end a connection 23 s after the peer's last packet, and tolerate a 15 s outage. */
 export const KEEPALIVE = { idleSeconds: 5, intervalSeconds: 2, probes: 9 } as const;
@@ -11,3 +11,6 @@ export const KEEPALIVE = { idleSeconds: 5, intervalSeconds: 2, probes: 9 } as co
  * dead connection ends after 25 s.
  */
 export const NODE_KEEPALIVE_IDLE_MS = 15_000;
+
+/** @deprecated Use {@link DEAD_NODE_DETECTION_TIMEOUT_MS}. */
+export { DEAD_NODE_DETECTION_TIMEOUT_MS as DEAD_NODE_LIMIT_MS };

@@ -2,7 +2,7 @@
  * Keys in Consul KV that control who runs the worker, where traffic is routed and whether trading is halted. Each
  * namespace has its own folder.
  */
-import { CUTOVER_KEYS } from "./services";
+import { CUTOVER_CONSUL_KEYS } from "./services";
 
 export interface KvPaths {
   readonly workerOwner: string;
@@ -33,10 +33,10 @@ export interface KvPaths {
 
 export function kvPaths(namespace: string): KvPaths {
   return {
-    workerOwner: `${namespace}/${CUTOVER_KEYS.workerOwner}`,
-    workerLease: `${namespace}/${CUTOVER_KEYS.workerLease}`,
-    traffic: `${namespace}/${CUTOVER_KEYS.traffic}`,
-    sections: `${namespace}/${CUTOVER_KEYS.sections}`,
+    workerOwner: `${namespace}/${CUTOVER_CONSUL_KEYS.workerOwner}`,
+    workerLease: `${namespace}/${CUTOVER_CONSUL_KEYS.workerLease}`,
+    traffic: `${namespace}/${CUTOVER_CONSUL_KEYS.traffic}`,
+    sections: `${namespace}/${CUTOVER_CONSUL_KEYS.sections}`,
     tradingHalt: `${namespace}/trading-halt`,
     evidence: `${namespace}/evidence`,
     dataMove: `${namespace}/evidence/data-move`,

@@ -1,7 +1,7 @@
 /** The worker's report on its stored market data: differences from the exchange's data, and the repair's progress. */
 
 /** Environment variable that, when "off", disables the market data corrections of runtime/app-preload. */
-export const CORRECTIONS_VARIABLE = "GVFX_MARKET_CORRECTIONS";
+export const MARKET_CORRECTIONS_ENV_VARIABLE = "GVFX_MARKET_CORRECTIONS";
 /**
  * Environment variable that passes the app's BINGX_WS_FLUSH_INTERVAL_MS to runtime/app-preload. It has a different
  * name, because that module's source is embedded in several jobs, and the app's variable name may appear only in the
@@ -83,3 +83,5 @@ export interface MarketDataReport {
 
 /** @deprecated Use {@link FLUSH_INTERVAL_ENV_VARIABLE}. */
 export { FLUSH_INTERVAL_ENV_VARIABLE as FLUSH_VARIABLE };
+/** @deprecated Use {@link MARKET_CORRECTIONS_ENV_VARIABLE}. */
+export { MARKET_CORRECTIONS_ENV_VARIABLE as CORRECTIONS_VARIABLE };

@@ -1,7 +1,7 @@
 /** The market catalog: pairs by section and the feeds that each pair is ingested on. */
 
-export const SECTIONS = ["gold", "crypto"] as const;
-export type Section = (typeof SECTIONS)[number];
+export const MARKET_SECTIONS = ["gold", "crypto"] as const;
+export type MarketSection = (typeof MARKET_SECTIONS)[number];
 
 /** Trading pairs of the app's gold and crypto sections, in display and ingestion order. */
 export interface MarketCatalog {
@@ -15,7 +15,7 @@ export const DEFAULT_CATALOG: MarketCatalog = {
 };
 
 /** The platform's complete definition of a market data feed. */
-export interface FeedRecord {
+export interface FeedDefinition {
   /** Convex table that stores the feed. */
   readonly table: string;
   /** Field that holds a row's timestamp. */
@@ -37,7 +37,7 @@ export interface FeedRecord {
 const CAPTURED = { time: "captured_at", listed: true, past: false, silence: "2m" } as const;
 
 /** Definitions of the market data feeds, by feed name. */
-export const FEED_RECORDS = {
+export const FEED_DEFINITIONS = {
   candles: { table: "bingx_candles", time: "open_time", listed: true, past: true, silence: "5m" },
   orderbook: { table: "bingx_orderbook_snapshots", ...CAPTURED, listed: false },
   trades: { table: "bingx_trades", time: "executed_at", listed: false, past: false, silence: "5m" },
@@ -45,13 +45,13 @@ export const FEED_RECORDS = {
   open_interest: { table: "bingx_open_interest", ...CAPTURED, silence: "5m" },
   mark_index: { table: "bingx_mark_index_prices", ...CAPTURED },
   ticker: { table: "bingx_tickers", ...CAPTURED },
-} as const satisfies Readonly<Record<string, FeedRecord>>;
-export type Feed = keyof typeof FEED_RECORDS;
-export const FEED_NAMES = Object.keys(FEED_RECORDS) as readonly Feed[];
+} as const satisfies Readonly<Record<string, FeedDefinition>>;
+export type Feed = keyof typeof FEED_DEFINITIONS;
+export const FEED_NAMES = Object.keys(FEED_DEFINITIONS) as readonly Feed[];
 
 /** Maps each feed to its Convex table. */
-export const FEEDS = Object.fromEntries(FEED_NAMES.map((feed) => [feed, FEED_RECORDS[feed].table])) as {
-  readonly [Name in Feed]: (typeof FEED_RECORDS)[Name]["table"];
+export const FEEDS = Object.fromEntries(FEED_NAMES.map((feed) => [feed, FEED_DEFINITIONS[feed].table])) as {
+  readonly [Name in Feed]: (typeof FEED_DEFINITIONS)[Name]["table"];
 };
 
 /**
@@ -106,10 +106,10 @@ export function ingestedPairs(markets: MarketCatalog & { readonly bingxOverride?
 }
 
 /** Returns an error message for each pair that is listed twice, within one section or across both. */
-export function catalogErrors(catalog: MarketCatalog): string[] {
+export function findDuplicatePairErrors(catalog: MarketCatalog): string[] {
   const errors: string[] = [];
-  const seen = new Map<string, { pair: string; section: Section }>();
-  for (const section of SECTIONS) {
+  const seen = new Map<string, { pair: string; section: MarketSection }>();
+  for (const section of MARKET_SECTIONS) {
     for (const pair of catalog[section]) {
       const before = seen.get(normalizePair(pair));
       if (before && before.section === section)
@@ -128,7 +128,7 @@ export function catalogErrors(catalog: MarketCatalog): string[] {
  * Returns the environment variables that pass a market catalog to the app.
  * @param override the pairs to ingest from BingX (BINGX_MARKET_DATA_PAIRS); by default, the catalog's without aliases
  */
-export function catalogEnv(catalog: MarketCatalog, override?: readonly string[]): Record<string, string> {
+export function marketCatalogToEnvVars(catalog: MarketCatalog, override?: readonly string[]): Record<string, string> {
   return {
     MARKET_GOLD_PAIRS: catalog.gold.join(","),
     MARKET_CRYPTO_PAIRS: catalog.crypto.join(","),
@@ -148,3 +148,11 @@ export function catalogBuildArguments(catalog: MarketCatalog): Record<string, st
 export { toExchangePairName as spelled };
 /** @deprecated Use {@link isUnstreamedPair}. */
 export { isUnstreamedPair as mayBeEmpty };
+/** @deprecated Use {@link MARKET_SECTIONS}. */
+export { MARKET_SECTIONS as SECTIONS };
+/** @deprecated Use {@link FEED_DEFINITIONS}. */
+export { FEED_DEFINITIONS as FEED_RECORDS };
+/** @deprecated Use {@link findDuplicatePairErrors}. */
+export { findDuplicatePairErrors as catalogErrors };
+/** @deprecated Use {@link marketCatalogToEnvVars}. */
+export { marketCatalogToEnvVars as catalogEnv };

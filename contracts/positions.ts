@@ -8,7 +8,7 @@ export const POSITIONS_TIMEOUT_MS = 20_000;
  * Age after which a live order without a recorded result counts as unsettled instead of in flight. An order normally
  * settles in about a second.
  */
-export const UNSETTLED_AFTER_MS = 120_000;
+export const ORDER_UNSETTLED_AFTER_MS = 120_000;
 
 export interface Position {
   /**
@@ -102,3 +102,5 @@ export type { AppTradingState as AppBooks };
 export { APP_TRADING_STATE_SQL as APP_BOOKS_SQL };
 /** @deprecated Use {@link ExchangeRejectionReason}. */
 export type { ExchangeRejectionReason as Rejection };
+/** @deprecated Use {@link ORDER_UNSETTLED_AFTER_MS}. */
+export { ORDER_UNSETTLED_AFTER_MS as UNSETTLED_AFTER_MS };

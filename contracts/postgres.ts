@@ -7,7 +7,7 @@ export const MAJOR_VERSION_COMMAND = String.raw`postgres --version | sed 's/^[^0
  * File in Postgres's data folder that holds the collation version of the image that wrote the data. Postgres records
  * that version too, but reports a mismatch only after it has started, and only as a warning.
  */
-export const COLLATION_FILE = "gvfx-collation";
+export const COLLATION_VERSION_FILE = "gvfx-collation";
 
 /** SQL that lists the databases whose recorded collation version is not the image's, or returns NULL. */
 export const STALE_COLLATIONS_QUERY =
@@ -18,10 +18,15 @@ export const UPGRADE_GUIDE = "docs/guides/maintenance.md#another-major-or-collat
 export const REINDEX_GUIDE = "docs/guides/maintenance.md#rebuild-the-indexes";
 
 /** Connection pool size of each backend job's process, as in the app's own deployment. */
-export const BACKEND_JOB_POOL = 2;
+export const BACKEND_JOB_DB_POOL_SIZE = 2;
 
 /**
  * `max_wal_size` during a Convex import: with fewer checkpoints, Postgres logs far fewer full-page images. The unusual
  * value distinguishes it from an operator's own setting.
  */
 export const IMPORT_MAX_WAL_MIB = 8191;
+
+/** @deprecated Use {@link COLLATION_VERSION_FILE}. */
+export { COLLATION_VERSION_FILE as COLLATION_FILE };
+/** @deprecated Use {@link BACKEND_JOB_DB_POOL_SIZE}. */
+export { BACKEND_JOB_DB_POOL_SIZE as BACKEND_JOB_POOL };

@@ -9,11 +9,11 @@ import { ProblemError } from "./problem";
  * Keys that the foundation stack delivers to every node: the CA and the gossip key. During their rotation, the nodes
  * accept two generations.
  */
-export const SHARED_KEYS = ["authority", "gossipKey"] as const;
-export type SharedKey = (typeof SHARED_KEYS)[number];
+export const CLUSTER_WIDE_KEY_NAMES = ["authority", "gossipKey"] as const;
+export type ClusterWideKeyName = (typeof CLUSTER_WIDE_KEY_NAMES)[number];
 
 /** Rotation state of one key. Each rotation increases the key's generation number by one. */
-export interface Generations {
+export interface KeyRotationState {
   /** Generations of the key that the nodes accept: one, or two consecutive ones during a rotation. */
   readonly accepted: readonly number[];
   /** Generation number of the key in active use: the CA that signs certificates, or the key that encrypts gossip. */
@@ -21,7 +21,7 @@ export interface Generations {
 }
 
 /** Rotation state of the cluster's CA, gossip key and management token. */
-export type Rotation = Readonly<Record<SharedKey, Generations>> & {
+export type Rotation = Readonly<Record<ClusterWideKeyName, KeyRotationState>> & {
   /** Generation of the management token, the secret that bootstrapped the ACLs. Only one is valid at a time. */
   readonly managementToken: number;
 };
@@ -34,9 +34,9 @@ export const FIRST_GENERATIONS: Rotation = {
 };
 
 /** The three deploys of a rotation: accept the next generation, use it, and stop accepting the previous one. */
-export const STEPS = ["accept", "use", "retire"] as const;
+export const KEY_ROTATION_STEPS = ["accept", "use", "retire"] as const;
 /** One of the three deploys of a key rotation. */
-export type Step = (typeof STEPS)[number];
+export type KeyRotationStep = (typeof KEY_ROTATION_STEPS)[number];
 
 const generation = z.number().int().min(1);
 const generationsSchema = z
@@ -116,14 +116,14 @@ function tryParseJson(text: string): unknown {
 }
 
 /** Returns the rotation step that is currently deployed, or undefined if no rotation is in progress. */
-export function currentRotationStep({ accepted, used }: Generations): Step | undefined {
+export function currentRotationStep({ accepted, used }: KeyRotationState): KeyRotationStep | undefined {
   return accepted.length === 1 ? undefined : used === accepted[0] ? "accept" : "use";
 }
 
 /** Returns the next rotation step and the generations that it deploys. "retire" completes the rotation. */
-export function planNextRotationStep({ accepted, used }: Generations): {
-  readonly step: Step;
-  readonly generations: Generations;
+export function planNextRotationStep({ accepted, used }: KeyRotationState): {
+  readonly step: KeyRotationStep;
+  readonly generations: KeyRotationState;
 } {
   const [first, second = first + 1] = accepted;
   if (accepted.length === 1) return { step: "accept", generations: { accepted: [first, second], used } };
@@ -150,3 +150,7 @@ export { currentRotationStep as stepOf };
 export { planNextRotationStep as nextOf };
 /** @deprecated Use {@link addGenerationSuffix}. */
 export { addGenerationSuffix as ofGeneration };
+/** @deprecated Use {@link CLUSTER_WIDE_KEY_NAMES}. */
+export { CLUSTER_WIDE_KEY_NAMES as SHARED_KEYS };
+/** @deprecated Use {@link KEY_ROTATION_STEPS}. */
+export { KEY_ROTATION_STEPS as STEPS };

@@ -9,7 +9,7 @@ const DAY = Duration.hours(24);
  * @throws RangeError if the interval divides neither an hour nor a day evenly, because the runs would be unevenly
  * spaced
  */
-export function cronEvery(interval: Duration): string {
+export function convertIntervalToCron(interval: Duration): string {
   if (interval.milliseconds > 0 && Number.isInteger(interval.minutes)) {
     if (HOUR.isLongerThan(interval) && 60 % interval.minutes === 0) return `*/${interval.minutes} * * * *`;
     if (Number.isInteger(interval.hours) && 24 % interval.hours === 0)
@@ -24,5 +24,8 @@ export function cronEvery(interval: Duration): string {
 export function findJobCron({ every, cron }: { every?: Duration; cron?: string }): string | undefined {
   // Nomad reads a weekday with a leading zero, such as 01, as Sunday, and the range 01-05 as every day.
   if (!every) return cron?.replace(/ \S+$/, (weekdays) => weekdays.replace(/\b0(?=\d)/g, ""));
-  return every.hours === 7 * DAY.hours ? "0 0 * * 0" : cronEvery(every);
+  return every.hours === 7 * DAY.hours ? "0 0 * * 0" : convertIntervalToCron(every);
 }
+
+/** @deprecated Use {@link convertIntervalToCron}. */
+export { convertIntervalToCron as cronEvery };

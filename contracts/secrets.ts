@@ -4,7 +4,7 @@
  */
 import { ENV_CONTRACT } from "./env";
 import {
-  APP_SERVICE_JOB,
+  JOB_NAME_BY_APP_SERVICE,
   type AppService,
   declaredJobId,
   JOB_RECORDS,
@@ -65,7 +65,9 @@ function appSecrets(): Secret[] {
     return {
       field: key,
       path,
-      readers: [...new Set([...sorted.map((service) => APP_SERVICE_JOB[service]), ...findReaders(JOB_RECORDS, path)])],
+      readers: [
+        ...new Set([...sorted.map((service) => JOB_NAME_BY_APP_SERVICE[service]), ...findReaders(JOB_RECORDS, path)]),
+      ],
       origin: key === "API_TOKEN" ? "generated" : key === "TIMESCALE_URL" ? "derived" : "operator",
       required: REQUIRED_BY_PLATFORM.has(key) || ENV_CONTRACT.some((e) => e.key === key && e.required),
       purpose: `the app's ${key}`,
@@ -77,12 +79,12 @@ function appSecrets(): Secret[] {
  * Secret field that holds the previous backup keys, one per line, newest first. It is stored at the same path as
  * BACKUP_KEY. The previous keys open a restic repository that no backup run has switched to the current key yet.
  */
-export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
+export const PREVIOUS_BACKUP_KEYS_FIELD = "BACKUP_KEY_BEFORE";
 /**
  * Number of previous backup encryption keys to keep. If S3 is unreachable during up to this many key rotations, the S3
  * copy of the backups remains readable.
  */
-export const BACKUP_KEYS_KEPT = 5;
+export const MAX_PREVIOUS_BACKUP_KEYS = 5;
 
 /** Secrets for sending alerts. An environment's `alerts` section determines which of them it needs. */
 const ALERT_SECRETS: readonly Omit<Secret, "readers">[] = Object.entries({
@@ -98,7 +100,7 @@ const ALERT_SECRETS: readonly Omit<Secret, "readers">[] = Object.entries({
   purpose,
 }));
 /** Field names of the secrets for sending alerts. */
-export const ALERT_FIELDS: readonly string[] = ALERT_SECRETS.map(({ field }) => field);
+export const ALERT_SECRET_FIELDS: readonly string[] = ALERT_SECRETS.map(({ field }) => field);
 
 const PLATFORM_SECRETS: readonly Omit<Secret, "readers">[] = [
   {
@@ -269,12 +271,12 @@ export function isOptionalAppSecret({ path, required }: Secret): boolean {
  * Returns an environment's secret catalog: SECRETS plus its `app.secrets`, with its `app.jobs` added as readers. Each
  * secret in `app.secrets` has its own path, so that it does not move when its readers change.
  */
-export function secretsOf({ app }: SecretDeclarations): readonly Secret[] {
+export function buildSecretCatalog({ app }: SecretDeclarations): readonly Secret[] {
   if (!app) return SECRETS;
   const declared = Object.entries(app.secrets ?? {}).map(([field, { services = [], required }]): Secret => ({
     field,
     path: `${DECLARED_SECRETS_FOLDER}${field}`,
-    readers: services.map((service) => APP_SERVICE_JOB[service]),
+    readers: services.map((service) => JOB_NAME_BY_APP_SERVICE[service]),
     origin: "operator",
     required,
     purpose: `the app's ${field}`,
@@ -292,25 +294,25 @@ export function secretsOf({ app }: SecretDeclarations): readonly Secret[] {
 }
 
 /** Matches names that imply a secret even though no catalog lists them, such as PGPASSWORD or SMTP_TOKEN. */
-export const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
+export const SECRET_LIKE_NAME_PATTERN = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
 
 /**
  * Returns the paths that must exist in Vault, even if empty, before their readers can start. A Nomad template waits
  * indefinitely for a missing path.
  */
-export function pathsThatMustExist(catalog: readonly Secret[] = SECRETS): string[] {
+export function listRequiredVaultPaths(catalog: readonly Secret[] = SECRETS): string[] {
   const awaited = catalog.filter((secret) => secret.readers.length > 0 && !isOptionalAppSecret(secret));
   return [...new Set(awaited.map((secret) => secret.path))].sort();
 }
 
 /** Returns the secrets that a job may read. */
-export function secretsFor(job: JobName, catalog: readonly Secret[] = SECRETS): Secret[] {
+export function listJobSecrets(job: JobName, catalog: readonly Secret[] = SECRETS): Secret[] {
   return catalog.filter((secret) => secret.readers.includes(job));
 }
 
 /** Returns the distinct secret paths that a job may read, sorted. */
 export function secretPathsFor(job: JobName, catalog: readonly Secret[] = SECRETS): string[] {
-  return [...new Set(secretsFor(job, catalog).map((secret) => secret.path))].sort();
+  return [...new Set(listJobSecrets(job, catalog).map((secret) => secret.path))].sort();
 }
 
 /** Returns the jobs that read at least one secret. Other jobs get no policy in the secret store. */
@@ -323,7 +325,7 @@ export function jobsWithSecrets(catalog: readonly Secret[] = SECRETS): JobName[]
  * Looks up a secret by its field name, and checks that the job may read it.
  * @throws Error if the secret is unknown or the job is not among its readers
  */
-export function secretFor(job: JobName, field: string, catalog: readonly Secret[] = SECRETS): Secret {
+export function requireJobSecret(job: JobName, field: string, catalog: readonly Secret[] = SECRETS): Secret {
   const secret = catalog.find((s) => s.field === field);
   if (!secret) throw new Error(`there is no secret ${field}: add it to contracts/secrets.ts`);
   if (!secret.readers.includes(job))
@@ -334,9 +336,27 @@ export function secretFor(job: JobName, field: string, catalog: readonly Secret[
 }
 
 /** Returns the Nomad variable that stores the secrets at `path` in an environment without Vault. */
-export function secretVariable(path: string): string {
+export function getSecretVariablePath(path: string): string {
   return `secrets/${path}`;
 }
 
 /** @deprecated Use {@link isOptionalAppSecret}. */
 export { isOptionalAppSecret as mayHaveNoPath };
+/** @deprecated Use {@link PREVIOUS_BACKUP_KEYS_FIELD}. */
+export { PREVIOUS_BACKUP_KEYS_FIELD as BACKUP_KEY_BEFORE };
+/** @deprecated Use {@link MAX_PREVIOUS_BACKUP_KEYS}. */
+export { MAX_PREVIOUS_BACKUP_KEYS as BACKUP_KEYS_KEPT };
+/** @deprecated Use {@link ALERT_SECRET_FIELDS}. */
+export { ALERT_SECRET_FIELDS as ALERT_FIELDS };
+/** @deprecated Use {@link SECRET_LIKE_NAME_PATTERN}. */
+export { SECRET_LIKE_NAME_PATTERN as SECRET_NAME };
+/** @deprecated Use {@link buildSecretCatalog}. */
+export { buildSecretCatalog as secretsOf };
+/** @deprecated Use {@link listRequiredVaultPaths}. */
+export { listRequiredVaultPaths as pathsThatMustExist };
+/** @deprecated Use {@link listJobSecrets}. */
+export { listJobSecrets as secretsFor };
+/** @deprecated Use {@link requireJobSecret}. */
+export { requireJobSecret as secretFor };
+/** @deprecated Use {@link getSecretVariablePath}. */
+export { getSecretVariablePath as secretVariable };

@@ -305,18 +305,18 @@ export const SYSTEM_JOBS: readonly JobName[] = listDeployedJobNames({}, ({ runs 
 export const DATA_PLANE_JOBS: readonly string[] = listDeployedJobNames({}, ({ writes }) => writes === "stores");
 
 /** The singleton jobs that hold or write the app's data. Every environment deploys them. */
-export const ESSENTIAL_JOBS: readonly string[] = listDeployedJobNames(
+export const SINGLETON_DATA_JOBS: readonly string[] = listDeployedJobNames(
   {},
   ({ runs, writes }) => runs === "single" && writes !== "nothing",
 );
 
 /** Returns the jobs that write the app's data. A restore stops them until the restore command is run with `--start`. */
-export function listAppWriters(environment: OptionalSections): readonly string[] {
+export function listAppDataWriterJobs(environment: OptionalSections): readonly string[] {
   return listDeployedJobNames(environment, ({ writes }) => writes === "app-data");
 }
 
 /** Returns the Consul services that only this job may register. */
-export function servicesOf(job: JobName): readonly string[] {
+export function listJobConsulServices(job: JobName): readonly string[] {
   return JOB_RECORDS.find((record) => record.job === job)?.registers ?? [];
 }
 /** Every Consul service that a job of the platform registers. */
@@ -338,7 +338,7 @@ export type ContainerKey = {
 }[JobKey];
 export const CONTAINER_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container) as ContainerKey[];
 /** Returns the specification of a single-container service. */
-export function containerOf(key: ContainerKey): Container {
+export function getContainerSpec(key: ContainerKey): Container {
   return getServiceRecord(key).container!;
 }
 /** @deprecated Keys of the single-container services and the optional jobs. Use `CONTAINER_KEYS` or `listDeployedJobNames`. */
@@ -347,7 +347,7 @@ export const ADDED_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).contain
 export function mapContainerServices<T>(
   value: (container: Container, key: ContainerKey) => T,
 ): Readonly<Record<ContainerKey, T>> {
-  return Object.fromEntries(CONTAINER_KEYS.map((key) => [key, value(containerOf(key), key)])) as Record<
+  return Object.fromEntries(CONTAINER_KEYS.map((key) => [key, value(getContainerSpec(key), key)])) as Record<
     ContainerKey,
     T
   >;
@@ -357,7 +357,7 @@ export function mapContainerServices<T>(
 export const APP_SERVICES = ["api", "worker", "frontend", "rl-service"] as const;
 export type AppService = (typeof APP_SERVICES)[number];
 
-export const APP_SERVICE_JOB: Readonly<Record<AppService, JobName>> = {
+export const JOB_NAME_BY_APP_SERVICE: Readonly<Record<AppService, JobName>> = {
   api: JOBS.api,
   worker: JOBS.worker,
   frontend: JOBS.frontend,
@@ -457,17 +457,17 @@ export const BACKED_UP_BUCKETS: readonly string[] = Object.values(CONVEX_BUCKETS
  * Consul KV keys that control who runs the worker and where traffic is routed. `worker-owner` and `worker-lease` are in
  * the same folder, so that one Consul transaction covers both.
  */
-export const CUTOVER_KEYS = {
+export const CUTOVER_CONSUL_KEYS = {
   workerOwner: "worker-owner",
   workerLease: "worker-lease",
   traffic: "traffic",
   sections: "sections",
 } as const;
 /** Values of the `worker-owner` key in Consul, which selects who may run the worker. */
-export const WORKER_OWNERS = ["legacy", "nomad", "nobody"] as const;
+export const WORKER_OWNER_VALUES = ["legacy", "nomad", "nobody"] as const;
 export const TRAFFIC_TARGETS = ["legacy", "nomad"] as const;
 /** Values of the `sections` key in Consul, which opens or closes the app's gold and crypto sections at the gateway. */
-export const SECTION_STATES = ["closed", "open"] as const;
+export const APP_SECTION_ACCESS_STATES = ["closed", "open"] as const;
 
 /** Nomad node classes: `app` nodes run the jobs, and the `witness` runs none. */
 export const NODE_CLASS = { app: "app", witness: "witness" } as const;
@@ -487,3 +487,19 @@ export { METRICS_SCRAPE_TARGETS as MEASURED };
 export { mapContainerServices as byContainer };
 /** @deprecated Use {@link listDeployedJobNames}. */
 export { listDeployedJobNames as jobsOf };
+/** @deprecated Use {@link listAppDataWriterJobs}. */
+export { listAppDataWriterJobs as listAppWriters };
+/** @deprecated Use {@link listJobConsulServices}. */
+export { listJobConsulServices as servicesOf };
+/** @deprecated Use {@link getContainerSpec}. */
+export { getContainerSpec as containerOf };
+/** @deprecated Use {@link JOB_NAME_BY_APP_SERVICE}. */
+export { JOB_NAME_BY_APP_SERVICE as APP_SERVICE_JOB };
+/** @deprecated Use {@link WORKER_OWNER_VALUES}. */
+export { WORKER_OWNER_VALUES as WORKER_OWNERS };
+/** @deprecated Use {@link APP_SECTION_ACCESS_STATES}. */
+export { APP_SECTION_ACCESS_STATES as SECTION_STATES };
+/** @deprecated Use {@link CUTOVER_CONSUL_KEYS}. */
+export { CUTOVER_CONSUL_KEYS as CUTOVER_KEYS };
+/** @deprecated Use {@link SINGLETON_DATA_JOBS}. */
+export { SINGLETON_DATA_JOBS as ESSENTIAL_JOBS };

@@ -1,4 +1,7 @@
 /** Quotes any text as a single POSIX shell word. */
-export function quoted(text: string): string {
+export function quoteShellWord(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }
+
+/** @deprecated Use {@link quoteShellWord}. */
+export { quoteShellWord as quoted };

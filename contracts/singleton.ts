@@ -3,7 +3,7 @@
  * each with its source, and the platform's own limits. environments/singleton checks them against an environment's
  * settings.
  */
-import { LONGEST_CALL } from "./http";
+import { LONGEST_REQUEST_DURATION } from "./http";
 import { Duration } from "./units";
 
 /**
@@ -28,7 +28,7 @@ export const LONGEST_LOCK_DELAY = Duration.seconds(60);
  * How long a partitioned Consul leader may keep responding: Raft's leader lease of 500 ms times Consul's multiplier of
  * 5 (agent/consul/config.go, DefaultRaftMultiplier).
  */
-export const STALE_CONSUL_LEADER = Duration.ms(2_500);
+export const MAX_STALE_CONSUL_LEADER_DURATION = Duration.ms(2_500);
 
 /**
  * Longest delay before a Nomad client retries a heartbeat after finding no leader: 15 s plus up to 15 s, or 25 s plus
@@ -39,17 +39,17 @@ export const LONGEST_HEARTBEAT_RETRY = Duration.seconds(30);
  * Longest delay before a Nomad client retries an overdue heartbeat: 1 s plus up to 1 s (client/client.go,
  * getHeartbeatRetryIntv).
  */
-export const OVERDUE_HEARTBEAT_RETRY = Duration.seconds(2);
+export const MAX_OVERDUE_HEARTBEAT_RETRY_DELAY = Duration.seconds(2);
 /**
  * Nomad picks each heartbeat TTL at random, between the minimum TTL and this multiple of it (nomad/heartbeat.go,
  * resetHeartbeatTimer).
  */
-export const HEARTBEAT_TTL_SPREAD = 2;
+export const MAX_HEARTBEAT_TTL_MULTIPLE = 2;
 /**
  * Time allowed for Nomad's servers to elect a new leader. Measured: at most 3.1 s in 2 runs, including the start of an
  * allocation.
  */
-export const NOMAD_ELECTION = Duration.seconds(5);
+export const NOMAD_ELECTION_ALLOWANCE = Duration.seconds(5);
 
 /**
  * Time allowed for a replacement worker to be placed, start its container and write its first rows. Measured in the
@@ -97,7 +97,7 @@ export const WORKER_FAILOVER_GUARANTEES: readonly {
  * `max_kill_timeout` of every Nomad client. Nomad's default is 30 s, and it silently caps a task's longer kill timeout.
  * The value must allow a drain that lasts as long as the longest HTTP call.
  */
-export const MAX_KILL_TIMEOUT = LONGEST_CALL.plus(Duration.minutes(10));
+export const MAX_KILL_TIMEOUT = LONGEST_REQUEST_DURATION.plus(Duration.minutes(10));
 
 /**
  * Number of sequential Consul requests in a lease renewal, and also in a lease release (release the lock, then destroy
@@ -106,7 +106,7 @@ export const MAX_KILL_TIMEOUT = LONGEST_CALL.plus(Duration.minutes(10));
 export const REQUESTS_PER_LEASE_OPERATION = 2;
 
 /** The lease timings that determine how long a planned stop of the worker can take. */
-export interface StopTimes {
+export interface WorkerStopTimeouts {
   readonly stopGrace: Duration;
   readonly requestTimeout: Duration;
 }
@@ -115,7 +115,7 @@ export interface StopTimes {
  * Returns the longest duration of a planned stop: the worker's grace period, killing its remaining processes, and two
  * requests to release the lease.
  */
-export function longestStop({ stopGrace, requestTimeout }: StopTimes): Duration {
+export function computeMaxWorkerStopDuration({ stopGrace, requestTimeout }: WorkerStopTimeouts): Duration {
   return stopGrace.plus(WORKER_KILL_ALLOWANCE).plus(requestTimeout.times(REQUESTS_PER_LEASE_OPERATION));
 }
 
@@ -123,8 +123,8 @@ export function longestStop({ stopGrace, requestTimeout }: StopTimes): Duration 
  * Returns the worker task's kill timeout. If the task were killed sooner, it would not release the lease, and the next
  * worker would wait about half a minute for Consul to free it.
  */
-export function workerKillTimeout(lease: StopTimes): Duration {
-  return longestStop(lease).plus(MIN_TIMING_MARGIN);
+export function workerKillTimeout(lease: WorkerStopTimeouts): Duration {
+  return computeMaxWorkerStopDuration(lease).plus(MIN_TIMING_MARGIN);
 }
 
 /** @deprecated Use {@link MIN_TIMING_MARGIN}. */
@@ -141,3 +141,13 @@ export { MAX_WORKER_DOWNTIME as LONGEST_GAP };
 export { WORKER_FAILOVER_GUARANTEES as PROMISES };
 /** @deprecated Use {@link REQUESTS_PER_LEASE_OPERATION}. */
 export { REQUESTS_PER_LEASE_OPERATION as REQUESTS_IN_A_ROW };
+/** @deprecated Use {@link MAX_STALE_CONSUL_LEADER_DURATION}. */
+export { MAX_STALE_CONSUL_LEADER_DURATION as STALE_CONSUL_LEADER };
+/** @deprecated Use {@link NOMAD_ELECTION_ALLOWANCE}. */
+export { NOMAD_ELECTION_ALLOWANCE as NOMAD_ELECTION };
+/** @deprecated Use {@link MAX_OVERDUE_HEARTBEAT_RETRY_DELAY}. */
+export { MAX_OVERDUE_HEARTBEAT_RETRY_DELAY as OVERDUE_HEARTBEAT_RETRY };
+/** @deprecated Use {@link MAX_HEARTBEAT_TTL_MULTIPLE}. */
+export { MAX_HEARTBEAT_TTL_MULTIPLE as HEARTBEAT_TTL_SPREAD };
+/** @deprecated Use {@link computeMaxWorkerStopDuration}. */
+export { computeMaxWorkerStopDuration as longestStop };

@@ -10,10 +10,15 @@ export const TRADING_STATE_PATH = "/.gvfx/trading";
  * HTTP status of a request that the gateway blocks during a trading halt: 423 Locked. A 5xx would count as an outage in
  * the error ratios, and invite a retry.
  */
-export const HALTED_STATUS = 423;
+export const TRADING_HALTED_HTTP_STATUS = 423;
 
 /**
  * The app's API route for its trading agent's configuration. The gateway watches requests to it during a trading halt,
  * because saving the configuration can turn off the app's kill switch.
  */
-export const AGENT_CONFIG_PATH = "/agent/config";
+export const TRADING_AGENT_CONFIG_ROUTE = "/agent/config";
+
+/** @deprecated Use {@link TRADING_HALTED_HTTP_STATUS}. */
+export { TRADING_HALTED_HTTP_STATUS as HALTED_STATUS };
+/** @deprecated Use {@link TRADING_AGENT_CONFIG_ROUTE}. */
+export { TRADING_AGENT_CONFIG_ROUTE as AGENT_CONFIG_PATH };

@@ -2,21 +2,21 @@
 import { APP_SERVICES, type AppService } from "./services";
 
 /** Path of the Nomad variable that holds the market catalog. */
-export const MARKET_VARIABLE = "gvfx/market";
+export const MARKET_CATALOG_VARIABLE_PATH = "gvfx/market";
 
 /** Returns the path of the Nomad variable that holds a service's settings from the environment's `tuning` section. */
-export function tuningVariable(service: AppService): string {
+export function getTuningVariablePath(service: AppService): string {
   return `gvfx/tuning/${service}`;
 }
 
 /** Path prefix of the cutover ledger (the log of cutover events), which has one Nomad variable per entry. */
-export const CUTOVER_VARIABLES = "gvfx/cutover";
+export const CUTOVER_LEDGER_PATH_PREFIX = "gvfx/cutover";
 
 /**
  * Path prefix of the Nomad variables in which the guardian (monitoring job) writes its entries of the cutover's event
  * log.
  */
-export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
+export const GUARDIAN_LEDGER_PATH_PREFIX = `${CUTOVER_LEDGER_PATH_PREFIX}/guardian`;
 
 /**
  * Path of the Nomad variable with the state of the guardian (monitoring job): open and undelivered alerts, and when it
@@ -25,12 +25,30 @@ export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
 export const INCIDENTS_VARIABLE = "gvfx/guardian/incidents";
 
 /** Services that read the market catalog. */
-export const MARKET_READERS: readonly AppService[] = ["api", "worker", "frontend"];
+export const SERVICES_READING_MARKET_CATALOG: readonly AppService[] = ["api", "worker", "frontend"];
 
 /** Returns the paths of the Nomad variables that a service's job may read. */
-export function variablesFor(service: AppService): string[] {
-  return [...(MARKET_READERS.includes(service) ? [MARKET_VARIABLE] : []), tuningVariable(service)];
+export function listReadableVariablePaths(service: AppService): string[] {
+  return [
+    ...(SERVICES_READING_MARKET_CATALOG.includes(service) ? [MARKET_CATALOG_VARIABLE_PATH] : []),
+    getTuningVariablePath(service),
+  ];
 }
 
 /** Services whose settings an environment's `tuning` section can override. */
-export const TUNED_SERVICES = APP_SERVICES;
+export const TUNABLE_SERVICES = APP_SERVICES;
+
+/** @deprecated Use {@link MARKET_CATALOG_VARIABLE_PATH}. */
+export { MARKET_CATALOG_VARIABLE_PATH as MARKET_VARIABLE };
+/** @deprecated Use {@link getTuningVariablePath}. */
+export { getTuningVariablePath as tuningVariable };
+/** @deprecated Use {@link CUTOVER_LEDGER_PATH_PREFIX}. */
+export { CUTOVER_LEDGER_PATH_PREFIX as CUTOVER_VARIABLES };
+/** @deprecated Use {@link GUARDIAN_LEDGER_PATH_PREFIX}. */
+export { GUARDIAN_LEDGER_PATH_PREFIX as GUARDIAN_LEDGER };
+/** @deprecated Use {@link SERVICES_READING_MARKET_CATALOG}. */
+export { SERVICES_READING_MARKET_CATALOG as MARKET_READERS };
+/** @deprecated Use {@link listReadableVariablePaths}. */
+export { listReadableVariablePaths as variablesFor };
+/** @deprecated Use {@link TUNABLE_SERVICES}. */
+export { TUNABLE_SERVICES as TUNED_SERVICES };

@@ -28,12 +28,17 @@ export function hostVolume(job: JobName): string {
  * Name of the file in a volume that permits its job to initialize the volume once. `gvfx deploy` writes it, and the job
  * removes it. A replaced or unmounted disk therefore never has it. It contains its expiry time, in Unix seconds.
  */
-export const FIRST_BOOT_PERMIT = ".gvfx-first-boot";
+export const VOLUME_INIT_PERMIT_FILE = ".gvfx-first-boot";
 
 /**
  * Returns the Consul key that records that `gvfx deploy` has already permitted an environment's jobs to initialize
  * their empty volumes. The key survives the loss of nodes and Terraform state.
  */
-export function firstBootKey(namespace: string): string {
+export function getVolumeInitConsulKey(namespace: string): string {
   return `${namespace}/first-boot`;
 }
+
+/** @deprecated Use {@link VOLUME_INIT_PERMIT_FILE}. */
+export { VOLUME_INIT_PERMIT_FILE as FIRST_BOOT_PERMIT };
+/** @deprecated Use {@link getVolumeInitConsulKey}. */
+export { getVolumeInitConsulKey as firstBootKey };

@@ -113,7 +113,7 @@ export function readPreviouslyUsedEnvironments(): EnvironmentIdentity[] {
 }
 
 /** Records that an environment file was used, for {@link readPreviouslyUsedEnvironments}. */
-export function recordEnvironmentUse(used: EnvironmentIdentity): void {
+export function saveEnvironmentIdentity(used: EnvironmentIdentity): void {
   const [note, text] = [usageRecordPath(used.name), `${JSON.stringify(used, null, 2)}\n`];
   try {
     if (existsSync(note) && readFileSync(note, "utf8") === text) return;

@@ -9,7 +9,7 @@ import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
 
 /** Reads the environment's image digests from `images.lockFile`, or by default from the committed images.lock.json. */
-export function imageLock({ images }: Environment): ImageLock {
+export function readEnvironmentImageLock({ images }: Environment): ImageLock {
   return readImageLock(images.lockFile ?? join(SOURCE_ROOT, "images.lock.json"));
 }
 
@@ -36,7 +36,7 @@ export function readImageLock(file: string): ImageLock {
  * Reads the key generations in use from the environment's rotation file.
  * @throws Error that lists every validation error
  */
-export function rotationOf({ nomad: { rotationFile } }: Environment): Rotation {
+export function readKeyRotationFile({ nomad: { rotationFile } }: Environment): Rotation {
   return existsSync(rotationFile) ? parseRotation(readText(rotationFile), rotationFile) : FIRST_GENERATIONS;
 }
 

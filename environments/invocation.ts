@@ -1,6 +1,6 @@
 /** The gvfx command line that a message suggests for an environment. */
-import { quoted } from "../contracts/shell";
-import { DEFAULT_ENVIRONMENT, environmentSelector } from "./load";
+import { quoteShellWord } from "../contracts/shell";
+import { DEFAULT_ENVIRONMENT, getGvfxEnvValue } from "./load";
 import { RUNS_IN_SOURCE_CHECKOUT } from "./source-root";
 
 /** The command that runs gvfx, from a checkout or as an installed package, without the GVFX_ENV prefix. */
@@ -8,12 +8,12 @@ export const GVFX_BASE_COMMAND = RUNS_IN_SOURCE_CHECKOUT ? "npm run gvfx --" : "
 
 /** Quotes a word of a suggested command line, unless a shell would read it unchanged. */
 export function quoteIfNeeded(word: string): string {
-  return /^[\w@:,./+-]+$/.test(word) ? word : quoted(word);
+  return /^[\w@:,./+-]+$/.test(word) ? word : quoteShellWord(word);
 }
 
 /** Returns the command that runs gvfx for the named environment, for example "GVFX_ENV=staging npm run gvfx --". */
 export function gvfxInvocation(name: string): string {
-  const selector = environmentSelector(name);
+  const selector = getGvfxEnvValue(name);
   return selector === DEFAULT_ENVIRONMENT
     ? GVFX_BASE_COMMAND
     : `GVFX_ENV=${quoteIfNeeded(selector)} ${GVFX_BASE_COMMAND}`;

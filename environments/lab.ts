@@ -6,7 +6,7 @@
 import { mapContainerServices } from "../contracts/services";
 import { production } from "./example";
 import type { EnvironmentInput } from "./schema";
-import { OUTSIDE_NAME } from "./schema/lab";
+import { LAB_PUBLIC_HOSTNAME } from "./schema/lab";
 
 const REGISTRY = "100.127.0.41:5000";
 const EXCHANGE = "100.127.0.51";
@@ -14,7 +14,7 @@ const EXCHANGE = "100.127.0.51";
 const EXCHANGE_PUBLIC_ADDRESS = "203.0.113.51";
 /** Returns the lab's download URL for a program. The lab's machines have the host's CPU architecture. */
 const archiveUrl = (program: string): string =>
-  `https://${OUTSIDE_NAME}/${program}_linux_${process.arch === "arm64" ? "arm64" : "amd64"}.zip`;
+  `https://${LAB_PUBLIC_HOSTNAME}/${program}_linux_${process.arch === "arm64" ? "arm64" : "amd64"}.zip`;
 /** Lab nodes reserve few resources, because each node reports the host's entire memory as its own. */
 const reserved = { cpuMhz: 200, memory: "256MiB", disk: "1GiB" };
 

@@ -17,7 +17,7 @@ import * as productionExports from "./production";
 import { environmentSchema, type Environment, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import {
   environmentIdentity,
-  recordEnvironmentUse,
+  saveEnvironmentIdentity,
   findSharedValueConflicts,
   readPreviouslyUsedEnvironments,
   type EnvironmentIdentity,
@@ -73,7 +73,7 @@ const files = new Map<string, string>();
 const selectors = new Map<string, string>();
 
 /** Returns the GVFX_ENV value that selects the named environment. */
-export function environmentSelector(name: string): string {
+export function getGvfxEnvValue(name: string): string {
   return selectors.get(name) ?? name;
 }
 
@@ -155,7 +155,7 @@ function loadLocalFile(name: string, parse: EnvironmentParser): Environment {
   requireUnusedEnvironmentName(name);
   const file = localEnvironmentFileName(name);
   const environment = validateLocalEnvironmentFile(name, readEnvironmentFile(resolve(file)), parse);
-  recordEnvironmentUse(environmentIdentity(file, environment));
+  saveEnvironmentIdentity(environmentIdentity(file, environment));
   selectors.set(name, name);
   files.set(name, file);
   return environment;
@@ -198,7 +198,7 @@ function loadFromPath(path: string, parse: EnvironmentParser): Environment {
   const environment = inCheckout ? parsed : resolveEnvironmentPaths(dirname(file), parsed);
   const own = environmentIdentity(file, environment);
   requireNothingShared(own, environmentNames());
-  recordEnvironmentUse(own);
+  saveEnvironmentIdentity(own);
   selectors.set(environment.name, path);
   files.set(environment.name, path);
   return environment;

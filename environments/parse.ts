@@ -1,7 +1,7 @@
 /** Validates the content of an environment file into a typed environment, and reports all errors at once. */
 import * as z from "zod";
 import { findSimilarName } from "../contracts/similar-name";
-import { addFormerNames, withCurrentNames } from "./renamed-fields";
+import { addFormerNames, replaceFormerFieldNames } from "./renamed-fields";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { runCrossChecks } from "./schema/cross-checks";
 import type { ValidationFinding } from "./schema/finding";
@@ -42,7 +42,8 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   // error.
   const own = issues.filter(
     ({ path }) =>
-      valueAtFieldPath(withCurrentNames(file), path) !== undefined || valueAtFieldPath(input, path) === undefined,
+      valueAtFieldPath(replaceFormerFieldNames(file), path) !== undefined ||
+      valueAtFieldPath(input, path) === undefined,
   );
   const structural = (own.length > 0 ? own : issues).flatMap((issue) => issueToFindings(issue, input));
   const invalidSections = new Set<string>();

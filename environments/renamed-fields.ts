@@ -12,7 +12,7 @@ const RENAMED_FIELDS: readonly (readonly [parent: readonly string[], former: str
  * Returns an environment file's content with former field names replaced by the current ones. If a field is set under
  * both names, as after an object spread, the later one takes precedence.
  */
-export function withCurrentNames<File>(file: File): File {
+export function replaceFormerFieldNames<File>(file: File): File {
   return RENAMED_FIELDS.reduce((value, field) => renameField(value, ...field) as File, file);
 }
 

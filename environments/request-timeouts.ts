@@ -1,5 +1,5 @@
 /** Derives the gateway's timeouts from the app's, so that the gateway never ends a call that the app still waits for. */
-import { LONGEST_CALL, ORDINARY_TIMEOUT } from "../contracts/http";
+import { LONGEST_REQUEST_DURATION, DEFAULT_GATEWAY_TIMEOUT } from "../contracts/http";
 import { MAX_KILL_TIMEOUT } from "../contracts/singleton";
 import { Duration } from "../contracts/units";
 import type { Environment } from "./schema";
@@ -21,9 +21,9 @@ const MAX_TIMEOUT_MS = Duration.days(24).milliseconds;
 
 export function requestTimeouts({ tuning: { api, worker, frontend } }: Pick<Environment, "tuning">): RequestTimeouts {
   const proxy = Number(frontend.BACKEND_PROXY_TIMEOUT_MS ?? frontend.API_PROXY_TIMEOUT_MS ?? 0);
-  const ordinary = Math.max(ORDINARY_TIMEOUT.milliseconds, proxy + PROXY_MARGIN_MS);
+  const ordinary = Math.max(DEFAULT_GATEWAY_TIMEOUT.milliseconds, proxy + PROXY_MARGIN_MS);
   const training = [api, worker].map((settings) => Number(settings.RL_SERVICE_TIMEOUT_MS ?? 0));
-  const long = Math.max(LONGEST_CALL.milliseconds, ordinary, ...training);
+  const long = Math.max(LONGEST_REQUEST_DURATION.milliseconds, ordinary, ...training);
   return {
     ordinary: Duration.ms(Math.min(ordinary, MAX_TIMEOUT_MS)),
     long: Duration.ms(Math.min(long, MAX_TIMEOUT_MS)),

@@ -164,7 +164,7 @@ type OptionalIn<T, Defaults> = T extends readonly (infer Item)[]
 export type Lab = NonNullable<Environment["lab"]>;
 export type AppNode = Environment["nodes"][number];
 /** Returns the app node that is not the data node. It stores the backups and the metrics. */
-export function nodeWithoutData({ nodes, dataPlane }: Pick<Environment, "nodes" | "dataPlane">): AppNode {
+export function getBackupNode({ nodes, dataPlane }: Pick<Environment, "nodes" | "dataPlane">): AppNode {
   return nodes.find(({ name }) => name !== dataPlane.node)!;
 }
 /**

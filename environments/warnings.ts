@@ -1,7 +1,7 @@
 /** Finds settings that are valid, but probably not what the operator wants. */
-import { isOn } from "../contracts/app-store";
+import { isEnvFlagEnabled } from "../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS } from "../contracts/candle-interval";
-import { findShiftedHours, restrictsBothDays } from "../contracts/cron";
+import { findDstAffectedHours, restrictsDayOfMonthAndWeekday } from "../contracts/cron";
 import { findAliasPairs, ingestedPairs, resolvePair } from "../contracts/markets";
 import { findJobCron } from "../contracts/schedule";
 import { TRADINGVIEW_COOKIES } from "../contracts/tradingview";
@@ -23,9 +23,9 @@ const OPTIONAL_TOPIC_SWITCHES = ["BINGX_WS_INCLUDE_BOOK_TICKER", "BINGX_WS_INCLU
 
 function findTooManyTopics(pairs: number, worker: Environment["tuning"]["worker"]): EnvironmentWarning[] {
   const intervals = new Set(worker.BINGX_MARKET_DATA_INTERVALS?.split(",") ?? DEFAULT_CANDLE_INTERVALS).size;
-  const switches = OPTIONAL_TOPIC_SWITCHES.filter((key) => isOn(worker[key]));
+  const switches = OPTIONAL_TOPIC_SWITCHES.filter((key) => isEnvFlagEnabled(worker[key]));
   const perPair = FIXED_TOPICS_PER_PAIR + switches.length + intervals;
-  if (!isOn(worker.BINGX_WS_ENABLED ?? "true") || pairs * perPair <= MAX_STREAM_TOPICS) return [];
+  if (!isEnvFlagEnabled(worker.BINGX_WS_ENABLED ?? "true") || pairs * perPair <= MAX_STREAM_TOPICS) return [];
   const maxIntervals = Math.floor(MAX_STREAM_TOPICS / pairs) - FIXED_TOPICS_PER_PAIR - switches.length;
   return [
     {
@@ -62,7 +62,7 @@ function findUnevaluatedShellSyntax(app: Environment["app"]): EnvironmentWarning
 function findShiftedSchedules(app: Environment["app"]): EnvironmentWarning[] {
   return Object.entries(app?.jobs ?? {}).flatMap(([name, job]) => {
     const cron = findJobCron(job);
-    return (cron && job.timeZone ? findShiftedHours(cron, job.timeZone) : []).map((hour) => ({
+    return (cron && job.timeZone ? findDstAffectedHours(cron, job.timeZone) : []).map((hour) => ({
       what: `app.jobs.${name} runs between ${hour}:00 and ${hour}:59 in ${job.timeZone}. On a day when the clocks change, Nomad skips that run or launches two`,
       fix: "choose another hour, or remove timeZone to use UTC",
     }));
@@ -71,7 +71,7 @@ function findShiftedSchedules(app: Environment["app"]): EnvironmentWarning[] {
 
 function findSchedulesWithBothDays(app: Environment["app"]): EnvironmentWarning[] {
   return Object.entries(app?.jobs ?? {})
-    .filter(([, { cron }]) => cron && restrictsBothDays(cron))
+    .filter(([, { cron }]) => cron && restrictsDayOfMonthAndWeekday(cron))
     .map(([name]) => ({
       what: `app.jobs.${name}.cron restricts both the day of the month and the day of the week. Nomad runs the job on every day that matches either`,
       fix: 'set one of them to *. The first Monday of a month is "15 7 * * mon#1", and the last is "15 7 * * monL"',

@@ -3,7 +3,7 @@
  * is never added to an object that the file sets. A map, such as `tuning.worker`, is merged with its default by key.
  */
 import * as z from "zod";
-import { withCurrentNames } from "./renamed-fields";
+import { replaceFormerFieldNames } from "./renamed-fields";
 import { environmentSchema, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import { defaultsFor } from "./schema/defaults";
 import { isNonArrayObject, valueAtFieldPath } from "./schema/paths";
@@ -13,7 +13,7 @@ import { isNonArrayObject, valueAtFieldPath } from "./schema/paths";
  */
 export function withDefaults(file: EnvironmentFile): EnvironmentInput {
   return (
-    isNonArrayObject(file) ? mergeDefaults(environmentSchema, withCurrentNames(file), defaultsFor(file)) : file
+    isNonArrayObject(file) ? mergeDefaults(environmentSchema, replaceFormerFieldNames(file), defaultsFor(file)) : file
   ) as EnvironmentInput;
 }
 

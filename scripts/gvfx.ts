@@ -9,7 +9,7 @@ import { refuseMistypedCommandLine } from "./command/mistyped";
 import { addMigrationHooks } from "./migration/hooks";
 import { createCoreProgram } from "./program";
 import { unsetExportedNomadReaderToken } from "./systems/operator/shell-exports";
-import { addPausedTradingRunsReportHook } from "./trading/agent";
+import { addHookToListPausedTradingRuns } from "./trading/agent";
 
 /**
  * Returns whether the arguments name a subcommand of `group`. `gvfx data` without a subcommand does not count, because
@@ -27,7 +27,7 @@ async function main(): Promise<void> {
   const core = createCoreProgram(load);
   const program = hasCommand(core, args) ? core : (await import("./registry")).createProgram(load);
   addMigrationHooks(program, () => loaded ?? load());
-  addPausedTradingRunsReportHook(program, () => loaded ?? load());
+  addHookToListPausedTradingRuns(program, () => loaded ?? load());
   refuseMistypedCommandLine(program, args, process.env);
   await program.parseAsync(args, { from: "user" });
 }

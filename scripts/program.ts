@@ -17,27 +17,27 @@ import { imagesCommand } from "./deploy/images/command";
 import { addExampleEnvironmentGuard } from "./systems/example-guard";
 import { createLeaseCommand } from "./worker/command";
 import { previewCommand } from "./deploy/preview/command";
-import { openCommand } from "./health/open";
+import { createPrintUrlsCommand } from "./health/open";
 import { logsAndExecCommands } from "./health/logs-and-exec/command";
 import { statusCommand } from "./health/status/command";
-import { releaseCommand } from "./release/command";
+import { createReleaseCommand } from "./release/command";
 import { reviewCommand } from "./deploy/review/command";
 import { caCertificateCommand, DEPRECATED_CA_COMMAND_NAME, rotateCommand } from "./keys/rotation/command";
 import { recoveryKitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
 import { createTradingCommand } from "./trading/command";
-import { parseEnvironmentForTrading } from "./trading/emergency/environment";
+import { parseEnvironmentForTradingCommands } from "./trading/emergency/environment";
 
 export type EnvironmentLoader = (parse?: EnvironmentParser) => Environment;
 
 /** Additional gvfx commands, grouped by the section of `--help` in which they appear. */
-export interface OptionalCommands {
+export interface ExtraCommandsByHelpSection {
   readonly data?: readonly Command[];
   readonly migration?: readonly Command[];
   readonly development?: readonly Command[];
 }
 
-export function createCoreProgram(environment: EnvironmentLoader, optional: OptionalCommands = {}): Command {
+export function createCoreProgram(environment: EnvironmentLoader, optional: ExtraCommandsByHelpSection = {}): Command {
   const { data = [], migration = [], development = [] } = optional;
   const program = new Command("gvfx")
     .description(
@@ -52,13 +52,13 @@ export function createCoreProgram(environment: EnvironmentLoader, optional: Opti
       doctorCommand(),
       deployCommand(environment, { checkHealth: waitUntilHealthy }),
     ],
-    "Release the app:": [releaseCommand(environment)],
-    "Stop and resume orders:": [createTradingCommand(() => environment(parseEnvironmentForTrading))],
+    "Release the app:": [createReleaseCommand(environment)],
+    "Stop and resume orders:": [createTradingCommand(() => environment(parseEnvironmentForTradingCommands))],
     "Check and troubleshoot:": [
       statusCommand(environment),
       explainFailedDeploymentCommand(environment),
       ...logsAndExecCommands(environment),
-      openCommand(environment),
+      createPrintUrlsCommand(environment),
       alertsCommand(environment),
       ...acceptanceCommands(environment),
     ],

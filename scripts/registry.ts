@@ -7,7 +7,7 @@ import { acceptanceDrillCommands } from "./drill/acceptance/command";
 import { drillCommand } from "./drill/command";
 import { createLabCommand } from "./lab/command";
 import { migrationCliExtension } from "./migration/extension";
-import { createCoreProgram, type EnvironmentLoader, type OptionalCommands } from "./program";
+import { createCoreProgram, type EnvironmentLoader, type ExtraCommandsByHelpSection } from "./program";
 
 export function renderDocs(program: Command): ReturnType<typeof generateDocsPages> {
   const generators: DocsPageGenerator[] = [];
@@ -20,7 +20,7 @@ export function createProgram(environment: EnvironmentLoader): Command {
   for (const command of [lab, docs, ...drill.commands])
     command.hook("preAction", (_, action) => requireSourceCheckout(action));
   for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
-  const optional: OptionalCommands = {
+  const optional: ExtraCommandsByHelpSection = {
     ...migrationCliExtension.createCommands(environment),
     development: [lab, drill, renderCommand(environment), docs],
   };

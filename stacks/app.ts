@@ -11,7 +11,7 @@ import { binanceBackfillJob, binanceJob } from "../constructs/jobs/binance";
 import { containerJobs } from "../constructs/jobs/container";
 import { declaredJobs } from "../constructs/jobs/declared";
 import { imagePrepullJob } from "../constructs/jobs/prepull";
-import { trimJob } from "../constructs/jobs/trim";
+import { buildMarketDataTrimJob } from "../constructs/jobs/trim";
 import { AppVariables } from "../constructs/jobs/variables";
 import { workerJob } from "../constructs/jobs/worker";
 import { metricsJob } from "../constructs/metrics/job";
@@ -56,7 +56,8 @@ export class AppStack extends PlatformStack {
     new NomadJob(this, "gateway", { job: gatewayJob(environment, images), ...deploy });
 
     if (environment.metrics) new NomadJob(this, "metrics", { job: metricsJob(environment, images), ...deploy });
-    if (environment.marketDataRetention) new NomadJob(this, "trim", { job: trimJob(environment, images), ...deploy });
+    if (environment.marketDataRetention)
+      new NomadJob(this, "trim", { job: buildMarketDataTrimJob(environment, images), ...deploy });
     if (environment.binance) {
       new NomadJob(this, "binance", { job: binanceJob(environment, images), ...deploy });
       new NomadJob(this, "binance-backfill", { job: binanceBackfillJob(environment, images), ...deploy });

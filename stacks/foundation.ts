@@ -1,7 +1,7 @@
 /** The foundation stack: turns three machines and an existing Consul into a Nomad cluster that is ready for jobs. */
 import type { Construct } from "constructs";
 import type { Rotation } from "../contracts/rotation";
-import { secretsOf } from "../contracts/secrets";
+import { buildSecretCatalog } from "../contracts/secrets";
 import { hasExistingConsul } from "../environments/schema";
 import { NomadAccess } from "../constructs/access/nomad-access";
 import { declareWorkloadIdentities } from "../constructs/access/workload-identities";
@@ -84,7 +84,7 @@ export class FoundationStack extends PlatformStack {
       namespace,
       protect,
       secretVariables: !vault,
-      secrets: secretsOf(environment),
+      secrets: buildSecretCatalog(environment),
       dependsOn: [acl.done],
     });
     const { authMethod } = declareWorkloadIdentities(this, {

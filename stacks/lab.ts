@@ -24,7 +24,7 @@ import { configureBackend } from "../constructs/state/backend";
 import { PlatformStack } from "../constructs/state/platform-stack";
 import { hasTailnet } from "../constructs/tailnet/policy";
 import type { Environment, Lab } from "../environments/schema";
-import { OUTSIDE_NAME } from "../environments/schema/lab";
+import { LAB_PUBLIC_HOSTNAME } from "../environments/schema/lab";
 
 export interface LabStackProps {
   readonly environment: Environment;
@@ -109,7 +109,7 @@ export class LabStack extends PlatformStack {
       name: "exchange",
       address: lab.exchange.tailnetAddress,
       image: builtImageId("exchange"),
-      aliases: [OUTSIDE_NAME],
+      aliases: [LAB_PUBLIC_HOSTNAME],
       env: {
         // Always set the mock exchange's IP allowlist, even if empty (any address allowed): the Docker provider would
         // keep the old value if the variable were omitted.

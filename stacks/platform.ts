@@ -6,8 +6,8 @@ import { recordImageVersions } from "../constructs/nomad/image-versions";
 import { listJobSpecs } from "../constructs/nomad/job";
 import type { ImageLock } from "../contracts/images";
 import type { Rotation } from "../contracts/rotation";
-import { secretsOf } from "../contracts/secrets";
-import { readCaFile, imageLock, rotationOf } from "../environments/files";
+import { buildSecretCatalog } from "../contracts/secrets";
+import { readCaFile, readEnvironmentImageLock, readKeyRotationFile } from "../environments/files";
 import { findPlaceholders } from "../environments/placeholders";
 import type { Environment } from "../environments/schema";
 import { listEnvironmentWarnings } from "../environments/warnings";
@@ -24,8 +24,8 @@ import { LabStack } from "./lab";
 export function declareStacks(
   app: App,
   environment: Environment,
-  images: ImageLock = imageLock(environment),
-  rotation: Rotation = rotationOf(environment),
+  images: ImageLock = readEnvironmentImageLock(environment),
+  rotation: Rotation = readKeyRotationFile(environment),
 ): void {
   // A lab has a fifth stack, which creates its machines.
   const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
@@ -58,7 +58,7 @@ export function declareStacks(
 
   Guardrails.on(app, {
     protect: environment.protect,
-    secrets: secretsOf(environment),
+    secrets: buildSecretCatalog(environment),
     pairsOverridden: environment.markets.bingxOverride !== undefined,
   });
 }

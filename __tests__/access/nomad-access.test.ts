@@ -8,7 +8,7 @@ import {
   type NomadRules,
 } from "../../constructs/access/nomad-rules";
 import { NOMAD_ROLES } from "../../contracts/identity";
-import { APP_SERVICE_JOB, APP_SERVICES, JOB_KEYS } from "../../contracts/services";
+import { JOB_NAME_BY_APP_SERVICE, APP_SERVICES, JOB_KEYS } from "../../contracts/services";
 import { pinned } from "../jobs/support/example-environment";
 import { all, named, production, staging, synthesize } from "./support/identities";
 import { labelled, only, readPolicy, type PolicyBlock } from "./support/policy-reader";
@@ -245,7 +245,7 @@ describe("jobs' access to Nomad variables", () => {
     "the job of the service %s may read its own Nomad variables, and no other service's",
     (service) => {
       const policy = named(resource, "nomad_acl_policy", `gvfx-variables-${service}`);
-      expect(policy.job_acl).toEqual({ namespace: "gvfx", job_id: APP_SERVICE_JOB[service] });
+      expect(policy.job_acl).toEqual({ namespace: "gvfx", job_id: JOB_NAME_BY_APP_SERVICE[service] });
       const read = service === "rl-service" ? {} : { "gvfx/market": ["read"] };
       expect(variables(readPolicy(policy.rules_hcl as string))).toEqual({
         ...read,
@@ -263,7 +263,7 @@ describe("jobs' access to Nomad variables", () => {
         (p) => (p.job_acl as { job_id?: string } | undefined)?.job_id === job.ID,
       );
       const granted = policy ? Object.keys(variables(readPolicy(policy.rules_hcl as string))) : [];
-      expect(used.length > 0).toBe(Object.values<string>(APP_SERVICE_JOB).includes(job.ID));
+      expect(used.length > 0).toBe(Object.values<string>(JOB_NAME_BY_APP_SERVICE).includes(job.ID));
       expect(granted).toEqual(expect.arrayContaining(used));
     },
   );

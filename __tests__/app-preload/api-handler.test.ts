@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ORDINARY_TIMEOUT } from "../../contracts/http";
+import { DEFAULT_GATEWAY_TIMEOUT } from "../../contracts/http";
 import { RL_SERVICE_WRITES } from "../../contracts/http-writes";
 import { wrapApiHandler } from "../../runtime/app-preload/api-handler";
 import { APP_STATUS_REPORT_HTTP_PATH } from "../../runtime/shared/work-report";
@@ -64,7 +64,7 @@ test.each([
 ])("a POST to %s keeps the API marked as busy beyond the ordinary request timeout: %s", (path, isLong) => {
   const { begin, isBusy } = createApi();
   begin("POST", path);
-  clock.tick(ORDINARY_TIMEOUT.milliseconds - 1);
+  clock.tick(DEFAULT_GATEWAY_TIMEOUT.milliseconds - 1);
   expect(isBusy()).toBe(true);
   clock.tick(1);
   expect(isBusy()).toBe(isLong);

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { MarketDataReport } from "../../contracts/market-data-report";
-import { createExportLoader, loadAppFunctions } from "../../runtime/app-preload/app-functions";
-import { MarketDataSampleComparer } from "../../runtime/app-preload/comparison";
+import { createAppModuleExportLoader, loadAppFunctions } from "../../runtime/app-preload/app-functions";
+import { MarketDataSpotChecker } from "../../runtime/app-preload/comparison";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { MarketDataChecks } from "../../runtime/app-preload/market-data-checks";
 import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "../../runtime/app-preload/time";
@@ -18,7 +18,7 @@ beforeEach(() => void (market = createMarket()));
 
 describe("the comparison of stored market data with the exchange's", () => {
   const create = (intervals: string[], pairs = PAIRS) =>
-    new MarketDataSampleComparer(pairs, intervals, market.app, market.createClient(), 5_000);
+    new MarketDataSpotChecker(pairs, intervals, market.app, market.createClient(), 5_000);
   /** Lets a faulty stream write every second. */
   function keepShifting(pair: string, interval: string) {
     const timer = clock.setInterval(() => void market.storeShifted(pair, interval, 1), 1_000);
@@ -84,7 +84,7 @@ describe("the comparison of stored market data with the exchange's", () => {
   test("with repair disabled, reports candles that differ from the exchange's and writes no rows", async () => {
     await market.storeShifted(PAIRS[0], "1d", 5);
     const store = jest.spyOn(market.app, "backfillBingxCandleWindow");
-    const comparison = new MarketDataSampleComparer(PAIRS, ["1d"], market.app, market.createClient(), 5_000, false);
+    const comparison = new MarketDataSpotChecker(PAIRS, ["1d"], market.app, market.createClient(), 5_000, false);
     expect([(await finish(comparison.run(false))).differing, store.mock.calls]).toEqual([["BTC-USDT 1d"], []]);
   });
 
@@ -228,7 +228,9 @@ test("loadAppFunctions reports a required function that the app does not export,
   const load = async (_: string, name: string) => (name === "runBingxMarketDataIngest" ? undefined : () => "ok");
   const { app, missing } = await loadAppFunctions(load);
   expect(missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);
-  expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow("lacks the function runBingxMarketDataIngest");
+  expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow(
+    "lacks the function runBingxMarketDataIngest",
+  );
 });
 
 describe("the comparison of stored market data with scripted exchange responses", () => {
@@ -243,7 +245,7 @@ describe("the comparison of stored market data with scripted exchange responses"
     const listClosedCandles = jest.fn(async (..._: unknown[]) => (script.shift() ?? [OLDEST]).map(candle));
     return {
       listClosedCandles,
-      comparison: new MarketDataSampleComparer(PAIRS, intervals, market.app, { listClosedCandles } as never, 5_000),
+      comparison: new MarketDataSpotChecker(PAIRS, intervals, market.app, { listClosedCandles } as never, 5_000),
     };
   }
 
@@ -287,7 +289,7 @@ describe("the comparison of stored market data with scripted exchange responses"
   });
 
   test("requests no funding rates if none are stored, and stops reporting a wrong rate once it matches the exchange's", async () => {
-    const comparison = new MarketDataSampleComparer([PAIRS[0]], [], market.app, market.createClient(), 5_000);
+    const comparison = new MarketDataSpotChecker([PAIRS[0]], [], market.app, market.createClient(), 5_000);
     await expect(finish(comparison.run(true))).rejects.toThrow("no closed candle");
     expect(market.requests).toEqual([]);
     const time = Date.UTC(2027, 0, 31, 8);
@@ -299,11 +301,11 @@ describe("the comparison of stored market data with scripted exchange responses"
   });
 });
 
-test("createExportLoader loads a named export from a module in the app's folder, and returns undefined if the module is missing", async () => {
+test("createAppModuleExportLoader loads a named export from a module in the app's folder, and returns undefined if the module is missing", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-app-"));
   try {
     writeFileSync(join(folder, "module.mjs"), "export const answer = 42;");
-    const load = createExportLoader(join(folder, "src/jobs/worker.ts"));
+    const load = createAppModuleExportLoader(join(folder, "src/jobs/worker.ts"));
     expect([await load("module.mjs", "answer"), await load("missing.mjs", "answer")]).toEqual([42, undefined]);
   } finally {
     rmSync(folder, { recursive: true });

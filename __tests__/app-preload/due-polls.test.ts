@@ -1,6 +1,6 @@
 /** The polls on a fake clock, with a double of the app's schedule. */
 import { FEED_NAMES } from "../../contracts/markets";
-import type { AppFunctions } from "../../runtime/app-preload/app-functions";
+import type { AppMarketDataFunctions } from "../../runtime/app-preload/app-functions";
 import { pollFeedsWhenDue } from "../../runtime/app-preload/due-polls";
 import { sleepUnref, toIso } from "../../runtime/app-preload/time";
 import { clock, useFakeClock } from "./support/app-double";
@@ -43,7 +43,7 @@ test("a paused feed does not delay the polls of the other feeds, and no poll sta
 });
 
 describe("a scheduled poll of the market data feeds", () => {
-  type Due = Awaited<ReturnType<AppFunctions["shouldRunIngestion"]>>;
+  type Due = Awaited<ReturnType<AppMarketDataFunctions["shouldRunIngestion"]>>;
   const dueAt = (ms: number): Due => ({ allowed: false, reason: "interval", nextRunAt: toIso(ms) });
 
   /** Returns the time of the schedule's second reading. @param first the candles' state; `others` is the rest's */

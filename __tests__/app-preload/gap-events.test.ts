@@ -1,5 +1,5 @@
 /** Which of the app's gap events the worker resolves. */
-import { resolveFilledGapEvents } from "../../runtime/app-preload/gap-events";
+import { resolveFilledCandleGapEvents } from "../../runtime/app-preload/gap-events";
 import { MINUTE_MS } from "../../runtime/app-preload/time";
 import { createMarket, useFakeClock } from "./support/app-double";
 
@@ -25,7 +25,7 @@ test.each<[string, { missing?: number; interval?: string | null; isRepairing?: b
       { id: "a", pair: BTC, interval, gap_start: new Date(from), gap_end: new Date(last).toJSON() },
     ];
     const resolve = jest.spyOn(app, "resolveDataGapEvent");
-    const open = await resolveFilledGapEvents(app, [BTC], ["1m"], isRepairing);
+    const open = await resolveFilledCandleGapEvents(app, [BTC], ["1m"], isRepairing);
     expect(resolve.mock.calls).toEqual(isResolved ? [["a"]] : []);
     expect(open).toEqual(Array(reported).fill({ pair: BTC, interval, from, to: last + 1 }));
   },

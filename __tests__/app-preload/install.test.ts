@@ -5,18 +5,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import threads from "node:worker_threads";
 import { install, type Clock } from "@sinonjs/fake-timers";
-import { CORRECTIONS_VARIABLE, FLUSH_INTERVAL_ENV_VARIABLE } from "../../contracts/market-data-report";
+import { MARKET_CORRECTIONS_ENV_VARIABLE, FLUSH_INTERVAL_ENV_VARIABLE } from "../../contracts/market-data-report";
 import { POSITIONS_PATH } from "../../contracts/positions";
 import type { RequestHandler } from "../../runtime/app-preload/api-handler";
 import { readAppPositionsAndOrders } from "../../runtime/app-preload/app-books";
 import { loadAppFunctions } from "../../runtime/app-preload/app-functions";
 import { FUNDING_PATH, KLINES_PATH } from "../../runtime/app-preload/exchange-client";
-import { startShorteningTcpKeepalive } from "../../runtime/app-preload/keepalive";
+import { startTcpKeepaliveTuning } from "../../runtime/app-preload/keepalive";
 import { findSettingsWithMissingFiles } from "../../runtime/app-preload/missing-files";
 import { MINUTE_MS } from "../../runtime/app-preload/time";
 import {
   readAppStatusReport,
-  MARKET_REPAIR_ENV_VARIABLE,
+  MARKET_DATA_REPAIR_ENV_VARIABLE,
   APP_STATUS_DIR_ENV_VARIABLE,
   WORKER_ENTRY_POINT_ENV_VARIABLE,
 } from "../../runtime/shared/work-report";
@@ -62,7 +62,7 @@ function preload(main: string, env: Record<string, string> = {}, lacks?: string)
   const loader = require.cache[require.resolve("../../runtime/app-preload/app-functions")]!;
   replace(loader, "exports", {
     loadAppFunctions,
-    createExportLoader: () => async (_: string, name: string) => app[name],
+    createAppModuleExportLoader: () => async (_: string, name: string) => app[name],
   });
   replace(globalThis, "Bun", bun);
   replace(globalThis, "fetch", send);
@@ -138,7 +138,7 @@ test.each([
 ])(
   "the entry point %s, with the preload's corrections %s, sends %d of two requests for a pair paused by the exchange",
   async (main, value, count) => {
-    const { sent, market } = preload(main, { [CORRECTIONS_VARIABLE]: value });
+    const { sent, market } = preload(main, { [MARKET_CORRECTIONS_ENV_VARIABLE]: value });
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
     for (const path of [FUNDING_PATH, KLINES_PATH]) await fetch(`${EXCHANGE_URL}${path}?symbol=BTC-USDT`);
     expect(sent).toHaveLength(count);
@@ -175,7 +175,7 @@ describe("the worker's market data maintenance", () => {
   );
 
   test("reports a pair that the exchange refuses, and reports no repair progress while candle repair is disabled", async () => {
-    const { market } = preload(WORKER, { ...PAIRS, [MARKET_REPAIR_ENV_VARIABLE]: "off" });
+    const { market } = preload(WORKER, { ...PAIRS, [MARKET_DATA_REPAIR_ENV_VARIABLE]: "off" });
     await market.storeShifted("BTC-USDT", "1m", 3);
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
     await advance(25);
@@ -190,7 +190,7 @@ describe("the worker's market data maintenance", () => {
   test.each(["on", "off"])(
     "checks whether the app's kline (candle) parser is faulty only if the preload's corrections are on (here: %s)",
     async (value) => {
-      const { app } = preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: value });
+      const { app } = preload(WORKER, { ...PAIRS, [MARKET_CORRECTIONS_ENV_VARIABLE]: value });
       app.parseBingxWsMessage = () => [{ open_time: "2026-01-01T00:00:00.000Z" }];
       await advance(3);
       expect(logged.some((line) => line.includes("the app's parser is fixed"))).toBe(value === "on");
@@ -203,7 +203,7 @@ describe("the worker's market data maintenance", () => {
   ])(
     "reports a failing comparison with the exchange as a problem, unless the app lacks a required function (missing: %s)",
     async (lacks, missing, problems) => {
-      preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: "off", BINGX_MARKET_DATA_INTERVALS: "1m" }, lacks);
+      preload(WORKER, { ...PAIRS, [MARKET_CORRECTIONS_ENV_VARIABLE]: "off", BINGX_MARKET_DATA_INTERVALS: "1m" }, lacks);
       await clock.tickAsync(16 * MINUTE_MS);
       const report = readAppStatusReport(folder);
       expect([report.marketData?.missing, Object.keys(report.problems)]).toEqual([missing, problems]);
@@ -241,7 +241,7 @@ describe("the periodic scan that sets TCP keepalive options on the app's sockets
     replace(modules, "createRequire", () => () => ({ dlopen: () => ({ symbols }) }));
     const listings = [undefined, ["4", "5", "6"], ["5"]];
     replaceProc("readdirSync", () => listings.shift() ?? fs.openSync(join(folder, "missing"), "r"));
-    startShorteningTcpKeepalive();
+    startTcpKeepaliveTuning();
     clock.tick(7_500);
     expect([Object.fromEntries(options), set.mock.calls.length, listings]).toEqual([
       { "5 6 4": 5, "5 6 5": 2, "5 6 6": 9 },
@@ -251,7 +251,7 @@ describe("the periodic scan that sets TCP keepalive options on the app's sockets
   });
 
   test("logs one warning and stops if libc cannot be loaded", () => {
-    startShorteningTcpKeepalive();
+    startTcpKeepaliveTuning();
     clock.tick(10_000);
     expect([logged, clock.countTimers()]).toEqual([[expect.stringContaining("without libc")], 0]);
   });

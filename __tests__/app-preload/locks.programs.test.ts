@@ -9,9 +9,9 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { DRAIN_SCRIPT } from "../../constructs/jobs/drain";
-import { programText } from "../../constructs/jobs/program";
+import { readRuntimeProgram } from "../../constructs/jobs/program";
 import { IngestLockReaper } from "../../runtime/guardian/lock-reaper";
-import { CLEARED_LOCK_ERROR_SUMMARY } from "../../runtime/shared/ingest-locks";
+import { MANUAL_UNLOCK_RUN_ERROR_SUMMARY } from "../../runtime/shared/ingest-locks";
 import { MemoryStore } from "../lab/convex/support/memory-store";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { createWait } from "../support/wait";
@@ -91,7 +91,7 @@ describeUnless(missing, "ingest locks", () => {
     state = { legacy: true, allocation: "running" };
     mkdirSync(join(folder, "src/api"), { recursive: true });
     const files = {
-      "preload.mjs": programText("app-preload.mjs"),
+      "preload.mjs": readRuntimeProgram("app-preload.mjs"),
       "drain.sh": DRAIN_SCRIPT,
       "src/api/server.ts": APP_DOUBLE,
       "script.ts": APP_DOUBLE,
@@ -185,7 +185,7 @@ describeUnless(missing, "ingest locks", () => {
   );
 
   test("an ingestion run set to failed by the app's lock cleanup script becomes abandoned, and a real failure stays failed", async () => {
-    for (const error_summary of [CLEARED_LOCK_ERROR_SUMMARY, "write failed"])
+    for (const error_summary of [MANUAL_UNLOCK_RUN_ERROR_SUMMARY, "write failed"])
       await store.call("ingestion_runs:create", {
         source_type: "bingx",
         trigger: "schedule",

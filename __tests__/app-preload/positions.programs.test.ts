@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { programText } from "../../constructs/jobs/program";
-import { POSITIONS_PATH, UNSETTLED_AFTER_MS } from "../../contracts/positions";
+import { readRuntimeProgram } from "../../constructs/jobs/program";
+import { POSITIONS_PATH, ORDER_UNSETTLED_AFTER_MS } from "../../contracts/positions";
 import { comparePositions } from "../../runtime/shared/position-comparison";
 import { freePort, POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -52,7 +52,7 @@ describeUnless(
       folder = mkdtempSync(join(tmpdir(), "gvfx-positions-"));
       mkdirSync(join(folder, "src/api"), { recursive: true });
       writeFileSync(join(folder, "src/api/server.ts"), API_DOUBLE);
-      writeFileSync(join(folder, "preload.mjs"), programText("app-preload.mjs"));
+      writeFileSync(join(folder, "preload.mjs"), readRuntimeProgram("app-preload.mjs"));
       const port = await freePort();
       account = `http://127.0.0.1:${port}/lab/account`;
       await start("lab/doubles/exchange/server.ts", {
@@ -92,7 +92,7 @@ describeUnless(
     });
 
     test("an order counts as unsettled by its own age, not its trade's, even if the app died before it stored an execution", async () => {
-      const old = `now() - interval '${UNSETTLED_AFTER_MS} milliseconds'`;
+      const old = `now() - interval '${ORDER_UNSETTLED_AFTER_MS} milliseconds'`;
       server.sql(`INSERT INTO trades (id, status, mode, created_at) VALUES
         ('bare', 'placed', 'live', ${old} - interval '1 hour'), ('closing', 'filled', 'live', ${old}),
         ('stuck', 'filled', 'live', ${old}), ('paper', 'placed', 'paper', ${old});

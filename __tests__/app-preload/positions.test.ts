@@ -107,7 +107,9 @@ test.each([[null], [{ positionSide: "LONG", positionAmt: "1" }]])(
 );
 
 test("a response without a positions list and an unreachable exchange are reported as plain errors, not as rejected credentials", async () => {
-  expect(await setUp(() => ({ code: 0 })).readExchange()).toEqual({ error: expect.stringContaining("contains no list") });
+  expect(await setUp(() => ({ code: 0 })).readExchange()).toEqual({
+    error: expect.stringContaining("contains no list"),
+  });
   const { readExchange } = setUp(() => {
     throw new Error("no timestamp");
   });

@@ -18,7 +18,7 @@ import { renderCommand } from "../../scripts/build/render";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript } from "../command/support/transcript";
 import { listDeployedJobNames } from "../../contracts/services";
-import { imageLock } from "../../environments/files";
+import { readEnvironmentImageLock } from "../../environments/files";
 import { loadEnvironment } from "../../environments/load";
 import { isUneditedExample } from "../environments/support/unedited-example";
 
@@ -34,7 +34,7 @@ const jobFiles = (folder: string) =>
 const isExample = () =>
   !existsSync(join(root, "gvfx.production.ts")) &&
   isUneditedExample() &&
-  Object.values(imageLock(loadEnvironment())).every(({ digest }) => digest === null);
+  Object.values(readEnvironmentImageLock(loadEnvironment())).every(({ digest }) => digest === null);
 
 test("the committed files in deploy/nomad match the output of gvfx render --hcl, which prints the same list as without --hcl", async () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));

@@ -17,7 +17,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { programText } from "../../constructs/jobs/program";
+import { readRuntimeProgram } from "../../constructs/jobs/program";
 import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 import { SOURCE_ROOT } from "../../environments/source-root";
 
@@ -54,7 +54,7 @@ async function load(name = "backup"): Promise<{ text: string; file?: string; bui
 test.each(["worker-lease", "backup", "guardian"])(
   "in an installed package, the %s bundle is built once, equals the one from a checkout, and imports only node: modules",
   async (name) => {
-    const text = programText(`${name}.mjs`);
+    const text = readRuntimeProgram(`${name}.mjs`);
     expect(await load(name)).toMatchObject({ text, built: true });
     expect(await load(name)).toMatchObject({ text, built: false });
     expect(readFileSync(inPackage(`runtime/${name}.mjs`), "utf8")).toBe(text);
@@ -85,7 +85,8 @@ test("loading a runtime bundle fails if one of its source modules was deleted, e
 });
 
 test("concurrent processes that build the same runtime bundle get identical code and leave a valid cache", async () => {
-  for (const { text } of await Promise.all([load(), load(), load()])) expect(text).toBe(programText("backup.mjs"));
+  for (const { text } of await Promise.all([load(), load(), load()]))
+    expect(text).toBe(readRuntimeProgram("backup.mjs"));
   expect(await load()).toMatchObject({ built: false });
 });
 
@@ -93,7 +94,7 @@ test("a runtime bundle that cannot be written to disk is built in memory", async
   // Unlike file modes, these obstacles also block root.
   mkdirSync(inPackage("runtime/backup.mjs"));
   writeFileSync(inPackage("dist"), "");
-  expect(await load()).toEqual({ text: programText("backup.mjs"), built: true });
+  expect(await load()).toEqual({ text: readRuntimeProgram("backup.mjs"), built: true });
   expect(() => bundleFile(inPackage("."), "backup")).toThrow("cannot write runtime/backup.mjs");
   expect(readdirSync(inPackage("runtime")).sort()).toEqual([...SOURCE_ENTRIES, "backup.mjs"].sort());
 });

@@ -11,7 +11,7 @@ import {
   Tokenization,
 } from "cdktf";
 import fc from "../support/properties";
-import { withFastResolution } from "../../constructs/state/token-resolution";
+import { withFastTokenResolution } from "../../constructs/state/token-resolution";
 
 const scope = new TerraformStack(Testing.app(), "stack");
 const { value, stringValue, numberValue, listValue } = new TerraformVariable(scope, "input", {});
@@ -57,7 +57,7 @@ test("fast token resolution returns the same value as cdktf's own for any tree o
   }));
   fc.assert(
     fc.property(tree, (input) => {
-      expect(withFastResolution(() => resolve(input))).toStrictEqual(resolve(input));
+      expect(withFastTokenResolution(() => resolve(input))).toStrictEqual(resolve(input));
     }),
     { numRuns: 1000 },
   );
@@ -77,11 +77,11 @@ test.each([
 ])("resolving %s throws the same error with fast token resolution as with cdktf's own", (_what, bad) => {
   const input = { block: [{ bad }] };
   expect(resolve(input)).toHaveProperty("error");
-  expect(withFastResolution(() => resolve(input))).toEqual(resolve(input));
+  expect(withFastTokenResolution(() => resolve(input))).toEqual(resolve(input));
 });
 
-test("withFastResolution restores cdktf's Tokenization.resolve even if its callback throws", () => {
+test("withFastTokenResolution restores cdktf's Tokenization.resolve even if its callback throws", () => {
   const original = Tokenization.resolve;
-  expect(() => withFastResolution(() => Tokenization.resolve(cycle, options))).toThrow();
+  expect(() => withFastTokenResolution(() => Tokenization.resolve(cycle, options))).toThrow();
   expect(Tokenization.resolve).toBe(original);
 });

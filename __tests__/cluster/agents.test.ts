@@ -8,7 +8,7 @@ import { nomadAgentConfig } from "../../constructs/cluster/nomad-agent";
 import { consulUnit, nomadUnit } from "../../constructs/cluster/units";
 import { objectstoreJob } from "../../constructs/jobs/objectstore";
 import { postgresJob } from "../../constructs/jobs/postgres";
-import { LONGEST_CALL } from "../../contracts/http";
+import { LONGEST_REQUEST_DURATION } from "../../contracts/http";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { Duration } from "../../contracts/units";
 import { cluster, existing, secretsOf } from "./support/cluster";
@@ -142,7 +142,7 @@ test("the witness node runs only a Nomad server: its configuration has no client
 
 test("the Nomad client's max_kill_timeout is longer than the app's longest request, so that a stopping task can finish it", () => {
   const { max_kill_timeout } = nomadAgentConfig(env, server1, all).client as Client;
-  expect(Duration.parse(max_kill_timeout).isLongerThan(LONGEST_CALL)).toBe(true);
+  expect(Duration.parse(max_kill_timeout).isLongerThan(LONGEST_REQUEST_DURATION)).toBe(true);
 });
 
 test.each([

@@ -10,9 +10,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { nomadAgentConfig, type AgentConfigBlock } from "../../constructs/cluster/nomad-agent";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
-import { APP_SERVICE_JOB, JOB_KEYS, JOBS, listDeployedJobNames } from "../../contracts/services";
+import { JOB_NAME_BY_APP_SERVICE, JOB_KEYS, JOBS, listDeployedJobNames } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import { hashNomadSnapshotState } from "../../runtime/backup/nomad-revision";
 import { STREAM_STATUS_INTERVAL_MS } from "../../runtime/backup/supervisor";
 import { ReceiverDouble } from "../data/backup/support/receiver-double";
@@ -45,7 +45,9 @@ jest.setTimeout(2 * 3_600_000);
 afterAll(() => nomad.stop());
 
 async function release(): Promise<void> {
-  for (const job of jobs.filter(({ ID }) => [...Object.values(APP_SERVICE_JOB), JOBS.images].some((id) => id === ID)))
+  for (const job of jobs.filter(({ ID }) =>
+    [...Object.values(JOB_NAME_BY_APP_SERVICE), JOBS.images].some((id) => id === ID),
+  ))
     await nomad.register({ ...job, Meta: { release: randomBytes(32).toString("hex") } });
 }
 
@@ -87,7 +89,7 @@ test("after the upgrade, Nomad's snapshot and memory shrink and level off, and a
   for (const job of jobs) await nomad.register(job);
   // Fill the version history, the secrets, and nine days of the guardian's ledger.
   for (let n = 0; n < Number(server.job_tracked_versions); n++) await release();
-  for (let n = 0; n < 300; n++) await put(n < 30 ? `secrets/${n}` : `${GUARDIAN_LEDGER}/${n}`);
+  for (let n = 0; n < 300; n++) await put(n < 30 ? `secrets/${n}` : `${GUARDIAN_LEDGER_PATH_PREFIX}/${n}`);
   const crashLog = nomad.readCrashLogAfter(Duration.hours(70)).catch(String);
   const samples: Awaited<ReturnType<typeof measure>>[] = [];
   await runBackups(RUNS, PACE_MS, async (run) => {

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { Duration } from "../../contracts/units";
-import { APPLY_BODY } from "../../constructs/cluster/apply/script";
+import { APPLY_SCRIPT_BODY } from "../../constructs/cluster/apply/script";
 import { assertNoTerraformTemplate } from "../../constructs/cluster/bundle";
 import { NodeDouble, NOMAD_PROGRAM } from "./support/node-double";
 
@@ -332,14 +332,14 @@ test.concurrent(
     // The token reached curl on standard input.
     expect(node.read("double-state/asked")).toContain('header = "X-Consul-Token: SECRET-nomad-server-1"');
     expect(node.has(".gvfx-rollout/bundle")).toBe(false);
-    expect(APPLY_BODY).not.toMatch(/set -\w*x/);
+    expect(APPLY_SCRIPT_BODY).not.toMatch(/set -\w*x/);
   },
 );
 
 test.concurrent(
   "the node's apply script contains no interpolation or directive syntax that Terraform would evaluate",
   async () => {
-    expect(() => assertNoTerraformTemplate("the script", APPLY_BODY)).not.toThrow();
+    expect(() => assertNoTerraformTemplate("the script", APPLY_SCRIPT_BODY)).not.toThrow();
     expect(() => assertNoTerraformTemplate("the script", "a=${b}")).toThrow("the script");
     expect(() => assertNoTerraformTemplate("the script", "curl -w '%{http_code}'")).toThrow("the script");
   },

@@ -1,10 +1,10 @@
 /** The nodes' reader of Nomad's configuration files, under the real shell and awk. */
 import { execFileSync } from "node:child_process";
-import { CONFIG_READER } from "../../constructs/cluster/adopt/config-reader";
+import { CONFIG_READER_FUNCTIONS } from "../../constructs/cluster/adopt/config-reader";
 import { AGENT_SETTINGS_FUNCTIONS } from "../../constructs/cluster/adopt/settings";
 
 const run = (command: string, input: string): string =>
-  execFileSync("sh", ["-euc", `${CONFIG_READER}${AGENT_SETTINGS_FUNCTIONS}\ncat | ${command} /dev/stdin`], {
+  execFileSync("sh", ["-euc", `${CONFIG_READER_FUNCTIONS}${AGENT_SETTINGS_FUNCTIONS}\ncat | ${command} /dev/stdin`], {
     input,
     encoding: "utf8",
     env: { PATH: process.env.PATH, LC_ALL: "C" },

@@ -6,9 +6,9 @@ import {
 } from "../../constructs/consul/consul-rules";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
-import { PLATFORM_SERVICES, servicesOf } from "../../contracts/identity";
+import { PLATFORM_SERVICES } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
-import { JOB_KEYS, JOBS } from "../../contracts/services";
+import { JOB_KEYS, JOBS, listJobConsulServices } from "../../contracts/services";
 import { all, named, production, staging, synthesize, type Resources } from "../access/support/identities";
 import { labelled, readPolicy } from "../access/support/policy-reader";
 import { pinned } from "../jobs/support/example-environment";
@@ -87,7 +87,7 @@ describe("the Consul ACLs of Nomad jobs", () => {
       const registered = job(key)
         .TaskGroups[0].Services.map((service) => service.Name)
         .sort();
-      expect([...servicesOf(JOBS[key])].sort()).toEqual(registered);
+      expect([...listJobConsulServices(JOBS[key])].sort()).toEqual(registered);
       expect(Object.keys(labelled(policy(`nomad-gvfx-${JOBS[key]}`), "service", "policy")).sort()).toEqual(registered);
     },
   );

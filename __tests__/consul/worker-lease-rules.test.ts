@@ -3,9 +3,8 @@
  * worker's role and the legacy token.
  */
 import { consulPolicyText, jobRules, legacyLeaseRules } from "../../constructs/consul/consul-rules";
-import { servicesOf } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
-import { JOBS } from "../../contracts/services";
+import { JOBS, listJobConsulServices } from "../../contracts/services";
 import { production } from "../access/support/identities";
 import { rights } from "./support/rule-holders";
 
@@ -24,7 +23,7 @@ const rightsOf = (rules: Parameters<typeof consulPolicyText>[0]) =>
 const sorted = (list: readonly object[]) => list.map((item) => JSON.stringify(item)).sort();
 
 test("the worker's Consul policy grants only what it needs to hold the lease on each app node and to register its service", () => {
-  const services = servicesOf(JOBS.worker).map((label) => ({ type: "service", label, access: "write" }));
+  const services = listJobConsulServices(JOBS.worker).map((label) => ({ type: "service", label, access: "write" }));
   expect(sorted(rightsOf(jobRules("gvfx", JOBS.worker, { leaseNodes: NODES, guardianMode: "act" })))).toEqual(
     sorted([...services, ...lease]),
   );

@@ -1,25 +1,25 @@
 import fc from "../support/properties";
 import { ENV_CONTRACT } from "../../contracts/env";
 import { IMAGE_ROLES, imageReference, parseImageLock, UNPINNED_DIGEST } from "../../contracts/images";
-import { catalogEnv, catalogErrors, DEFAULT_CATALOG } from "../../contracts/markets";
+import { marketCatalogToEnvVars, findDuplicatePairErrors, DEFAULT_CATALOG } from "../../contracts/markets";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
-import { pathsThatMustExist, secretFor, secretPathsFor, SECRETS } from "../../contracts/secrets";
-import { APP_SERVICE_JOB, JOB_KEYS, JOBS } from "../../contracts/services";
+import { listRequiredVaultPaths, requireJobSecret, secretPathsFor, SECRETS } from "../../contracts/secrets";
+import { JOB_NAME_BY_APP_SERVICE, JOB_KEYS, JOBS } from "../../contracts/services";
 import { environment, pinned } from "../jobs/support/example-environment";
 
 describe("the market catalog of trading pairs", () => {
   test("the default catalog is valid, with three gold and six crypto pairs", () => {
     expect(DEFAULT_CATALOG.gold).toEqual(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"]);
     expect(DEFAULT_CATALOG.crypto).toEqual(["ALGO-USDT", "BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "BNB-USDT"]);
-    expect(catalogErrors(DEFAULT_CATALOG)).toEqual([]);
+    expect(findDuplicatePairErrors(DEFAULT_CATALOG)).toEqual([]);
   });
 
   test("BINGX_MARKET_DATA_PAIRS lists the pairs in the catalog's order, unless an explicit list overrides it", () => {
-    expect(catalogEnv(DEFAULT_CATALOG).BINGX_MARKET_DATA_PAIRS).toBe(
+    expect(marketCatalogToEnvVars(DEFAULT_CATALOG).BINGX_MARKET_DATA_PAIRS).toBe(
       "XAUTUSDT,PAXGUSDT,ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT",
     );
-    expect(catalogEnv(DEFAULT_CATALOG, ["BTC-USDT"]).BINGX_MARKET_DATA_PAIRS).toBe("BTC-USDT");
+    expect(marketCatalogToEnvVars(DEFAULT_CATALOG, ["BTC-USDT"]).BINGX_MARKET_DATA_PAIRS).toBe("BTC-USDT");
   });
 
   test("property: a catalog is valid exactly when no two pairs name the same market", () => {
@@ -31,7 +31,7 @@ describe("the market catalog of trading pairs", () => {
         (gold, crypto) => {
           const markets = [...gold, ...crypto].map((p) => p.replace("-", "").toUpperCase());
           const repeated = markets.length - new Set(markets).size;
-          return catalogErrors({ gold, crypto }).length === repeated;
+          return findDuplicatePairErrors({ gold, crypto }).length === repeated;
         },
       ),
     );
@@ -49,7 +49,7 @@ describe("the secrets catalog", () => {
   test("every job whose service reads a secret may read it from Vault", () => {
     for (const entry of ENV_CONTRACT.filter((e) => e.secret && e.key !== "NEXT_PUBLIC_API_TOKEN")) {
       for (const service of entry.services)
-        expect(secretFor(APP_SERVICE_JOB[service], entry.key).field).toBe(entry.key);
+        expect(requireJobSecret(JOB_NAME_BY_APP_SERVICE[service], entry.key).field).toBe(entry.key);
     }
   });
 
@@ -70,12 +70,12 @@ describe("the secrets catalog", () => {
         ].map(([, path]) => path),
       ),
     );
-    expect([...read].sort()).toEqual(pathsThatMustExist());
+    expect([...read].sort()).toEqual(listRequiredVaultPaths());
   });
 
-  test("secretFor throws if a job asks for an unknown secret, or for one that it is not allowed to read", () => {
-    expect(() => secretFor(JOBS.worker, "API_TOKEN")).toThrow(/gvfx-worker .*API_TOKEN.*app\/api-token/);
-    expect(() => secretFor(JOBS.api, "NOPE")).toThrow(/ NOPE:/);
+  test("requireJobSecret throws if a job asks for an unknown secret, or for one that it is not allowed to read", () => {
+    expect(() => requireJobSecret(JOBS.worker, "API_TOKEN")).toThrow(/gvfx-worker .*API_TOKEN.*app\/api-token/);
+    expect(() => requireJobSecret(JOBS.api, "NOPE")).toThrow(/ NOPE:/);
     expect(secretPathsFor(JOBS.gateway)).toEqual([]);
   });
 

@@ -1,6 +1,6 @@
 import { ENV_RANGES } from "../../contracts/env-ranges";
 import fc from "../support/properties";
-import { ENV_CONTRACT, entriesFor, validateEnv, WORKER_ONLY_KEYS, type EnvSpec } from "../../contracts/env";
+import { ENV_CONTRACT, listServiceEnvEntries, validateEnv, WORKER_ONLY_KEYS, type EnvSpec } from "../../contracts/env";
 import type { EnvKind } from "../../contracts/env-entry";
 import { APP_SERVICES } from "../../contracts/services";
 
@@ -96,7 +96,7 @@ test("WORKER_ONLY_KEYS includes the scheduler and market data WebSocket variable
   expect(WORKER_ONLY_KEYS.has("TRADINGVIEW_SYNC_INTERVAL_MIN")).toBe(true);
   for (const key of ["BINANCE_WS_ENABLED", "BINANCE_MARKET_DATA_ENABLED", "BINANCE_BACKFILL_ENABLED"])
     expect(WORKER_ONLY_KEYS.has(key)).toBe(true);
-  for (const key of WORKER_ONLY_KEYS) expect(entriesFor("worker").some((e) => e.key === key)).toBe(true);
+  for (const key of WORKER_ONLY_KEYS) expect(listServiceEnvEntries("worker").some((e) => e.key === key)).toBe(true);
 });
 
 test("validateEnv rejects toString, constructor and __proto__ as unknown variables", () => {

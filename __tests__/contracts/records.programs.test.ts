@@ -73,9 +73,9 @@ test("a service added as CONTRIBUTING.md shows yields a Nomad job that passes ev
 test("a trading pair added as the docs show appears in BINGX_MARKET_DATA_PAIRS, and the lab's fake exchange lists it", () => {
   writeFileSync(
     join(copy, "pairs.ts"),
-    `import { catalogEnv } from "./contracts/markets";
+    `import { marketCatalogToEnvVars } from "./contracts/markets";
     import { lab } from "./environments/lab";
-    console.log(catalogEnv(lab.markets).BINGX_MARKET_DATA_PAIRS);`,
+    console.log(marketCatalogToEnvVars(lab.markets).BINGX_MARKET_DATA_PAIRS);`,
   );
   const pairs = execFileSync("node_modules/.bin/tsx", ["pairs.ts"], { cwd: copy, encoding: "utf8" }).trim().split(",");
   const added = pairs.pop();

@@ -4,11 +4,11 @@ import {
   planNextRotationStep,
   parseRotation,
   currentRotationStep,
-  type Generations,
+  type KeyRotationState,
 } from "../../contracts/rotation";
 
 test("a key rotation takes three deploys (accept the new key, use it, retire the old one), and leaves only the new key", () => {
-  let generations: Generations = { accepted: [1], used: 1 };
+  let generations: KeyRotationState = { accepted: [1], used: 1 };
   const seen = [];
   do {
     const next = planNextRotationStep(generations);
@@ -25,7 +25,7 @@ test("a key rotation takes three deploys (accept the new key, use it, retire the
 test("at every step of a key rotation, nodes that are one deploy apart accept the key that the other one uses", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000 }), fc.integer({ min: 1, max: 10 }), (first, steps) => {
-      let before: Generations = { accepted: [first], used: first };
+      let before: KeyRotationState = { accepted: [first], used: first };
       for (let n = 0; n < steps; n++) {
         const { generations: after } = planNextRotationStep(before);
         expect(before.accepted).toContain(after.used);

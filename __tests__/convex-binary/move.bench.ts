@@ -6,7 +6,10 @@
 import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { IMPORT_DISK_BYTES_COEFFICIENTS, estimateCostForDataSize } from "../../scripts/data/convex/reference-figures";
+import {
+  IMPORT_DISK_BYTES_COEFFICIENTS,
+  estimateSecondsOrBytesFromDataSize,
+} from "../../scripts/data/convex/reference-figures";
 import { planSqliteExport, recommendSqliteSettings } from "../../scripts/data/convex/sqlite-export";
 import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
 import { requireLegacyConvexUnchanged } from "../../scripts/migration/data-move/steps/safety-checks";
@@ -92,7 +95,10 @@ step("full: move the data", 240, async () => {
 });
 
 check("full: the import wrote within 30 % of the predicted WAL", 1, () => {
-  const predicted = estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.wal, full.facts.trial.estimate!.size);
+  const predicted = estimateSecondsOrBytesFromDataSize(
+    IMPORT_DISK_BYTES_COEFFICIENTS.wal,
+    full.facts.trial.estimate!.size,
+  );
   expect(Math.abs(predicted / full.target.readUsage().walBytes - 1)).toBeLessThanOrEqual(0.3);
 });
 

@@ -5,10 +5,10 @@
 import { cpSync, existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
-import { AppSource } from "../../scripts/release/app-source";
-import { releaseCommand } from "../../scripts/release/command";
+import { AppSourceCodeReader } from "../../scripts/release/app-source";
+import { createReleaseCommand } from "../../scripts/release/command";
 import { createConvexFunctionOperations } from "../../scripts/release/functions";
-import { createGitRunner, CONVEX_DEPLOY_SUPPORT_PATHS } from "../../scripts/systems/app/repository";
+import { createGitRunner, CONVEX_CONFIG_AND_PACKAGE_PATHS } from "../../scripts/systems/app/repository";
 import type { ConvexInstance } from "../../scripts/systems/convex/instance";
 import { createConvexQueryClient } from "../../scripts/systems/convex/queries";
 import { parsed } from "../command/support/parsed";
@@ -60,13 +60,13 @@ async function gvfx(argument: string, interruptAt?: RegExp) {
     if (interruptAt?.test(text)) process.emit("SIGINT", "SIGINT");
   };
   const git = createGitRunner(GIT_VARIABLES, undefined);
-  const source = new AppSource({
+  const source = new AppSourceCodeReader({
     checkout: app.folder,
     store: join(convex.folder, "releases"),
     dataMoveFolder: undefined,
     git,
   });
-  const command = releaseCommand(() => environment, {
+  const command = createReleaseCommand(() => environment, {
     variables: GIT_VARIABLES,
     write,
     logError: write,
@@ -99,7 +99,7 @@ async function expectServing(subject: string, id: string) {
 }
 
 step("the app's functions are deployed beside 200,000 candles, as after the data move", 20, async () => {
-  for (const path of ["convex", ...CONVEX_DEPLOY_SUPPORT_PATHS].filter((it) => existsSync(join(APP, it))))
+  for (const path of ["convex", ...CONVEX_CONFIG_AND_PACKAGE_PATHS].filter((it) => existsSync(join(APP, it))))
     cpSync(join(APP, path), join(app.folder, path), { recursive: true });
   platform = new PlatformDouble(commit("moved"));
   const clients = createClients(convex.access("nomad"));

@@ -8,7 +8,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { UNPINNED_IMAGES } from "../../contracts/images";
-import { catalogEnv } from "../../contracts/markets";
+import { marketCatalogToEnvVars } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { waitForCandleBackfill } from "../../scripts/build/bench/lab-growth/catch-up";
 import { BUN } from "../data/convex/support/double-process";
@@ -51,7 +51,7 @@ step("the worker catches up", 70, async () => {
   startBun(join(APP, "backend/src/jobs/worker.ts"), {
     ...JOB_BUILDERS.worker(environment, UNPINNED_IMAGES).group.tasks[0].env,
     ...environment.tuning.worker,
-    ...catalogEnv(environment.markets),
+    ...marketCatalogToEnvVars(environment.markets),
     METRICS_PORT: "0",
     CONVEX_URL: convex.address,
     TIMESCALE_URL: convex.appDatabaseUrl,

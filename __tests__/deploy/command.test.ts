@@ -9,7 +9,7 @@ import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { deployCommand } from "../../scripts/deploy/command";
 import type { VolumeInitializationClients } from "../../scripts/deploy/first-deploy/volumes";
-import { createRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
+import { createHcpRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import { openProcedureClaims } from "../../scripts/procedure/open-claims";
@@ -261,7 +261,7 @@ test("Ctrl-C lets the current stack finish, and the next one does not start", as
 // The lines are those of Terraform 1.11: internal/cloud/backend_common.go and backend_plan.go.
 test("deploy explains why an HCP Terraform run is waiting and where to check it, each time Terraform prints a waiting message", async () => {
   const applying: Fixture["applying"] = async (stack, say) => {
-    const waits = createRunWaitReasonLogger(stack, say);
+    const waits = createHcpRunWaitReasonLogger(stack, say);
     for (const line of [
       "Waiting for the plan to start...",
       "To view this run in a browser, visit:",

@@ -1,4 +1,4 @@
-import { stopReplacedSystemJobs, waitForPurgedJobs } from "../../scripts/deploy/replaced-jobs";
+import { stopSystemJobsBeforeReplacement, waitForPurgedJobs } from "../../scripts/deploy/replaced-jobs";
 
 test("of the Nomad jobs that a plan replaces, only system jobs are stopped before the apply, which waits until their tasks have exited", async () => {
   const types: Record<string, string> = { gateway: "system", api: "service" };
@@ -8,7 +8,9 @@ test("of the Nomad jobs that a plan replaces, only system jobs are stopped befor
     deregister: jest.fn(),
     allocations: async () => [{ ClientStatus: "failed" }, { ClientStatus: statuses.shift() }],
   };
-  await stopReplacedSystemJobs(nomad as never, nomad as never, ["api", "purged", "gateway"], { say: () => undefined });
+  await stopSystemJobsBeforeReplacement(nomad as never, nomad as never, ["api", "purged", "gateway"], {
+    say: () => undefined,
+  });
   expect(nomad.deregister.mock.calls).toEqual([["gateway", false]]);
   expect(statuses).toEqual([]);
 });

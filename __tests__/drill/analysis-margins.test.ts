@@ -5,7 +5,7 @@ import {
   measureReplacementStartDelays,
   measureTakeoverTimes,
 } from "../../scripts/drill/analysis-margins";
-import type { DrillCaseRun, LeasePhase, WorkerRunningInterval } from "../../scripts/drill/result";
+import type { DrillCaseRun, LeaseStateTransition, WorkerRunningInterval } from "../../scripts/drill/result";
 import { exampleReport } from "./support/report-example";
 
 const phase = (
@@ -14,7 +14,7 @@ const phase = (
   name: string,
   reason: string | null = null,
   allocation = `on-${node}`,
-): LeasePhase => ({ at, node, allocation, phase: name, reason });
+): LeaseStateTransition => ({ at, node, allocation, phase: name, reason });
 const ran = (node: string, from: number, to: number): WorkerRunningInterval => ({
   policy: "lease",
   instance: `${node}-${from}`,
@@ -109,7 +109,7 @@ describe("measured time from the last lease renewal to the worker's death", () =
 describe("measured time until a standby takes over an expired lease", () => {
   const EXPIRY = 20_000;
   const standby = phase(15_000, "b", "standby");
-  const taken = (): LeasePhase => phase(41_500, "b", "active");
+  const taken = (): LeaseStateTransition => phase(41_500, "b", "active");
   test("counts from the last lease renewal if it is logged, and otherwise from the previous worker's last heartbeat", () => {
     expect(
       measureTakeoverTimes(

@@ -1,6 +1,6 @@
 import fc from "../support/properties";
 import {
-  countMissingRuns,
+  countUnstartedDrillRuns,
   worstAndMedian,
   summarizeCases,
   computeDrillVerdict as verdict,
@@ -82,7 +82,7 @@ describe("the drill's verdict", () => {
     expect(verdictOf({ runs: held, notRun: [{ caseId: "x", title: "x", why: "x" }] })).toBe("incomplete"));
   test("is 'incomplete' when one case lacks a repetition, even if another case has an extra one", () => {
     expect(verdictOf({ runs: held, notRun: [], settings: { ...report.settings, repetitions: 3 } })).toBe("incomplete");
-    expect(countMissingRuns({ runs: held, settings: { ...report.settings, repetitions: 3 } })).toBe(1);
+    expect(countUnstartedDrillRuns({ runs: held, settings: { ...report.settings, repetitions: 3 } })).toBe(1);
   });
   test("is 'incomplete' when nothing was run", () => expect(verdictOf({ runs: [], notRun: [] })).toBe("incomplete"));
   test("is 'failed' when a run has no expectations, because such a run proves nothing", () =>

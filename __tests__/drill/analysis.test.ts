@@ -20,8 +20,8 @@ import {
   type WorkerHeartbeatTick,
 } from "../../scripts/drill/analysis-ticks";
 import {
-  WORKER_FROZEN_AFTER_MS,
-  MAX_WORKER_STALL_MS,
+  WORKER_FREEZE_THRESHOLD_MS,
+  MAX_TOLERATED_WORKER_STALL_MS,
   HEARTBEAT_TICK_MS,
   type WorkerJobVariant,
   type WorkerRunningInterval,
@@ -112,13 +112,13 @@ describe("worker heartbeat logs", () => {
     expect(
       groupTicksIntoIntervals("lease", "server-1", [
         ...ticking("a", 0, 400),
-        ...ticking("a", 400 + WORKER_FROZEN_AFTER_MS, 1_200),
+        ...ticking("a", 400 + WORKER_FREEZE_THRESHOLD_MS, 1_200),
       ]),
     ).toHaveLength(1);
     expect(
       groupTicksIntoIntervals("lease", "server-1", [
         ...ticking("a", 0, 400),
-        ...ticking("a", 401 + WORKER_FROZEN_AFTER_MS, 1_301),
+        ...ticking("a", 401 + WORKER_FREEZE_THRESHOLD_MS, 1_301),
       ]),
     ).toEqual([ran("a", 0, 400), ran("a", 901, 1_301)]);
   });
@@ -140,7 +140,7 @@ describe("worker heartbeat logs", () => {
             .filter((tick) => tick.instance === instance && tick.at >= from && tick.at <= to)
             .map(({ at }) => at)
             .sort((a, b) => a - b);
-          own.slice(1).forEach((at, index) => expect(at - own[index]).toBeLessThanOrEqual(WORKER_FROZEN_AFTER_MS));
+          own.slice(1).forEach((at, index) => expect(at - own[index]).toBeLessThanOrEqual(WORKER_FREEZE_THRESHOLD_MS));
         }
       }),
     );
@@ -282,7 +282,9 @@ describe("worker uptime measured in a drill run", () => {
       longestGapMs: 603,
       starts: 0,
     });
-    expect(measureWorkerUptime("lease", run(paused(MAX_WORKER_STALL_MS + 1)))).toMatchObject({ undisturbed: false });
+    expect(measureWorkerUptime("lease", run(paused(MAX_TOLERATED_WORKER_STALL_MS + 1)))).toMatchObject({
+      undisturbed: false,
+    });
     expect(measureWorkerUptime("lease", run([ran("a", 0, 4_000), ran("b", 4_100, 10_000)]))).toMatchObject({
       undisturbed: false,
       starts: 1,

@@ -1,11 +1,11 @@
 /** Parsing a drill's evidence: ticks, connections, orders, ingestion runs, logs and clocks. */
-import { selectWorkerConnections, countOrders, listLeaseHolderOrderTimes } from "../../scripts/drill/exchange";
+import { selectWorkerConnections, countOrders, listOrderTimesOfLeasedWorkers } from "../../scripts/drill/exchange";
 import { DrillClock } from "../../scripts/drill/clock";
 import { countDuplicateIngestionRuns } from "../../scripts/drill/database";
 import { findMainProcessId } from "../../scripts/drill/lab-faults";
-import { parseLeasePhases } from "../../scripts/drill/phases";
+import { parseLeaseStateTransitions } from "../../scripts/drill/phases";
 import type { WorkerRunningInterval } from "../../scripts/drill/result";
-import { workerPolicyOfTickFile, HeartbeatTickStore } from "../../scripts/drill/tick-record";
+import { findWorkerVariantByHeartbeatFile, WorkerHeartbeatStore } from "../../scripts/drill/tick-record";
 import { heartbeatLogFileName } from "../../lab/doubles/backend/jobs/tick-log";
 
 describe("worker heartbeat logs", () => {
@@ -18,14 +18,14 @@ describe("worker heartbeat logs", () => {
     ).join("");
 
   test("a heartbeat log's file name tells whether it belongs to the leased worker job, the lease-free comparison job or neither", () => {
-    expect(workerPolicyOfTickFile(path("gvfx-worker", "host/7/ab12"))).toBe("lease");
-    expect(workerPolicyOfTickFile(path("gvfx-worker-plain", "host/7/ab12"))).toBe("plain");
-    expect(workerPolicyOfTickFile(path("gvfx-api", "host/7/ab12"))).toBeUndefined();
-    expect(workerPolicyOfTickFile(path("", "host/7/ab12"))).toBeUndefined();
+    expect(findWorkerVariantByHeartbeatFile(path("gvfx-worker", "host/7/ab12"))).toBe("lease");
+    expect(findWorkerVariantByHeartbeatFile(path("gvfx-worker-plain", "host/7/ab12"))).toBe("plain");
+    expect(findWorkerVariantByHeartbeatFile(path("gvfx-api", "host/7/ab12"))).toBeUndefined();
+    expect(findWorkerVariantByHeartbeatFile(path("", "host/7/ab12"))).toBeUndefined();
   });
 
   test("heartbeat logs yield both worker jobs' running intervals, with their nodes and in time order, and who is running at a given time", () => {
-    const record = new HeartbeatTickStore();
+    const record = new WorkerHeartbeatStore();
     record.append("server-1", path("gvfx-worker", "a/1/x"), lines("a/1/x", 1_000, 5_000));
     record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 35_000, 36_000));
     record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 36_100, 40_000));
@@ -42,7 +42,7 @@ describe("worker heartbeat logs", () => {
     expect(record.running("lease", 40_900)).toEqual([{ policy: "lease", instance: "b/1/x", node: "server-2" }]);
     expect(record.running("lease", 41_001)).toEqual([]);
     // The offset comes from the newest tick in all files.
-    expect([record.wallClockOffset("lease"), new HeartbeatTickStore().wallClockOffset("lease")]).toEqual([
+    expect([record.wallClockOffset("lease"), new WorkerHeartbeatStore().wallClockOffset("lease")]).toEqual([
       1_700_000_000_000 + 39 - 40_000,
       undefined,
     ]);
@@ -59,7 +59,7 @@ describe("malformed lines in a heartbeat tick file", () => {
   const tick = "1 1000.000 1700000000000 host/7/ab\n";
 
   test("one malformed line per file is tolerated; a further one raises an error once, naming the file and the line's content", () => {
-    const record = new HeartbeatTickStore();
+    const record = new WorkerHeartbeatStore();
     record.append("server-1", file, `00.000 1700000000000 host/7/ab\n${tick}`);
     record.append("server-2", file, `half a\n${tick}`);
     record.checkReadable();
@@ -146,7 +146,7 @@ describe("connections and orders recorded by the lab's fake exchange", () => {
       order("worker-gvfx-worker-plain-40", 40_000, "p1"),
     ];
     expect(countOrders({ orders, duplicates: [] }, stretches, window, 0).ordersInOverlap).toBe(1);
-    expect(listLeaseHolderOrderTimes({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
+    expect(listOrderTimesOfLeasedWorkers({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
   });
 });
 
@@ -184,7 +184,7 @@ describe("parsing the lease wrapper's log", () => {
   const onClock = (wall: number) => wall - Date.UTC(2026, 0, 1);
 
   test("lease phase changes are converted to the workers' clock; the worker's own output and a partial line are skipped", () => {
-    expect(parseLeasePhases(wrapper, onClock)).toEqual([
+    expect(parseLeaseStateTransitions(wrapper, onClock)).toEqual([
       { at: 1_000, node: "server-1", allocation: "aaaaaaaa", phase: "standby", reason: "starting" },
       { at: 2_000, node: "server-1", allocation: "aaaaaaaa", phase: "acquiring", reason: null },
       { at: 9_000, node: "server-1", allocation: "aaaaaaaa", phase: "draining", reason: "no renewal for 8000 ms" },
@@ -192,7 +192,7 @@ describe("parsing the lease wrapper's log", () => {
   });
 
   test("the initial standby phase is not inferred when only the end of the log is available", () =>
-    expect(parseLeasePhases({ ...wrapper, whole: false }, onClock)[0].phase).toBe("acquiring"));
+    expect(parseLeaseStateTransitions({ ...wrapper, whole: false }, onClock)[0].phase).toBe("acquiring"));
 });
 
 describe("the process that the drill kills in a worker's container", () => {

@@ -12,7 +12,7 @@ import {
   withWorkerCount,
   withCrashingWorker,
   withFakeWallClock,
-  withMetaForcingNewJobVersion,
+  withDrillVersionInJobMeta,
 } from "../../scripts/drill/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
 import { environment, unpinned } from "../jobs/support/example-environment";
@@ -57,10 +57,10 @@ describe("the drill's plain (lease-free) comparison worker job", () => {
 describe("the drill's changes to the worker job", () => {
   test("are all detected and reverted, and the rest of the job stays unchanged", () => {
     for (const change of [
-      (job: RegisteredJob) => withMetaForcingNewJobVersion(job, "1"),
+      (job: RegisteredJob) => withDrillVersionInJobMeta(job, "1"),
       withFakeWallClock,
       withCrashingWorker,
-      (job: RegisteredJob) => withCrashingWorker(withFakeWallClock(withMetaForcingNewJobVersion(job, "2"))),
+      (job: RegisteredJob) => withCrashingWorker(withFakeWallClock(withDrillVersionInJobMeta(job, "2"))),
     ]) {
       const changed = change(worker);
       expect(changed).not.toEqual(worker);
@@ -73,7 +73,7 @@ describe("the drill's changes to the worker job", () => {
 
   test("a forced new job version needs no reset between cases, but environment variables set by the drill do", () => {
     expect([
-      isJobStoppedOrHasDrillEnvVars(withMetaForcingNewJobVersion(worker, "1")),
+      isJobStoppedOrHasDrillEnvVars(withDrillVersionInJobMeta(worker, "1")),
       isJobStoppedOrHasDrillEnvVars(withCrashingWorker(worker)),
       isJobStoppedOrHasDrillEnvVars(withFakeWallClock(worker)),
     ]).toEqual([false, true, true]);

@@ -2,19 +2,19 @@
  * Evidence collection during a run and between runs. Observation continues while one case is cleaned up and the next is
  * arranged.
  */
-import { InterRunOverlapTracker } from "../../scripts/drill/between-runs";
-import { startDrillCaseObservation, type DrillObservationSources } from "../../scripts/drill/observe";
+import { WorkerOverlapBetweenRunsTracker } from "../../scripts/drill/between-runs";
+import { startDrillCaseRecording, type DrillObservationSources } from "../../scripts/drill/observe";
 import type { DrillCaseEvidence } from "../../scripts/drill/drill-lab";
-import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
+import { WorkerHeartbeatStore } from "../../scripts/drill/tick-record";
 
 class Sources implements DrillObservationSources {
   now = 100_000;
   failing = false;
   runWriters: string[] = [];
   readonly clock = { now: () => this.now, toWall: (at: number) => at, fromWall: (ms: number) => ms };
-  readonly record = new HeartbeatTickStore();
+  readonly record = new WorkerHeartbeatStore();
   readonly reader = { waitUntilCaughtUp: async () => undefined };
-  readonly between = new InterRunOverlapTracker();
+  readonly between = new WorkerOverlapBetweenRunsTracker();
   readonly jobs = { allocations: async () => [], log: async () => undefined };
   readonly exchange = {
     connections: async () => [],
@@ -44,7 +44,7 @@ class Sources implements DrillObservationSources {
 
   /** A run that begins now and lasts 10 s. */
   async run(): Promise<DrillCaseEvidence> {
-    const observation = await startDrillCaseObservation(this);
+    const observation = await startDrillCaseRecording(this);
     this.now += 10_000;
     return observation.end(this.now);
   }
@@ -100,7 +100,7 @@ test.each(["abandoned", "not to be gathered"])(
     sources.ran("a", 90_000, 200_000);
     sources.ran("b", 105_000, 105_900);
     sources.now = 120_000;
-    const observation = await startDrillCaseObservation(sources);
+    const observation = await startDrillCaseRecording(sources);
     sources.now = 130_000;
     if (how === "abandoned") await observation.abandon();
     else {

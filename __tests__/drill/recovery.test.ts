@@ -7,14 +7,14 @@ import {
   runFaultRecoveryScenario,
   isUnalertedOutage,
   type LabHealth,
-  type RecoveryLab,
+  type RecoveryDrillLabOperations,
 } from "../../scripts/drill/recovery/cell";
 import { measureAlertDelivery, receivedAlertsSchema } from "../../scripts/drill/recovery/paging";
 import { measureApiDowntime } from "../../scripts/drill/recovery/api-downtime";
 import {
   listQuickRecoveryScenarios,
-  RECOVERY_FAULTS,
-  INTERRUPTED_OPERATIONS,
+  RECOVERY_DRILL_FAULTS,
+  OPERATIONS_TO_INTERRUPT_WITH_FAULT,
   sampleFaultRecoveryScenarios,
   findFaultSkipReason,
 } from "../../scripts/drill/recovery/matrix";
@@ -29,7 +29,7 @@ import { everything, withoutVault } from "../jobs/support/example-environment";
 const SECOND = 1_000;
 
 /** Double of a lab in which the worker stays down for some time after a fault ends. */
-class LabDouble implements RecoveryLab {
+class LabDouble implements RecoveryDrillLabOperations {
   time = 0;
   broken = false;
   backAt = -Infinity;
@@ -99,7 +99,7 @@ test("the recovery drill's quick mode has twelve fault scenarios, the first bein
 
 test("the Vault and Consul outage faults are skipped in a lab that has neither Vault nor separate Consul servers", () => {
   const leftOut = (env: typeof everything): string[] =>
-    RECOVERY_FAULTS.filter((fault) => !fault.tailnet && findFaultSkipReason(fault, env, {})).map(({ id }) => id);
+    RECOVERY_DRILL_FAULTS.filter((fault) => !fault.tailnet && findFaultSkipReason(fault, env, {})).map(({ id }) => id);
   expect([leftOut(everything), leftOut(withoutVault)]).toEqual([[], ["vault", "consul"]]);
 });
 
@@ -169,9 +169,9 @@ test("the recovery drill does not run on an unhealthy lab", async () => {
 test("a seeded sample of scenarios is deterministic, has each fault once, and covers every operation that a fault can interrupt", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const cells = sampleFaultRecoveryScenarios(seed);
-    expect(cells.map(({ fault }) => fault)).toEqual(RECOVERY_FAULTS);
+    expect(cells.map(({ fault }) => fault)).toEqual(RECOVERY_DRILL_FAULTS);
     expect(new Set(cells.filter(({ fault }) => !fault.tailnet).map(({ moment }) => moment))).toEqual(
-      new Set(INTERRUPTED_OPERATIONS),
+      new Set(OPERATIONS_TO_INTERRUPT_WITH_FAULT),
     );
     expect(sampleFaultRecoveryScenarios(seed)).toEqual(cells);
     expect(sampleFaultRecoveryScenarios(seed + 1)).not.toEqual(cells);

@@ -1,7 +1,7 @@
 /** Which runs of a drill stay valid when it resumes with other settings. */
 import {
   updateReportForResumedDrill,
-  mayLoseNomadLeader,
+  mayTakeDownNomadLeader,
   removeCaseResultsFromReport,
 } from "../../scripts/drill/resume";
 import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
@@ -107,8 +107,8 @@ test("a drill cannot resume if settings that affect every case have changed, and
   ).toThrow(/: lease\.ttl 10s, .*12s; nomad\.heartbeatGrace .*6s\. .*: npm run gvfx -- drill singleton$/);
 });
 
-test("mayLoseNomadLeader identifies the drill cases in which Nomad may lose its leader", () => {
-  expect(DRILL_CASES.filter(mayLoseNomadLeader).map(({ id }) => id)).toEqual([
+test("mayTakeDownNomadLeader identifies the drill cases in which Nomad may lose its leader", () => {
+  expect(DRILL_CASES.filter(mayTakeDownNomadLeader).map(({ id }) => id)).toEqual([
     "node-killed-leader",
     "leader-silent",
     "cut-short",
@@ -119,7 +119,7 @@ test("mayLoseNomadLeader identifies the drill cases in which Nomad may lose its 
   ]);
   expect(
     findCasesById(["node-killed", "partition-300", "nomad-cut", "container-paused", "consul-down"]).some(
-      mayLoseNomadLeader,
+      mayTakeDownNomadLeader,
     ),
   ).toBe(false);
 });

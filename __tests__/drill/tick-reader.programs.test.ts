@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { DrillClock } from "../../scripts/drill/clock";
-import { HeartbeatTickReader } from "../../scripts/drill/tick-reader";
-import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
+import { WorkerHeartbeatReader } from "../../scripts/drill/tick-reader";
+import { WorkerHeartbeatStore } from "../../scripts/drill/tick-record";
 import { DockerClient } from "../../scripts/systems/docker";
 import type { LabMachineDefinition } from "../../scripts/systems/lab/machines";
 
@@ -28,7 +28,7 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     role: "node",
     published: [],
   };
-  let reader: HeartbeatTickReader;
+  let reader: WorkerHeartbeatReader;
 
   beforeAll(() => {
     mkdirSync(data, { recursive: true });
@@ -40,9 +40,9 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
 
   test("the heartbeat log reader streams complete lines, holds back a partial one, reads only an old file's tail, and signals when caught up", async () => {
     writeFileSync(file, Array.from({ length: 1_000 }, (_, i) => tick(i)).join(""));
-    const record = new HeartbeatTickStore();
+    const record = new WorkerHeartbeatStore();
     const clock = new DrillClock();
-    reader = new HeartbeatTickReader({
+    reader = new WorkerHeartbeatReader({
       engine: new DockerClient([shim]),
       nodes: [node],
       dataDir: folder,
@@ -80,8 +80,8 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
     const crowd = join(folder, "alloc", "a-2", "alloc", "data");
     mkdirSync(crowd, { recursive: true });
     for (const name of many) writeFileSync(join(crowd, name), tick(1).replace("host/7/ab", name));
-    const record = new HeartbeatTickStore();
-    reader = new HeartbeatTickReader({
+    const record = new WorkerHeartbeatStore();
+    reader = new WorkerHeartbeatReader({
       engine: new DockerClient([shim]),
       nodes: [node],
       dataDir: folder,
@@ -104,11 +104,11 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
   });
 
   test("waiting for the heartbeat log reader fails, naming the node, if that node's logs cannot be read", async () => {
-    reader = new HeartbeatTickReader({
+    reader = new WorkerHeartbeatReader({
       engine: new DockerClient([shim]),
       nodes: [{ ...node, name: "server-2" }],
       dataDir: folder,
-      record: new HeartbeatTickStore(),
+      record: new WorkerHeartbeatStore(),
       clock: new DrillClock(),
     });
     jest.spyOn(Date, "now").mockImplementation(

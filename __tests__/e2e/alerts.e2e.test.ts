@@ -6,7 +6,7 @@ import type { JobSpec } from "../../constructs/nomad/spec";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { imageLock } from "../../environments/files";
+import { readEnvironmentImageLock } from "../../environments/files";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { loosenRules, shortenResolution } from "./support/alert-variants";
 import {
@@ -89,7 +89,7 @@ describeUnless(dataTestsMissing(), "alerts", () => {
       apiErrorRatio: { ...cutover.rollback.apiErrorRatio, window },
       rlErrorRatio: { ...cutover.rollback.rlErrorRatio, window },
     };
-    const lock = imageLock(environment);
+    const lock = readEnvironmentImageLock(environment);
     await Promise.all([
       deployVariant(
         guardianJob({ ...environment, cutover: { ...cutover, rollback, guardianMode: "act" } }, lock),

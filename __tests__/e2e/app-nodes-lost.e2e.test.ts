@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nodeWithoutData } from "../../environments/schema";
+import { getBackupNode } from "../../environments/schema";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream, backup, type Fingerprint } from "./support/backups";
 import { readFile, storeFile } from "./support/convex-writer";
@@ -19,7 +19,7 @@ import { step } from "./support/sequence";
 /** The lab's environment with `nomad.address` at the witness, as the runbook asks. */
 const WITNESS_LEFT = "lab-witness-left";
 const dataNode = environment.dataPlane.node;
-const backupNode = nodeWithoutData(environment).name;
+const backupNode = getBackupNode(environment).name;
 
 describeUnless(labMissing(), "both app nodes are lost", () => {
   const page = readRunbook("app-nodes-lost", environment);

@@ -1,7 +1,7 @@
 /** Measures backups and a restore at each size in GVFX_BENCH_GB, under the same writes: `npm run bench:backup`. */
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
-import { nodeWithoutData } from "../../environments/schema";
+import { getBackupNode } from "../../environments/schema";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { backupStatus } from "./support/backups";
@@ -13,7 +13,7 @@ import { log, step } from "./support/sequence";
 const SIZES_GB = (process.env.GVFX_BENCH_GB ?? "0.5,5").split(",").map(Number);
 /** One interval, so it holds one run of gvfx-backup. */
 const WINDOW_SECONDS = environment.dataPlane.backup.interval.seconds;
-const backupNode = nodeWithoutData(environment);
+const backupNode = getBackupNode(environment);
 const onBackupNode = async (script: string) => (await inMachine(backupNode.name, "sh", "-ec", script)).output;
 
 /** Counts the backup node's bytes to and from Postgres and the object store, in rules without a target. */

@@ -4,8 +4,8 @@
  */
 import { AwsClient } from "aws4fetch";
 import { kvPaths } from "../../contracts/kv";
-import { CONVEX_BUCKETS, JOBS, listAppWriters, serviceName } from "../../contracts/services";
-import { quoted } from "../../contracts/shell";
+import { CONVEX_BUCKETS, JOBS, listAppDataWriterJobs, serviceName } from "../../contracts/services";
+import { quoteShellWord } from "../../contracts/shell";
 import { Duration } from "../../contracts/units";
 import { request } from "../../scripts/systems/http";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
@@ -215,7 +215,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     // The trading jobs stay stopped until the operator starts them.
     const appIsStopped = async () =>
       Promise.all(
-        listAppWriters({}).map(
+        listAppDataWriterJobs({}).map(
           async (id) => (await nomadJson<{ readonly Stop: boolean }>(`/v1/job/${id}?namespace=${namespace}`)).Stop,
         ),
       );
@@ -244,7 +244,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
 
     const operator = await restoreOperator(LAB);
     const page = operator.read("restore-in-place");
-    const values = { [page.exampleTime]: quoted(secondBefore) };
+    const values = { [page.exampleTime]: quoteShellWord(secondBefore) };
     await operator.runAll(page.check, { values });
     const restored = tableHashes(await operator.follow(page.restore, { values }));
     expect(restored).not.toEqual([]);

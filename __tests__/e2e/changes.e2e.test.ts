@@ -8,9 +8,9 @@ import { readFileSync, rmSync } from "node:fs";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { imageLock } from "../../environments/files";
+import { readEnvironmentImageLock } from "../../environments/files";
 import { lab } from "../../environments/lab";
-import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { getDataMovesFolder } from "../../scripts/migration/data-move/journal";
 import { connect } from "../../scripts/systems/connect";
 import { run } from "../../scripts/systems/run";
 import { DECLARATIONS, evaluate } from "../jobs/support/guide-example";
@@ -98,7 +98,7 @@ describeUnless(labMissing(), "changes", () => {
   afterAll(interruptCommands);
 
   step("setup: the lab starts healthy, with the worker running on the legacy host", 20, async () => {
-    rmSync(movesFolder(environment.name), { recursive: true, force: true });
+    rmSync(getDataMovesFolder(environment.name), { recursive: true, force: true });
     await gvfx("lab up --owner legacy");
     await awaitHealthy();
   });
@@ -296,7 +296,7 @@ describeUnless(labMissing(), "changes", () => {
       for (const role of APP_IMAGE_ROLES) {
         const { host } = environment.images.registry;
         const image = environment.images[role].replace(host, connect(environment, {}).translateAddress(host));
-        const pinned = `${image}@${imageLock(environment)[role].digest}`;
+        const pinned = `${image}@${readEnvironmentImageLock(environment)[role].digest}`;
         await run("sh", [
           "-ec",
           `docker pull ${pinned}; docker tag ${pinned} "$0"; docker push "$0"; docker rmi "$0"`,

@@ -14,7 +14,7 @@ import { PlatformStack } from "../../constructs/state/platform-stack";
 import { Tailnet } from "../../constructs/tailnet";
 import { hasTailnet, renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../constructs/tailnet/policy-types";
-import { WitnessName } from "../../constructs/tailnet/witness-name";
+import { WitnessHostnameGenerator } from "../../constructs/tailnet/witness-name";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
 import { CloudDouble } from "../../lab/doubles/cloud/cloud";
@@ -47,7 +47,7 @@ function synthesize(former = false): unknown {
     const app = new App({ outdir, stackTraces: false });
     const stack = new CloudStack(app, "foundation");
     foundationProviders(stack, environment);
-    const device = former ? undefined : new WitnessName(stack, "witness-name", environment);
+    const device = former ? undefined : new WitnessHostnameGenerator(stack, "witness-name", environment);
     const tailnet = new Tailnet(stack, "tailnet", { environment, witnessKeyDescription: device?.keyDescription });
     const machine = new WitnessMachine(stack, "witness", {
       environment,

@@ -12,7 +12,7 @@ import {
   type IngestionGap,
 } from "../../lab/doubles/backend/ingestion-faults";
 import type { CutoverStatus } from "../../scripts/migration/cutover/format";
-import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
+import { listMoveIds, getDataMovesFolder } from "../../scripts/migration/data-move/journal";
 import { formatLoadTestResult } from "../../scripts/lab/load/tally";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -36,7 +36,7 @@ import { startUsers } from "./support/under-load";
 
 const { traffic, sections, workerOwner } = kvPaths(namespace);
 const PAGE = readRunbook("cutover", environment);
-const MOVES = movesFolder(environment.name);
+const MOVES = getDataMovesFolder(environment.name);
 /** Market data is lost during a gap. This limit needs an idle machine. */
 const INGESTION_GAP_GOAL_MS = 5_000;
 /** Timeout for either direction, including the lab's watch period and the checks that a resumed step repeats. */

@@ -6,11 +6,11 @@ import { spawn } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { convexDatabase } from "../../constructs/jobs/postgres";
+import { toConvexDatabaseName } from "../../constructs/jobs/postgres";
 import { kvPaths } from "../../contracts/kv";
 import { writeDataset } from "../../scripts/data/dataset/write";
-import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
-import type { MoveStatus } from "../../scripts/migration/data-move/status";
+import { listMoveIds, getDataMovesFolder } from "../../scripts/migration/data-move/journal";
+import type { DataMoveStatusSummary } from "../../scripts/migration/data-move/status";
 import type { SnapshotValidationReport, TableDiff } from "../../scripts/data/snapshot/types";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { clearHalt, expectHaltAndResume, gvfx } from "./support/lab-cli";
@@ -32,7 +32,7 @@ import {
 import { readRunbook } from "./support/runbook-parts";
 
 const { workerOwner, traffic, evidence } = kvPaths(namespace);
-const MOVES = movesFolder(environment.name);
+const MOVES = getDataMovesFolder(environment.name);
 const PAGE = readRunbook("data-move", environment);
 const MIB = 2 ** 20;
 /** Seconds to wait for an ingestion run. The worker's double starts one every ten seconds. */
@@ -104,7 +104,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     await writeDataset(set, { seed: 6, bytes: 24 * MIB });
   }, 120_000);
   afterAll(async () => {
-    const last = await json<MoveStatus | null>(["move", "status"], [0, 1]);
+    const last = await json<DataMoveStatusSummary | null>(["move", "status"], [0, 1]);
     const undone =
       last && last.state !== "undone" ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
     // Restores the lab's normal state: an interrupted undo may have left the legacy processes stopped.
@@ -166,7 +166,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
       expect((await gvfxData(["move", "--replace-everything"], [1])).said).toMatch(/--resume/);
       await gvfx(PAGE.resume);
       expect(await consulKey(`${evidence}/data-move`)).toBe("pass");
-      expect((await json<MoveStatus>(["move", "status"])).backup).toEqual({
+      expect((await json<DataMoveStatusSummary>(["move", "status"])).backup).toEqual({
         walChain: "intact",
         baseBackup: expect.any(String),
       });
@@ -205,7 +205,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
   }, 300_000);
 
   test("undoing the move frees the Postgres disk space that the imported data used", async () => {
-    const database = convexDatabase(environment.dataPlane.convexInstance);
+    const database = toConvexDatabaseName(environment.dataPlane.convexInstance);
     const size = async () => Number((await requestApp(`SELECT pg_database_size('${database}')`))[0]);
     const before = await size();
     expect(await gvfx(`${PAGE.undo} --give-up-new-writes`)).not.toMatch(/not erased|still use disk space/);

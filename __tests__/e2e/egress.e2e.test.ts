@@ -4,7 +4,7 @@
  */
 import { EGRESS_NETWORK, JOBS } from "../../contracts/services";
 import { loadEnvironment } from "../../environments/load";
-import { OUTSIDE_NAME } from "../../environments/schema/lab";
+import { LAB_PUBLIC_HOSTNAME } from "../../environments/schema/lab";
 import type { Order } from "../../lab/doubles/exchange/orders";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
@@ -187,9 +187,9 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
   test("with every exit node down, the app cannot reach the exchange, while DNS and the node's other outbound traffic still work", async () => {
     const namesResolve = async () => {
       await shell(NODE, "grep -q 100.100.100.100 /etc/resolv.conf; getent ahostsv4 gvfx-api.service.consul");
-      await shell(NODE, `getent ahostsv4 ${OUTSIDE_NAME}`);
+      await shell(NODE, `getent ahostsv4 ${LAB_PUBLIC_HOSTNAME}`);
       // As the guardian posts an alert, and as a backup reaches S3: by name, from the engine's default network.
-      const post = `console.log((await fetch("http://${OUTSIDE_NAME}:${lab.exchange.alertsPort}/heartbeat", { signal: AbortSignal.timeout(3000) })).ok)`;
+      const post = `console.log((await fetch("http://${LAB_PUBLIC_HOSTNAME}:${lab.exchange.alertsPort}/heartbeat", { signal: AbortSignal.timeout(3000) })).ok)`;
       expect((await inTask(JOBS.guardian, "guardian", "bun", "-e", post)).output.trim()).toBe("true");
     };
     await namesResolve();

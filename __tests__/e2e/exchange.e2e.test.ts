@@ -9,11 +9,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { DAY_MS } from "../../contracts/candle-interval";
-import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
+import { MARKET_CORRECTIONS_ENV_VARIABLE } from "../../contracts/market-data-report";
 import { JOBS } from "../../contracts/services";
 import { TRADING_AGENT_API_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
-import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { getDataMovesFolder } from "../../scripts/migration/data-move/journal";
 import { findFaultStatement } from "../market-data/support/fault-guide";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import {
@@ -55,8 +55,8 @@ async function setCorrections(value: "on" | "off"): Promise<void> {
   type WorkerJob = { TaskGroups: { Tasks: { Env: Record<string, string> }[] }[] };
   const Job = await nomadJson<WorkerJob>(`/v1/job/${JOBS.worker}?namespace=${namespace}`);
   const { Env } = Job.TaskGroups[0].Tasks[0];
-  if (value === "off") Env[CORRECTIONS_VARIABLE] = value;
-  else delete Env[CORRECTIONS_VARIABLE];
+  if (value === "off") Env[MARKET_CORRECTIONS_ENV_VARIABLE] = value;
+  else delete Env[MARKET_CORRECTIONS_ENV_VARIABLE];
   expect((await requestNomad("/v1/jobs", { method: "POST", body: { Job } })).status).toBe(200);
 }
 
@@ -68,7 +68,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     "the data move copies the legacy host's faulty candles (time-shifted, with gaps) to the platform",
     30,
     async () => {
-      rmSync(movesFolder(environment.name), { recursive: true, force: true });
+      rmSync(getDataMovesFolder(environment.name), { recursive: true, force: true });
       await gvfx("lab up --owner legacy");
       const hole = { from: began - 300 * MINUTE_MS, to: began - 295 * MINUTE_MS };
       await configureExchange({

@@ -5,19 +5,19 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { WATCHDOG_UNIT } from "../../constructs/cluster/adopt/switch";
-import { ADOPTION_STATE } from "../../constructs/cluster/paths";
+import { ADOPTION_STATE_DIR } from "../../constructs/cluster/paths";
 import { EXTRA_CLIENT_MACHINE, EXIT_NODE_TAG, DOWNLOAD_SERVER_MACHINE } from "../../constructs/lab/members";
 import { containerName } from "../../constructs/lab/names";
-import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
+import { NON_PLATFORM_SERVICE_PORT } from "../../constructs/lab/tailnet";
 import { DAY_MS } from "../../contracts/candle-interval";
 import { IMAGE_ROLES } from "../../contracts/images";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
 import { LAB_S3 } from "../../environments/lab-s3";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
-import { PREEXISTING_CONSUL_KV_PATH, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/existing-cluster";
+import { PREEXISTING_CONSUL_KV_PATH, SAMPLE_NOMAD_JOB_OUTPUT_FOLDER } from "../../scripts/lab/existing-cluster";
 import { readLabEndpointsAndCredentials } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
@@ -85,7 +85,7 @@ function initFlags(): string {
     "--nodes server-1,server-2 --witness witness --ssh-user root --legacy trader@legacy --adopt-nomad",
     `--host-keys ${Object.values(readLabEndpointsAndCredentials(environment).hostKeys).map(hostKeyFingerprint).join(",")}`,
     `--registry ${images.registry.host} --releases http://${lab.existing!.releases}`,
-    ...Object.entries(settings).map(([path, value]) => `--set ${quoted(`${path}=${JSON.stringify(value)}`)}`),
+    ...Object.entries(settings).map(([path, value]) => `--set ${quoteShellWord(`${path}=${JSON.stringify(value)}`)}`),
   ].join(" ");
 }
 
@@ -116,7 +116,7 @@ async function readTheirs(): Promise<string[]> {
   const consul =
     "systemctl show --property MainPID consul; find /etc/consul.d /usr/bin/consul -type f -exec cksum {} + | sort";
   return Promise.all([
-    shell("server-2", `pgrep -of ${quoted("^/bin/sh -c while .*/reports/log")}`),
+    shell("server-2", `pgrep -of ${quoteShellWord("^/bin/sh -c while .*/reports/log")}`),
     shell(EXTRA_CLIENT_MACHINE, "pgrep -fx '/bin/sleep infinity'"),
     shell("witness", `${token} consul kv get ${PREEXISTING_CONSUL_KV_PATH}`),
     ...NODES.map((node) => shell(node, consul)),
@@ -129,13 +129,13 @@ async function plantAtSwitch(node: string, command: string): Promise<void> {
   const dropIn = `[Service]\nExecStartPre=/bin/sh ${PLANTED}/fault`;
   await shell(
     node,
-    `mkdir -p ${PLANTED}; cd ${PLANTED}; echo ${quoted(script)} >fault; echo ${quoted(dropIn)} >fault.conf; systemctl daemon-reload`,
+    `mkdir -p ${PLANTED}; cd ${PLANTED}; echo ${quoteShellWord(script)} >fault; echo ${quoteShellWord(dropIn)} >fault.conf; systemctl daemon-reload`,
   );
 }
 
 /** When a node's switch began, and when its rollback had written to the former cluster's leader, in seconds. */
 async function readSwitchTimes(node: string): Promise<number[]> {
-  const script = `cd ${ADOPTION_STATE}; grep -q 'rolled back;' rollback.log; stat -c %Y watchdog rollback.log`;
+  const script = `cd ${ADOPTION_STATE_DIR}; grep -q 'rolled back;' rollback.log; stat -c %Y watchdog rollback.log`;
   return (await shell(node, script)).split("\n").map(Number);
 }
 
@@ -253,12 +253,12 @@ describeUnless(labMissing(), "existing machines", () => {
 
   check("the operator's jobs, Consul and tailnet rule are untouched", 3, async () => {
     expect(await readTheirs()).toEqual(theirs);
-    expect(await shell("server-2", `find ${EXISTING_JOB_HOST_PATH}/log -newermt '-10 seconds'`)).not.toBe("");
+    expect(await shell("server-2", `find ${SAMPLE_NOMAD_JOB_OUTPUT_FOLDER}/log -newermt '-10 seconds'`)).not.toBe("");
     await shell(
       "server-1",
-      `systemd-run --collect timeout 60 python3 -m http.server --directory /var/empty ${UNRELATED_PORT}`,
+      `systemd-run --collect timeout 60 python3 -m http.server --directory /var/empty ${NON_PLATFORM_SERVICE_PORT}`,
     );
-    const url = `http://${environment.nodes[0].tailnetAddress}:${UNRELATED_PORT}`;
+    const url = `http://${environment.nodes[0].tailnetAddress}:${NON_PLATFORM_SERVICE_PORT}`;
     await eventually(30, async () => void (await shell("guest", `curl --silent --max-time 3 ${url}`)));
   });
 

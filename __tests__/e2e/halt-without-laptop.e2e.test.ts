@@ -1,6 +1,6 @@
 /** The runbook's halts without gvfx, from its own text, on other devices of the lab's tailnet. */
 import { kvPaths } from "../../contracts/kv";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -64,7 +64,7 @@ describeUnless(dataTestsMissing(), "halting trading without the gvfx CLI", () =>
   });
 
   step("an operator's device halts trading through Consul's API, with the cutover operator's token", 5, async () => {
-    const login = `export CURL_CA_BUNDLE=$(mktemp); echo ${quoted(access().consul.caPem!)} >$CURL_CA_BUNDLE
+    const login = `export CURL_CA_BUNDLE=$(mktemp); echo ${quoteShellWord(access().consul.caPem!)} >$CURL_CA_BUNDLE
       CONSUL=https://${environment.consul.servers[0]}:8501
       TOKEN=${readStackOutputs(environment, "cutover")!["operator-consul-token"]!.value}`;
     expect(await follow(OPERATOR, viaConsul, login)).toMatch(/^true/);

@@ -7,9 +7,9 @@ import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { nodeWithoutData } from "../../environments/schema";
+import { getBackupNode } from "../../environments/schema";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
-import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { getDataMovesFolder } from "../../scripts/migration/data-move/journal";
 import { run } from "../../scripts/systems/run";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -57,7 +57,7 @@ const WAIT_FOR_PAGE_S = 90;
 /** Several rounds of the guardian, in which a repeated alert would arrive. */
 const QUIET_MS = 20_000;
 const DATA_NODE = environment.dataPlane.node;
-const NEW_DATA_NODE = nodeWithoutData(environment).name;
+const NEW_DATA_NODE = getBackupNode(environment).name;
 const KEYS = kvPaths(namespace);
 const MOVE_PAGE = readRunbook("data-move", environment);
 const CUTOVER_PAGE = readRunbook("cutover", environment);
@@ -106,7 +106,7 @@ describeUnless(labMissing(), "lifecycle", () => {
 
   step("deploy: the legacy host runs the only active worker, and the worker on Nomad is on standby", 20, async () => {
     // Removes the journal of an earlier lab.
-    rmSync(movesFolder(environment.name), { recursive: true, force: true });
+    rmSync(getDataMovesFolder(environment.name), { recursive: true, force: true });
     await gvfx("lab up --owner legacy");
     await enableLegacyTicks();
     await awaitHealthy();

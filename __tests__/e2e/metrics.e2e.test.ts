@@ -2,7 +2,7 @@
 import { METRICS_SCRAPE_TARGETS } from "../../contracts/services";
 import { alertRules } from "../../constructs/metrics/rules";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
-import { nodeWithoutData } from "../../environments/schema";
+import { getBackupNode } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
 import { findPublishedPortAddress, listLabMachines } from "../../scripts/systems/lab/machines";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -13,7 +13,7 @@ const at = (machine: string, port: number): string =>
     listLabMachines(environment, lab).find(({ name }) => name === machine)!,
     port,
   )}`;
-const own = nodeWithoutData(environment).name;
+const own = getBackupNode(environment).name;
 
 async function ask<T>(path: string): Promise<T> {
   const response = await fetch(`${at(own, Number(environment.metrics!.port))}/api/v1/${path}`);

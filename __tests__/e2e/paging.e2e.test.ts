@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { nodeWithoutData } from "../../environments/schema";
+import { getBackupNode } from "../../environments/schema";
 import type { PlatformStatus } from "../../scripts/health/status/platform-status";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
@@ -97,7 +97,7 @@ describeUnless(dataTestsMissing(), "paging", () => {
     },
   );
 
-  for (const node of [nodeWithoutData(environment).name, environment.dataPlane.node])
+  for (const node of [getBackupNode(environment).name, environment.dataPlane.node])
     check(`patch day: the reboot of ${node} sends no critical page, and loses no data`, 12, async () => {
       const operator = new Operator(environment.name);
       const {

@@ -4,10 +4,10 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import { isLegacyConvexUrl } from "../../scripts/migration/data-move/steps/safety-checks";
 import { buildDataMoveSettings } from "../../scripts/migration/data-move/settings";
-import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
+import { listMoveIds, getDataMovesFolder } from "../../scripts/migration/data-move/journal";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { clearHalt, expectHaltAndResume } from "./support/lab-cli";
@@ -30,7 +30,7 @@ import { awaitAlert, type ReceivedAlert } from "./support/received-alerts";
 import { expectOneWorkerDuring } from "./support/worker-ticks";
 
 const { traffic, workerOwner } = kvPaths(namespace);
-const MOVES = movesFolder("lab");
+const MOVES = getDataMovesFolder("lab");
 const { commands } = environment.legacy;
 const setKey = (path: string, value: string) => requestConsul(`/v1/kv/${path}`, { method: "PUT", body: value });
 
@@ -126,7 +126,9 @@ async function awaitMonitorMidpoint(): Promise<void> {
 /** Returns the guardian's entries about the worker in the cutover ledger. */
 async function guardianSaid(since: Date): Promise<readonly string[]> {
   const at = `namespace=${namespace}`;
-  const entries = await nomadJson<{ Path: string; CreateTime: number }[]>(`/v1/vars?prefix=${GUARDIAN_LEDGER}&${at}`);
+  const entries = await nomadJson<{ Path: string; CreateTime: number }[]>(
+    `/v1/vars?prefix=${GUARDIAN_LEDGER_PATH_PREFIX}&${at}`,
+  );
   // Nomad accepts 100 connections from one address, and the ledger grows by an entry a minute.
   const all = entries
     .filter(({ CreateTime }) => CreateTime / 1e6 >= since.getTime())

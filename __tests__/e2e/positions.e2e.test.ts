@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { DEFAULT_SWITCHES } from "../../lab/doubles/exchange/account-switches";
+import { DEFAULT_ACCOUNT_BEHAVIOR } from "../../lab/doubles/exchange/account-switches";
 import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import type { Order } from "../../lab/doubles/exchange/orders";
 import {
@@ -53,7 +53,7 @@ const OBSERVE_MS = 95_000;
 const PAIRS = ["XAUTUSDT", "PAXGUSDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "BNB-USDT", "ALGO-USDT"] as const;
 const [XAUT, PAXG, ETH, SOL, XRP, BNB, ALGO] = PAIRS;
 const NEW_KEY = { apiKey: "second-api-key-of-the-double", secretKey: "second-secret-key-of-the-double" };
-const ORDINARY = { ...DEFAULT_SWITCHES, lenient: true };
+const ORDINARY = { ...DEFAULT_ACCOUNT_BEHAVIOR, lenient: true };
 const source = readAppCheckoutSettings(process.env);
 
 const isFault = ({ kind, severity }: ReceivedAlert) => kind === "positions" && severity !== "info";

@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { imageReference } from "../../contracts/images";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { imageLock } from "../../environments/files";
-import { nodeWithoutData } from "../../environments/schema";
-import { toLoopbackRepository } from "../../scripts/lab/registry";
+import { readEnvironmentImageLock } from "../../environments/files";
+import { getBackupNode } from "../../environments/schema";
+import { rewriteImageRepositoryToLoopback } from "../../scripts/lab/registry";
 import { DockerClient } from "../../scripts/systems/docker";
 import { postgresVolumeFolder } from "../../scripts/systems/platform-postgres";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -35,7 +35,7 @@ const RECOVER_WITHIN_S = 120;
 
 const onDataNode = async (...command: string[]) =>
   (await inMachine(environment.dataPlane.node, ...command)).output.trim();
-const pinnedImage = () => imageReference(environment.images.postgres, imageLock(environment).postgres);
+const pinnedImage = () => imageReference(environment.images.postgres, readEnvironmentImageLock(environment).postgres);
 const serverImage = () =>
   onDataNode(
     "sh",
@@ -46,7 +46,7 @@ const serverImage = () =>
 /** Pushes a double of another release: the lab's image with one more Dockerfile instruction. */
 async function publish(tag: string, instructions: string): Promise<void> {
   const docker = new DockerClient();
-  const name = `${toLoopbackRepository(environment.images.postgres, environment.images.registry, lab)}:${tag}`;
+  const name = `${rewriteImageRepositoryToLoopback(environment.images.postgres, environment.images.registry, lab)}:${tag}`;
   await docker.text(["build", "--tag", name, "-"], { input: `FROM ${lab.sources.postgres}\n${instructions}\n` });
   await docker.text(["push", name]);
   await docker.text(["image", "rm", name]);
@@ -125,7 +125,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
     await publish("17-bookworm", `LABEL release=${Date.now()}`);
     await follow(operator.read("upgrade-postgres"));
     expect(await serverImage()).not.toBe(before);
-    const { name, volumesRoot } = nodeWithoutData(environment);
+    const { name, volumesRoot } = getBackupNode(environment);
     const manifests = await inMachine(name, "grep", "-rh", '"image"', `${volumesRoot}/${JOBS.backup}/manifests`);
     expect(manifests.output).toContain(pinnedImage());
   });

@@ -3,11 +3,11 @@ import { readFileSync } from "node:fs";
 import type { Browser } from "playwright-core";
 import { SERVED_BY_HEADER } from "../../constructs/gateway/haproxy";
 import { kvPaths } from "../../contracts/kv";
-import { SECTIONS } from "../../contracts/markets";
+import { MARKET_SECTIONS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
-import { resolveMarketSectionCheckOptions } from "../../scripts/health/acceptance/options";
+import { resolveGoldAndCryptoCheckOptions } from "../../scripts/health/acceptance/options";
 import { runAcceptanceChecks } from "../../scripts/health/acceptance/result";
-import { marketSectionChecks } from "../../scripts/health/acceptance/sections";
+import { createGoldAndCryptoPageChecks } from "../../scripts/health/acceptance/sections";
 import { readAppCheckoutSettings, listImagesBuiltFromCheckout } from "../../scripts/lab/app-source";
 import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { connect } from "../../scripts/systems/connect";
@@ -82,12 +82,15 @@ describeUnless(missing("frontend"), "the real frontend", () => {
     return page;
   }
 
-  test.each(SECTIONS)("the /%s page offers only the trading pairs of its own market section", async (section) => {
-    const page = await open(section);
-    for (const panel of await page.locator(".chart-panel").all())
-      expect(await panel.locator("select").first().locator("option").allTextContents()).toEqual(markets[section]);
-    await page.close();
-  });
+  test.each(MARKET_SECTIONS)(
+    "the /%s page offers only the trading pairs of its own market section",
+    async (section) => {
+      const page = await open(section);
+      for (const panel of await page.locator(".chart-panel").all())
+        expect(await panel.locator("select").first().locator("option").allTextContents()).toEqual(markets[section]);
+      await page.close();
+    },
+  );
 
   test("the worker backfills the history that a chart preloads", async () => {
     const end = new Date(Date.now() - CHART_HISTORY.milliseconds).toISOString();
@@ -130,9 +133,9 @@ describeUnless(missing("frontend"), "the real frontend", () => {
   });
 
   test("the gvfx sections check fails if the configured trading pairs differ from those that the frontend image was built with", async () => {
-    const options = await resolveMarketSectionCheckOptions(connect(environment, {}), "open");
+    const options = await resolveGoldAndCryptoCheckOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
-    const routes = marketSectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
+    const routes = createGoldAndCryptoPageChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
     const checked = await runAcceptanceChecks(routes, new AbortController().signal);
     expect(checked.map(({ outcome }) => outcome.verdict)).toEqual(["pass", "fail"]);
   });

@@ -1,7 +1,7 @@
 /** The runbooks for a sealed Vault and for lost servers, executed from their text. The tests replace machines. */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { nodeWithoutData } from "../../environments/schema";
+import { getBackupNode } from "../../environments/schema";
 import { sshCommandForServer } from "../../scripts/build/runbooks/shell";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -26,7 +26,7 @@ import { GVFX } from "./support/runbook-text";
 jest.setTimeout(Duration.minutes(15).milliseconds);
 
 const dataNode = environment.nodes.find(({ name }) => name === environment.dataPlane.node)!;
-const otherNode = nodeWithoutData(environment).name;
+const otherNode = getBackupNode(environment).name;
 const THREE_VOTERS = /Failure ?Tolerance\W+1/;
 
 async function writeVault(path: string, body: object = {}): Promise<string> {

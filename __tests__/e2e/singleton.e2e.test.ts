@@ -5,7 +5,7 @@
 import { Duration } from "../../contracts/units";
 import { DRILL_CASES } from "../../scripts/drill/cases";
 import { formatRunOutcome } from "../../scripts/drill/drill";
-import { openDrillLab, type OpenedDrillLab } from "../../scripts/drill/local-lab";
+import { openDrillLab, type DrillLabSession } from "../../scripts/drill/local-lab";
 import { hasRunPassed, type DrillCaseRun } from "../../scripts/drill/result";
 import { runCase } from "../../scripts/drill/run-case";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -18,7 +18,7 @@ const CASE_TAKES = Duration.minutes(8);
 const says = (line: string) => process.stderr.write(`${line}\n`);
 
 describeUnless(labMissing(), "the singleton worker", () => {
-  let opened: OpenedDrillLab;
+  let opened: DrillLabSession;
   const runs: DrillCaseRun[] = [];
 
   beforeAll(async () => {

@@ -1,7 +1,7 @@
 /** No order passes a halt, through each fault. With GVFX_APP_SOURCE, the API and the frontend are the app's own. */
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { nodeWithoutData } from "../../environments/schema";
+import { getBackupNode } from "../../environments/schema";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream } from "./support/backups";
@@ -135,7 +135,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
   });
 
   step("succeeds while a node is down, and stays in force through the failover and the node's return", 12, async () => {
-    await gvfxLab("break", "kill", nodeWithoutData(environment).name);
+    await gvfxLab("break", "kill", getBackupNode(environment).name);
     const report = await scenario.halt("node-down");
     await eventually(180, async () => void (await scenario.gvfx("lease status")));
     await gvfxLab("heal");

@@ -1,13 +1,13 @@
 /** Tests failed backups, full disks, old images and expired certificates. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { trimJob } from "../../constructs/jobs/trim";
+import { buildMarketDataTrimJob } from "../../constructs/jobs/trim";
 import { renderJob } from "../../constructs/nomad/render";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { imageLock } from "../../environments/files";
-import { nodeWithoutData } from "../../environments/schema";
+import { readEnvironmentImageLock } from "../../environments/files";
+import { getBackupNode } from "../../environments/schema";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream, backup, backupStatus, rehearse, streamStatus } from "./support/backups";
 import { expireCertificates, setRecordedExpiry } from "./support/expired-certificates";
@@ -30,7 +30,7 @@ import { GVFX } from "./support/runbook-text";
 import { check } from "./support/sequence";
 
 const dataNode = environment.dataPlane.node;
-const { name: backupNode, volumesRoot } = nodeWithoutData(environment);
+const { name: backupNode, volumesRoot } = getBackupNode(environment);
 const VOLUME = `${volumesRoot}/${JOBS.backup}`;
 const operator = new Operator(LAB);
 const STREAM_PAGE = { page: "backup-stream", severity: "critical" };
@@ -106,7 +106,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     async () => {
       expect(await sh(backupNode, "systemctl is-active gvfx-image-gc")).toBe("active");
       // Pretend that an image that only the data node runs was used here once, a week ago.
-      const image = `${environment.images.convex}@${imageLock(environment).convex.digest}`;
+      const image = `${environment.images.convex}@${readEnvironmentImageLock(environment).convex.digest}`;
       const id = await sh(backupNode, `docker image inspect --format '{{.Id}}' ${image}`);
       const list = async () => (await sh(backupNode, "docker image ls --quiet --no-trunc")).split("\n");
       const before = await list();
@@ -130,7 +130,12 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
       );
       expect(await countOld()).toEqual(["1"]);
       await put("jobs", {
-        Job: renderJob(trimJob({ ...environment, marketDataRetention: Duration.days(30) }, imageLock(environment))),
+        Job: renderJob(
+          buildMarketDataTrimJob(
+            { ...environment, marketDataRetention: Duration.days(30) },
+            readEnvironmentImageLock(environment),
+          ),
+        ),
       });
       try {
         await put(`job/${JOBS.trim}/periodic/force`);

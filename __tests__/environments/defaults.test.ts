@@ -2,7 +2,7 @@ import { production as example } from "../../environments/example";
 import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import { environmentSchema, type EnvironmentFile } from "../../environments/schema";
-import { withCurrentNames } from "../../environments/renamed-fields";
+import { replaceFormerFieldNames } from "../../environments/renamed-fields";
 import { withDefaults } from "../../environments/with-defaults";
 import first from "./releases/10bdb83.json";
 import second from "./releases/6530c7e.json";
@@ -50,7 +50,7 @@ test.each([
       rehearseS3Every: "7d",
       rehearsalCpuMhz: 500,
     };
-    const expected = withCurrentNames({
+    const expected = replaceFormerFieldNames({
       ...file,
       dataPlane: { ...file.dataPlane, backup: { ...added, ...file.dataPlane.backup } },
     });

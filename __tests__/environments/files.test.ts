@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FIRST_GENERATIONS } from "../../contracts/rotation";
-import { readCaFile, imageLock, rotationOf } from "../../environments/files";
+import { readCaFile, readEnvironmentImageLock, readKeyRotationFile } from "../../environments/files";
 import images from "../../images.lock.json";
 import { problem } from "../command/support/problem";
 import { environment } from "../jobs/support/example-environment";
@@ -22,7 +22,7 @@ const saved = (how: (text: string) => string | Buffer) => {
   writeFileSync(file("images"), how(`${JSON.stringify(images, null, 2)}\n`));
   writeFileSync(file("rotation"), how(`${JSON.stringify(FIRST_GENERATIONS, null, 2)}\n`));
   writeFileSync(file("authority"), how(PEM + PEM));
-  return [imageLock(env), rotationOf(env), readCaFile(env)];
+  return [readEnvironmentImageLock(env), readKeyRotationFile(env), readCaFile(env)];
 };
 
 test.each<[string, (text: string) => string | Buffer]>([
@@ -38,5 +38,5 @@ test.each<[string, (text: string) => string | Buffer]>([
 
 test("an image lock file that is not valid JSON is refused with an error that names the file", () => {
   writeFileSync(file("images"), "<<<<<<< HEAD\n{}");
-  expect(() => imageLock(env)).toThrow(problem("no-json", { file: file("images") }));
+  expect(() => readEnvironmentImageLock(env)).toThrow(problem("no-json", { file: file("images") }));
 });

@@ -3,7 +3,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { lab } from "../../environments/lab";
-import { loadEnvironment, environmentSelector } from "../../environments/load";
+import { loadEnvironment, getGvfxEnvValue } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { expectRefused } from "./support/refused";
 
@@ -62,7 +62,7 @@ test.each<[string, string, string | Buffer]>([
     backend: { folder: "../state" },
     nomad: { rotationFile: "../eu.rotation.json", caFile: "../eu.ca.pem" },
   });
-  expect(environmentSelector("eu")).toBe(file);
+  expect(getGvfxEnvValue("eu")).toBe(file);
 });
 
 test("the state folder is resolved relative to the environment file, whatever the working directory", () => {

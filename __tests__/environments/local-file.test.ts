@@ -8,10 +8,10 @@ import {
   environmentFilePath,
   loadEnvironment,
   production,
-  environmentSelector,
+  getGvfxEnvValue,
   requireUnusedEnvironmentName,
 } from "../../environments/load";
-import { withCurrentNames } from "../../environments/renamed-fields";
+import { replaceFormerFieldNames } from "../../environments/renamed-fields";
 import { problem } from "../command/support/problem";
 import { isUneditedExample } from "./support/unedited-example";
 import formerFiles from "./releases/6530c7e.json";
@@ -36,7 +36,7 @@ test("a local environment file is selected by name or by path", () => {
   write("asia", "asia");
   for (const selector of ["asia", "./gvfx.asia.ts", join(folder, "gvfx.asia.ts")]) {
     expect(loadEnvironment(selector)).toMatchObject({ name: "asia", backend: { folder: ".gvfx/state/asia" } });
-    expect([environmentSelector("asia"), environmentFilePath("asia")]).toEqual(["asia", "gvfx.asia.ts"]);
+    expect([getGvfxEnvValue("asia"), environmentFilePath("asia")]).toEqual(["asia", "gvfx.asia.ts"]);
   }
 });
 
@@ -94,5 +94,7 @@ test.each([
     rehearsalCpuMhz: 500,
   };
   const dataPlane = { ...former.dataPlane, backup: { ...added, ...former.dataPlane.backup } };
-  expect(withCurrentNames(readEnvironmentFile(file))).toEqual(withCurrentNames({ ...former, images, dataPlane }));
+  expect(replaceFormerFieldNames(readEnvironmentFile(file))).toEqual(
+    replaceFormerFieldNames({ ...former, images, dataPlane }),
+  );
 });

@@ -1,4 +1,4 @@
-import { longestStop, MAX_KILL_TIMEOUT, workerKillTimeout } from "../../contracts/singleton";
+import { computeMaxWorkerStopDuration, MAX_KILL_TIMEOUT, workerKillTimeout } from "../../contracts/singleton";
 import { loadEnvironment } from "../../environments/load";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
@@ -132,6 +132,6 @@ test("lease.fallback to Consul servers over HTTPS requires their CA certificate,
 
 test("the worker's kill timeout is 1 s longer than its longest graceful stop, and below the Nomad client's maximum", () => {
   const { lease } = environment;
-  expect(workerKillTimeout(lease).milliseconds - longestStop(lease).milliseconds).toBe(1_000);
+  expect(workerKillTimeout(lease).milliseconds - computeMaxWorkerStopDuration(lease).milliseconds).toBe(1_000);
   expect(MAX_KILL_TIMEOUT.isLongerThan(workerKillTimeout(lease))).toBe(true);
 });

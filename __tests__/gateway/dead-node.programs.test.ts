@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { buildSync } from "esbuild";
 import { haproxyConfig, SERVED_BY_HEADER } from "../../constructs/gateway/haproxy";
-import { programText } from "../../constructs/jobs/program";
+import { readRuntimeProgram } from "../../constructs/jobs/program";
 import { NODE_KEEPALIVE_PRELOAD } from "../../constructs/jobs/tcp-settings";
 import { BACKFILL_PATH } from "../../contracts/http";
-import { DEAD_NODE_LIMIT_MS } from "../../contracts/keepalive";
+import { DEAD_NODE_DETECTION_TIMEOUT_MS } from "../../contracts/keepalive";
 import { APP_STATUS_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import { environment } from "../jobs/support/example-environment";
 import { createWait } from "../support/wait";
@@ -93,7 +93,7 @@ function writePrograms(): void {
     "fetch.cjs": FETCH,
     "socket.cjs": SOCKET,
     "keepalive.cjs": NODE_KEEPALIVE_PRELOAD,
-    "app-preload.mjs": programText("app-preload.mjs"),
+    "app-preload.mjs": readRuntimeProgram("app-preload.mjs"),
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(path(name), text);
   const stdin = { contents: CLI, resolveDir: join(__dirname, "../..") };
@@ -145,7 +145,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
       });
       nodes.silence();
       const diedAt = performance.now();
-      await pause(DEAD_NODE_LIMIT_MS);
+      await pause(DEAD_NODE_DETECTION_TIMEOUT_MS);
       const seconds = calls.flatMap(([name, { endedAt }]) =>
         endedAt ? `${name}: ${((endedAt - diedAt) / 1_000).toFixed(1)} s` : [],
       );
@@ -171,7 +171,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
       replica.child.kill("SIGSTOP");
       await until(() => gateway.output.includes("api_nomad/replica is DOWN"), "the health check fails");
       gateway.child.kill("SIGUSR1");
-      await pause(DEAD_NODE_LIMIT_MS + 5_000);
+      await pause(DEAD_NODE_DETECTION_TIMEOUT_MS + 5_000);
       expect(nodes.run("local", `ss -Hton dst ${REMOTE}`)).toContain("persist");
       replica.child.kill("SIGCONT");
       expect(await finish()).toEqual(allSucceed(callers));

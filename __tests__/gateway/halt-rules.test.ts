@@ -1,9 +1,9 @@
 /** Which routes the halt's rules admit, by their regular expressions. The program tests send requests to HAProxy. */
-import { haltRules, listKnownWrites } from "../../constructs/gateway/halt";
+import { haltRules, listWriteRoutes } from "../../constructs/gateway/halt";
 import { environment } from "../jobs/support/example-environment";
 
 function classify(route: string, service: "api" | "frontend", lab?: object): string {
-  const rules = haltRules("map", listKnownWrites({ ...environment, lab } as typeof environment, service));
+  const rules = haltRules("map", listWriteRoutes({ ...environment, lab } as typeof environment, service));
   const matches = (acl: string, text: string): boolean =>
     rules.some((rule) => rule.startsWith(`  acl ${acl} `) && new RegExp(rule.split(" -m reg ")[1]).test(text));
   const [opens, allowed] = [matches("opens_position", route), matches("allowed_write", route.replace(" ", ""))];

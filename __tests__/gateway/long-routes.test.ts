@@ -1,4 +1,4 @@
-import { LONG_ROUTES, LONGEST_CALL, SAFE_METHODS, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
+import { LONG_ROUTES, LONGEST_REQUEST_DURATION, SAFE_METHODS, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
 import appWriteRoutes from "./app-write-routes.json";
 
 test.each([
@@ -29,7 +29,7 @@ test.each([
       (route) =>
         route.service === service &&
         route.method === method &&
-        route.timeout === LONGEST_CALL &&
+        route.timeout === LONGEST_REQUEST_DURATION &&
         new RegExp(route.path).test(path),
     ),
   ).toBe(long);

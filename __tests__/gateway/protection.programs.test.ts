@@ -2,7 +2,7 @@
 import { connect } from "node:net";
 import { allowedOrigins } from "../../constructs/gateway/origins";
 import { API_WRITES } from "../../contracts/http-writes";
-import { HALTED_STATUS } from "../../contracts/trading";
+import { TRADING_HALTED_HTTP_STATUS } from "../../contracts/trading";
 import { readGatewayTradingState } from "../../scripts/systems/app/gateway";
 import { request } from "../../scripts/systems/http";
 import { environment } from "../jobs/support/example-environment";
@@ -86,8 +86,8 @@ describeWithHaproxy("the gateway's protections", () => {
       ]);
       expect(backend.received).toEqual([]);
       // HAProxy itself rejects some as malformed.
-      expect(statuses.filter((status) => status !== HALTED_STATUS && status !== 400)).toEqual([]);
-      expect(statuses.slice(0, 2)).toEqual([HALTED_STATUS, HALTED_STATUS]);
+      expect(statuses.filter((status) => status !== TRADING_HALTED_HTTP_STATUS && status !== 400)).toEqual([]);
+      expect(statuses.slice(0, 2)).toEqual([TRADING_HALTED_HTTP_STATUS, TRADING_HALTED_HTTP_STATUS]);
     },
   );
 

@@ -1,6 +1,6 @@
 /** Tests that two concurrent workers make the guardian set the app's kill switch once and send an alert. */
 import { DuplicateWorkerGuard } from "../../runtime/guardian/duplicate-workers";
-import type { TriggerResult, TriggerVerdict } from "../../runtime/guardian/verdict";
+import type { RollbackTriggerResult, TriggerVerdict } from "../../runtime/guardian/verdict";
 import { double, type Double } from "./support/doubles";
 import { PageRecorder } from "./support/page-recorder";
 
@@ -37,7 +37,7 @@ beforeEach(async () => {
 });
 afterEach(() => api.close());
 
-const resultWithVerdict = (verdict: TriggerVerdict): TriggerResult => ({
+const resultWithVerdict = (verdict: TriggerVerdict): RollbackTriggerResult => ({
   verdict,
   value: 2,
   answered: 3,

@@ -1,10 +1,10 @@
 import {
-  findFailedRunIds,
+  findFailedIngestionRunIds,
   hasFreshMarketData,
   findUnresolvedRetryQueueItemIds,
   type IngestionRun,
 } from "../../runtime/guardian/ingestion-runs";
-import { CLOSED_RUN_ERROR_SUMMARY } from "../../scripts/data/convex/runs";
+import { RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY } from "../../scripts/data/convex/runs";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number) => new Date(NOW - seconds * 1_000).toISOString();
@@ -26,30 +26,34 @@ describe("counting unresolved ingestion write failures", () => {
   const at = WINDOW;
   test("a failed run counts until a later one of the same feed succeeds", () => {
     const failed = run(300, 290, { status: "failed", id: "failed" });
-    expect(findFailedRunIds([failed], at)).toEqual(["failed"]);
-    expect(findFailedRunIds([failed, run(200, 190)], at)).toEqual([]);
-    expect(findFailedRunIds([failed, run(400, 390), run(200, 190, { feed: "trades" })], at)).toEqual(["failed"]);
-    expect(findFailedRunIds([{ ...failed, started_at: ago(600) }], at)).toEqual([]);
+    expect(findFailedIngestionRunIds([failed], at)).toEqual(["failed"]);
+    expect(findFailedIngestionRunIds([failed, run(200, 190)], at)).toEqual([]);
+    expect(findFailedIngestionRunIds([failed, run(400, 390), run(200, 190, { feed: "trades" })], at)).toEqual([
+      "failed",
+    ]);
+    expect(findFailedIngestionRunIds([{ ...failed, started_at: ago(600) }], at)).toEqual([]);
     // A run that a data import closed is not a write failure.
-    for (const error_summary of [CLOSED_RUN_ERROR_SUMMARY, "manually cleared hung lock", "timeout"])
-      expect(findFailedRunIds([{ ...failed, error_summary }], at)).toEqual([]);
+    for (const error_summary of [RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY, "manually cleared hung lock", "timeout"])
+      expect(findFailedIngestionRunIds([{ ...failed, error_summary }], at)).toEqual([]);
   });
 
   test("a feed's latest failed run is not counted while a later run is in progress, but its earlier failed runs are", () => {
     const failed = (from: number, id: string) => run(from, from - 5, { status: "failed", id });
-    expect(findFailedRunIds([failed(300, "stopped"), run(290)], at)).toEqual([]);
-    expect(findFailedRunIds([failed(300, "first"), failed(290, "second"), run(280)], at)).toEqual(["first"]);
-    expect(findFailedRunIds([failed(300, "first"), failed(290, "second"), failed(280, "third")], at)).toEqual([
+    expect(findFailedIngestionRunIds([failed(300, "stopped"), run(290)], at)).toEqual([]);
+    expect(findFailedIngestionRunIds([failed(300, "first"), failed(290, "second"), run(280)], at)).toEqual(["first"]);
+    expect(findFailedIngestionRunIds([failed(300, "first"), failed(290, "second"), failed(280, "third")], at)).toEqual([
       "first",
       "second",
       "third",
     ]);
-    expect(findFailedRunIds([failed(300, "of another feed"), run(290, undefined, { feed: "trades" })], at)).toEqual([
-      "of another feed",
-    ]);
+    expect(
+      findFailedIngestionRunIds([failed(300, "of another feed"), run(290, undefined, { feed: "trades" })], at),
+    ).toEqual(["of another feed"]);
     // A run in progress does not excuse a failure if it started before the failed run, or has exceeded the run timeout.
-    expect(findFailedRunIds([run(310), failed(300, "later")], at)).toEqual(["later"]);
-    expect(findFailedRunIds([failed(300, "stuck"), run(290)], { ...at, timeoutMs: 290_000 })).toEqual(["stuck"]);
+    expect(findFailedIngestionRunIds([run(310), failed(300, "later")], at)).toEqual(["later"]);
+    expect(findFailedIngestionRunIds([failed(300, "stuck"), run(290)], { ...at, timeoutMs: 290_000 })).toEqual([
+      "stuck",
+    ]);
   });
 
   test("a pending ingestion retry counts once it is older than the trigger's window; a failed one, during the look-back period", () => {

@@ -1,6 +1,6 @@
 /** The release of ingest locks, against doubles of Convex, Nomad and the allocations' work reports. */
 import { IngestLockReaper } from "../../runtime/guardian/lock-reaper";
-import { CLEARED_LOCK_ERROR_SUMMARY, type IngestLock } from "../../runtime/shared/ingest-locks";
+import { MANUAL_UNLOCK_RUN_ERROR_SUMMARY, type IngestLock } from "../../runtime/shared/ingest-locks";
 import type { AllocationWithPorts } from "../../runtime/shared/nomad-types";
 import { formatIngestId, type AppStatusReport } from "../../runtime/shared/work-report";
 import { double, type Double } from "./support/doubles";
@@ -109,10 +109,10 @@ test("the reaper changes a finished ingestion run to abandoned only if the app's
   runs = [
     { ...RUN, id: "succeeded", status: "succeeded" },
     { ...RUN, id: "failed", status: "failed", error_summary: "timeout" },
-    { ...RUN, id: "already changed", status: "abandoned", error_summary: CLEARED_LOCK_ERROR_SUMMARY },
+    { ...RUN, id: "already changed", status: "abandoned", error_summary: MANUAL_UNLOCK_RUN_ERROR_SUMMARY },
   ];
   await check({});
-  runs.push({ ...RUN, id: "cleared", status: "failed", error_summary: CLEARED_LOCK_ERROR_SUMMARY });
+  runs.push({ ...RUN, id: "cleared", status: "failed", error_summary: MANUAL_UNLOCK_RUN_ERROR_SUMMARY });
   expect(await check({})).toEqual([]);
   expect(listMutations()).toEqual([expect.objectContaining({ id: "cleared", status: "abandoned" })]);
 });

@@ -1,5 +1,5 @@
 /** Tests the notice of a time without a guardian on a simulated clock. The nodes and Nomad's variable are doubles. */
-import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import { CutoverLedgerWriter } from "../../runtime/guardian/ledger";
 import { MonitoringGapMonitor } from "../../runtime/guardian/monitoring-gaps";
 import { readAlertHistory } from "../../scripts/health/history/alerts";
@@ -247,7 +247,7 @@ test("status --since reads a monitoring gap warning from the guardian's ledger i
       : variables.answer(request),
   );
   try {
-    const settings = { folder: GUARDIAN_LEDGER, namespace: "gvfx", writer: "a" };
+    const settings = { folder: GUARDIAN_LEDGER_PATH_PREFIX, namespace: "gvfx", writer: "a" };
     const ledger = new CutoverLedgerWriter(settings, { address: nomad.url, token: "" }, { now, log: () => undefined });
     ledger.append(alerts[0].kind, alerts[0]);
     await ledger.backlog.flush();

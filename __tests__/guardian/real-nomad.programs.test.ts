@@ -16,7 +16,7 @@ import { MONITORED_PERIODIC_JOBS, storageSettings } from "../../constructs/jobs/
 import { renderJob } from "../../constructs/nomad/render";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { JOBS } from "../../contracts/services";
-import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import { NOMAD_SNAPSHOT_MAX_AGE_MS, hashNomadSnapshotState } from "../../runtime/backup/nomad-revision";
 import { FailedBackupRunRetrier } from "../../runtime/backup/outage-retry";
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
@@ -265,7 +265,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await register(SUCCESS);
     const revisions = [await read()];
     await run();
-    await put(`${GUARDIAN_LEDGER}/9`, { kind: "summary" });
+    await put(`${GUARDIAN_LEDGER_PATH_PREFIX}/9`, { kind: "summary" });
     expect(await read()).toBe(revisions[0]);
     for (const change of [
       () => put("secrets/a", { a: "1" }),
@@ -290,7 +290,11 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
       "2001": "summary",
     };
     for (const [name, kind] of Object.entries(entries)) await put(`gvfx/cutover/${name}`, { kind });
-    await new LedgerEntryPruner({ ledger: GUARDIAN_LEDGER, ledgerRetentionMs: 1 }, nomad, runtime).pruneIfDue();
+    await new LedgerEntryPruner(
+      { ledger: GUARDIAN_LEDGER_PATH_PREFIX, ledgerRetentionMs: 1 },
+      nomad,
+      runtime,
+    ).pruneIfDue();
     const paths = (await agent.call<{ Path: string }[]>("GET", "vars")).map(({ Path }) => Path);
     expect(Object.keys(entries).filter((name) => !paths.includes(`gvfx/cutover/${name}`))).toEqual(["guardian/2001"]);
     await expect(nomad.deleteVariable("gvfx/cutover/2001")).rejects.toThrow("403");

@@ -3,11 +3,11 @@ import type { AutoRollback } from "../../runtime/guardian/auto-rollback";
 import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName } from "../../runtime/guardian/config";
 import type { CutoverSwitchTracker } from "../../runtime/guardian/switch-tracker";
 import { RollbackTriggerEvaluator } from "../../runtime/guardian/trigger-evaluator";
-import type { TriggerSample, TriggerVerdict } from "../../runtime/guardian/verdict";
+import type { RollbackTriggerSample, TriggerVerdict } from "../../runtime/guardian/verdict";
 import { PageRecorder } from "./support/page-recorder";
 
 const RULE = { windowMs: 1_000, threshold: 0, minimumSamples: 1, missingData: "inconclusive" };
-const SAMPLES: Record<TriggerVerdict, TriggerSample[]> = {
+const SAMPLES: Record<TriggerVerdict, RollbackTriggerSample[]> = {
   pass: [{ at: 0, error: false }],
   fail: [{ at: 0, error: true }],
   inconclusive: [],

@@ -2,7 +2,7 @@
 import type { ProcedureClaimTracker } from "../../runtime/guardian/claims";
 import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type GuardianCredentials } from "../../runtime/guardian/config";
 import type { CutoverSwitchTracker } from "../../runtime/guardian/switch-tracker";
-import { TriggerSampleCollector } from "../../runtime/guardian/trigger-samples";
+import { RollbackTriggerSampleCollector } from "../../runtime/guardian/trigger-samples";
 import { double, type Double } from "./support/doubles";
 
 const WINDOW_MS = 60_000;
@@ -12,7 +12,7 @@ let services: Double;
 let now: number;
 afterEach(() => services.close());
 
-async function createCollector(situation: Partial<typeof DEFAULTS>): Promise<TriggerSampleCollector> {
+async function createCollector(situation: Partial<typeof DEFAULTS>): Promise<RollbackTriggerSampleCollector> {
   const { status, traffic, isConsulReachable, isInDowntime } = { ...DEFAULTS, ...situation };
   services = await double(() => ({ status }));
   now = 0;
@@ -20,7 +20,7 @@ async function createCollector(situation: Partial<typeof DEFAULTS>): Promise<Tri
     sources: { api: services.url, rlService: services.url, probeTimeoutMs: 60_000, readTimeoutMs: 60_000 },
     triggers: Object.fromEntries(ROLLBACK_TRIGGER_NAMES.map((name) => [name, { windowMs: WINDOW_MS }])),
   };
-  return new TriggerSampleCollector(
+  return new RollbackTriggerSampleCollector(
     settings as GuardianConfig,
     { apiToken: "token" } as GuardianCredentials,
     { now: () => now, log: () => undefined },

@@ -1,7 +1,7 @@
 import {
-  evaluateTrigger,
+  evaluateRollbackTrigger,
   combineVerdicts,
-  type TriggerSample,
+  type RollbackTriggerSample,
   type RollbackTriggerRule,
 } from "../../runtime/guardian/verdict";
 import { environment } from "../jobs/support/example-environment";
@@ -15,18 +15,18 @@ const TRIGGER: RollbackTriggerRule = {
 };
 
 /** Builds probe samples one second apart, ending at `NOW`. */
-const probes = (successes: number, errors: number): TriggerSample[] =>
+const probes = (successes: number, errors: number): RollbackTriggerSample[] =>
   Array.from({ length: successes + errors }, (_, i) => ({
     at: NOW - (successes + errors - 1 - i) * 1_000,
     error: i < errors,
   }));
-const missing = (n: number): TriggerSample[] =>
+const missing = (n: number): RollbackTriggerSample[] =>
   Array.from({ length: n }, (_, i) => ({ at: NOW - (n - 1 - i) * 1_000, missing: "answered 401" }));
 
 describe("a ratio-based rollback trigger", () => {
   test("passes when the ratio of errors to probes is at the threshold, and fails with one more error", () => {
-    expect(evaluateTrigger(TRIGGER, probes(95, 5), NOW)).toMatchObject({ verdict: "pass", value: 0.05 });
-    expect(evaluateTrigger(TRIGGER, probes(94, 6), NOW)).toMatchObject({
+    expect(evaluateRollbackTrigger(TRIGGER, probes(95, 5), NOW)).toMatchObject({ verdict: "pass", value: 0.05 });
+    expect(evaluateRollbackTrigger(TRIGGER, probes(94, 6), NOW)).toMatchObject({
       verdict: "fail",
       value: 0.06,
       reason: "0.06 is more than 0.05 in 300 s",
@@ -34,47 +34,50 @@ describe("a ratio-based rollback trigger", () => {
   });
 
   test("is inconclusive with one sample fewer than minimumSamples, even if all samples are errors", () => {
-    expect(evaluateTrigger(TRIGGER, probes(0, 19), NOW)).toMatchObject({
+    expect(evaluateRollbackTrigger(TRIGGER, probes(0, 19), NOW)).toMatchObject({
       verdict: "inconclusive",
       value: null,
       attempted: 19,
     });
-    expect(evaluateTrigger(TRIGGER, probes(0, 20), NOW).verdict).toBe("fail");
-    expect(evaluateTrigger(TRIGGER, probes(20, 0), NOW).verdict).toBe("pass");
+    expect(evaluateRollbackTrigger(TRIGGER, probes(0, 20), NOW).verdict).toBe("fail");
+    expect(evaluateRollbackTrigger(TRIGGER, probes(20, 0), NOW).verdict).toBe("pass");
   });
 
   test("is inconclusive before any probe was sent", () => {
     for (const missingData of ["inconclusive", "fail"] as const)
-      expect(evaluateTrigger({ ...TRIGGER, missingData }, [], NOW).verdict).toBe("inconclusive");
+      expect(evaluateRollbackTrigger({ ...TRIGGER, missingData }, [], NOW).verdict).toBe("inconclusive");
   });
 
   test("takes its verdict from its missingData setting if the probes returned no data", () => {
-    expect(evaluateTrigger(TRIGGER, missing(20), NOW)).toMatchObject({
+    expect(evaluateRollbackTrigger(TRIGGER, missing(20), NOW)).toMatchObject({
       verdict: "inconclusive",
       answered: 0,
       attempted: 20,
       reason: expect.stringContaining("answered 401"),
     });
-    expect(evaluateTrigger({ ...TRIGGER, missingData: "fail" }, missing(20), NOW).verdict).toBe("fail");
-    expect(evaluateTrigger({ ...TRIGGER, missingData: "fail" }, [...missing(20), ...probes(20, 0)], NOW).verdict).toBe(
-      "pass",
-    );
+    expect(evaluateRollbackTrigger({ ...TRIGGER, missingData: "fail" }, missing(20), NOW).verdict).toBe("fail");
+    expect(
+      evaluateRollbackTrigger({ ...TRIGGER, missingData: "fail" }, [...missing(20), ...probes(20, 0)], NOW).verdict,
+    ).toBe("pass");
   });
 
   test("ignores a sample with a timestamp in the future", () => {
-    expect(evaluateTrigger(TRIGGER, probes(0, 20), NOW - 1)).toMatchObject({ verdict: "inconclusive", attempted: 19 });
+    expect(evaluateRollbackTrigger(TRIGGER, probes(0, 20), NOW - 1)).toMatchObject({
+      verdict: "inconclusive",
+      attempted: 19,
+    });
   });
 
   test("that is inconclusive for missing data gives the reason of the newest sample that had no data", () => {
     const samples = [{ at: NOW - 30_000, missing: "timed out" }, ...missing(18), ...probes(1, 0)];
-    expect(evaluateTrigger(TRIGGER, samples, NOW).reason).toMatch(/answered 401$/);
+    expect(evaluateRollbackTrigger(TRIGGER, samples, NOW).reason).toMatch(/answered 401$/);
   });
 
   test("counts a sample until the sample is as old as the trigger's window", () => {
-    const old: TriggerSample = { at: NOW - 300_000, error: true };
+    const old: RollbackTriggerSample = { at: NOW - 300_000, error: true };
     const trigger = { ...TRIGGER, minimumSamples: 1 };
-    expect(evaluateTrigger(trigger, [old], NOW).verdict).toBe("inconclusive");
-    expect(evaluateTrigger(trigger, [{ ...old, at: old.at + 1 }], NOW).verdict).toBe("fail");
+    expect(evaluateRollbackTrigger(trigger, [old], NOW).verdict).toBe("inconclusive");
+    expect(evaluateRollbackTrigger(trigger, [{ ...old, at: old.at + 1 }], NOW).verdict).toBe("fail");
   });
 });
 
@@ -86,7 +89,7 @@ describe("a count-based rollback trigger", () => {
     missingData: "inconclusive",
   };
   test("passes at its threshold, fails above it, and treats a count of zero as valid data", () => {
-    const at = (count: number) => evaluateTrigger(trigger, [{ at: NOW, count }], NOW);
+    const at = (count: number) => evaluateRollbackTrigger(trigger, [{ at: NOW, count }], NOW);
     expect([at(0), at(1), at(2)].map(({ verdict, value }) => [verdict, value])).toEqual([
       ["pass", 0],
       ["pass", 1],
@@ -95,7 +98,7 @@ describe("a count-based rollback trigger", () => {
   });
   test("uses the count of the newest sample that has data", () => {
     expect(
-      evaluateTrigger(
+      evaluateRollbackTrigger(
         trigger,
         [
           { at: NOW - 3, count: 9 },
@@ -113,7 +116,7 @@ test.each(Object.entries(environment.cutover.rollback))(
   (name, { window, threshold, minimumSamples, missingData }) => {
     const trigger = { windowMs: window.milliseconds, threshold, minimumSamples, missingData };
     const ratio = name.endsWith("Ratio");
-    const side = (over: boolean): TriggerSample[] =>
+    const side = (over: boolean): RollbackTriggerSample[] =>
       ratio
         ? probes(
             ...((over ? [99 - threshold * 100, threshold * 100 + 1] : [100 - threshold * 100, threshold * 100]).map(
@@ -121,9 +124,9 @@ test.each(Object.entries(environment.cutover.rollback))(
             ) as [number, number]),
           )
         : [{ at: NOW, count: threshold + Number(over) }];
-    expect(evaluateTrigger(trigger, side(false), NOW).verdict).toBe("pass");
-    expect(evaluateTrigger(trigger, side(true), NOW).verdict).toBe("fail");
-    expect(evaluateTrigger(trigger, [], NOW).verdict).toBe("inconclusive");
+    expect(evaluateRollbackTrigger(trigger, side(false), NOW).verdict).toBe("pass");
+    expect(evaluateRollbackTrigger(trigger, side(true), NOW).verdict).toBe("fail");
+    expect(evaluateRollbackTrigger(trigger, [], NOW).verdict).toBe("inconclusive");
   },
 );
 

@@ -16,7 +16,7 @@ import { marketVariableItems } from "../../constructs/jobs/app-environment";
 import { escapeTemplates, NomadJob, unescapeTemplates } from "../../constructs/nomad/job";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { VariableWorkloads } from "../../constructs/secrets/variable-workloads";
-import { MARKET_VARIABLE } from "../../contracts/variables";
+import { MARKET_CATALOG_VARIABLE_PATH } from "../../contracts/variables";
 import type { JobKey } from "../../contracts/services";
 import { declareStacks, synthesizeGuarded } from "../../synth";
 import { environment, pinned } from "../jobs/support/example-environment";
@@ -195,7 +195,7 @@ const DEFECTS: readonly (readonly [string, (stack: TerraformStack) => void, RegE
     "pairs that are not the union of the sections",
     (stack) =>
       void new Variable(stack, "market", {
-        path: MARKET_VARIABLE,
+        path: MARKET_CATALOG_VARIABLE_PATH,
         items: { ...marketVariableItems(environment), BINGX_MARKET_DATA_PAIRS: "BTC-USDT" },
       }),
     /\[one-catalog\].*BINGX_MARKET_DATA_PAIRS/,
@@ -204,7 +204,7 @@ const DEFECTS: readonly (readonly [string, (stack: TerraformStack) => void, RegE
     "a pair in both sections",
     (stack) =>
       void new Variable(stack, "market", {
-        path: MARKET_VARIABLE,
+        path: MARKET_CATALOG_VARIABLE_PATH,
         items: { ...marketVariableItems(environment), MARKET_GOLD_PAIRS: "BTC-USDT" },
       }),
     /\[one-catalog\].*BTC-USDT/,
@@ -242,7 +242,7 @@ test.each<[string, (stack: TerraformStack) => void]>([
         lifecycle: { preventDestroy: true },
       }),
   ],
-  ["the catalog's own pairs", variable(MARKET_VARIABLE, marketVariableItems(environment))],
+  ["the catalog's own pairs", variable(MARKET_CATALOG_VARIABLE_PATH, marketVariableItems(environment))],
   ["pairs in another variable", variable("gvfx/other", { BINGX_MARKET_DATA_PAIRS: "BTC-USDT" })],
   ["a job's own secrets in its policy", policy("secrets/ops/backup", ofJob("gvfx-backup"))],
   ["a policy that lists secrets", policy("secrets/*", ofJob("gvfx-guardian"), "list")],
@@ -296,7 +296,9 @@ test("each resource rule's `defects` list equals this file's test cases for that
 test("BINGX_MARKET_DATA_PAIRS may differ from the market catalog's trading pairs when the environment declares an override", () => {
   const items = { ...marketVariableItems(environment), BINGX_MARKET_DATA_PAIRS: "BTC-USDT" };
   expect(
-    synth((stack) => void new Variable(stack, "market", { path: MARKET_VARIABLE, items }), { pairsOverridden: true }),
+    synth((stack) => void new Variable(stack, "market", { path: MARKET_CATALOG_VARIABLE_PATH, items }), {
+      pairsOverridden: true,
+    }),
   ).toContain("BTC-USDT");
 });
 

@@ -6,8 +6,8 @@ import { backupJob } from "../../constructs/jobs/backup";
 import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "../../constructs/jobs/backup-scripts";
 import { deployTimeout } from "../../constructs/nomad/job";
 import { renderJob } from "../../constructs/nomad/render";
-import { BACKUP_PATHS, RUN_FOLDER } from "../../contracts/backup";
-import { cronEvery } from "../../contracts/schedule";
+import { BACKUP_PATHS, BACKUP_RUN_DATA_FOLDER } from "../../contracts/backup";
+import { convertIntervalToCron } from "../../contracts/schedule";
 import { CONVEX_BUCKETS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { parseEnvironment } from "../../environments/parse";
@@ -67,9 +67,14 @@ describe("the backup job", () => {
       clean: "poststop",
     });
     const copies = [BACKUP_PATHS.postgres, BACKUP_PATHS.objects, BACKUP_PATHS.inventory, BACKUP_PATHS.cluster];
-    expect(task("clean").Config.entrypoint).toEqual(["/bin/rm", "-rf", ...copies, `${RUN_FOLDER}/nomad.snap`]);
+    expect(task("clean").Config.entrypoint).toEqual([
+      "/bin/rm",
+      "-rf",
+      ...copies,
+      `${BACKUP_RUN_DATA_FOLDER}/nomad.snap`,
+    ]);
     for (const path of [...copies, BACKUP_PATHS.manifest])
-      expect(RESTIC_SCRIPT).toContain(`"${path.replace(RUN_FOLDER, "$data")}"`);
+      expect(RESTIC_SCRIPT).toContain(`"${path.replace(BACKUP_RUN_DATA_FOLDER, "$data")}"`);
   });
 
   test("gives restic a time limit of 9 minutes, less than the backup interval, and passes the tasks the disk space to keep free", () => {
@@ -140,7 +145,7 @@ test.each<[string, string | RegExp]>([
   ["90s", /divides neither/],
   ["0s", /divides neither/],
 ])("converts the interval %s to cron, or rejects it: %s", (interval, expected) => {
-  const cron = () => cronEvery(Duration.parse(interval));
+  const cron = () => convertIntervalToCron(Duration.parse(interval));
   if (typeof expected === "string") expect(cron()).toBe(expected);
   else expect(cron).toThrow(expected);
 });

@@ -7,7 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { guardianJobRules, nomadPolicyText } from "../../constructs/access/nomad-rules";
 import { declaredJobs } from "../../constructs/jobs/declared";
-import { programText } from "../../constructs/jobs/program";
+import { readRuntimeProgram } from "../../constructs/jobs/program";
 import { renderJob } from "../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { production } from "../../environments/example";
@@ -46,7 +46,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
       Policies: ["guardian"],
     });
     Object.assign(guardian, { address: agent.address, token: token.SecretID });
-    writeFileSync(runner, programText("job-runner.mjs"));
+    writeFileSync(runner, readRuntimeProgram("job-runner.mjs"));
     postgres = await PostgresServer.create();
     postgres.createRoles({ CONVEX_DB_PASSWORD: "c", APP_DB_PASSWORD: "a", BACKUP_DB_PASSWORD: "b" });
   });

@@ -7,7 +7,7 @@ import { selectMonitoredJobs } from "../../constructs/jobs/guardian-storage";
 import { renderJob } from "../../constructs/nomad/render";
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
 import { UNPINNED_IMAGES } from "../../contracts/images";
-import { listAppWriters, listJobRecords } from "../../contracts/services";
+import { listAppDataWriterJobs, listJobRecords } from "../../contracts/services";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { findLastFinishedPeriodicRuns, type PeriodicJobAllocation } from "../../runtime/guardian/failed-runs";
@@ -62,7 +62,7 @@ test("a user-declared job inherits no worker-only setting and no exchange API ke
 
 test("optional and user-declared jobs are listed among the database writers that a restore stops, and among the jobs monitored for alerts", () => {
   const env = { ...evaluate(DECLARATIONS), binance: {}, marketDataRetention: "30d" };
-  expect(listAppWriters(env)).toEqual([
+  expect(listAppDataWriterJobs(env)).toEqual([
     "gvfx-api",
     "gvfx-worker",
     "gvfx-trim",

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { programText } from "../../constructs/jobs/program";
+import { readRuntimeProgram } from "../../constructs/jobs/program";
 import { run } from "../../scripts/systems/run";
 import { postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
 import { HAS_BUN } from "../data/convex/support/double-process";
@@ -47,7 +47,7 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
 
   beforeAll(async () => {
     cwd = mkdtempSync(join(tmpdir(), "gvfx-job-"));
-    for (const file of ["job-runner.mjs", "app-preload.mjs"]) writeFileSync(join(cwd, file), programText(file));
+    for (const file of ["job-runner.mjs", "app-preload.mjs"]) writeFileSync(join(cwd, file), readRuntimeProgram(file));
     mkdirSync(join(cwd, "src/jobs"), { recursive: true });
     writeFileSync(join(cwd, "src/jobs/worker.ts"), "export {};");
     writeFileSync(join(cwd, "script.ts"), 'import "./src/jobs/worker";');

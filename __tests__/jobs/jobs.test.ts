@@ -9,7 +9,7 @@ import { secretEnvTemplate, variablesHash } from "../../constructs/jobs/template
 import type { ApiJob, ApiTask } from "../../constructs/nomad/api";
 import { renderJob, renderJobJson } from "../../constructs/nomad/render";
 import type { SingletonGroup } from "../../constructs/nomad/spec";
-import { entriesFor } from "../../contracts/env";
+import { listServiceEnvEntries } from "../../contracts/env";
 import { CONVEX_BUCKETS, JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
@@ -219,7 +219,7 @@ describe("the data plane", () => {
 describe("the app's environment variables", () => {
   test("in the example environment, each service gets only variables that the app's environment contract lists for it", () => {
     for (const service of ["api", "worker", "frontend", "rl-service"] as const) {
-      const known = new Set(entriesFor(service).map((e) => e.key));
+      const known = new Set(listServiceEnvEntries(service).map((e) => e.key));
       expect(Object.keys(appEnvironment(environment, service)).filter((key) => !known.has(key))).toEqual([]);
     }
   });

@@ -2,7 +2,7 @@
 import { declaredJobs } from "../../constructs/jobs/declared";
 import { ENV_CONTRACT } from "../../contracts/env";
 import { UNPINNED_IMAGES } from "../../contracts/images";
-import { secretPathsFor, SECRETS, secretsOf } from "../../contracts/secrets";
+import { secretPathsFor, SECRETS, buildSecretCatalog } from "../../contracts/secrets";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { listChromiumBuildArguments } from "../../scripts/deploy/images/build";
@@ -23,7 +23,7 @@ test("only a user-declared job that lists TRADINGVIEW_COOKIES gets the cookies f
   expect(task.templates!.filter(({ data }) => data.includes('"TRADINGVIEW_COOKIES"'))).toEqual([
     { data: expect.stringContaining("app/trading"), destination: "secrets/tradingview-cookies.json", perms: "0644" },
   ]);
-  expect(secretPathsFor("gvfx-job-a", secretsOf(env))).toContain("app/trading");
+  expect(secretPathsFor("gvfx-job-a", buildSecretCatalog(env))).toContain("app/trading");
   expect(listChromiumBuildArguments(env)).toContain("BROWSER=chromium");
 
   expect(JSON.stringify(taskOf("OPENAI_API_KEY"))).not.toContain("tradingview-cookies.json");

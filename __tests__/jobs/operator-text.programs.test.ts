@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { appEnvironment } from "../../constructs/jobs/app-environment";
 import { variableEnvTemplate } from "../../constructs/jobs/templates";
 import type { ApiJob } from "../../constructs/nomad/api";
-import { secretsFor, secretsOf, secretVariable } from "../../contracts/secrets";
+import { listJobSecrets, buildSecretCatalog, getSecretVariablePath } from "../../contracts/secrets";
 import { APP_SERVICES, declaredJobId } from "../../contracts/services";
 import fc from "../support/properties";
 import { describeUnless, TerraformFolder } from "../systems/terraform/support/terraform";
@@ -66,12 +66,12 @@ describeUnless(
       waitFor(task, () => JSON.parse(readFileSync(join(nomad.folder, `${task}.json`), "utf8")) as Received);
 
     async function storeSecrets(): Promise<void> {
-      const stored = secretsFor(JOB, secretsOf(environment));
+      const stored = listJobSecrets(JOB, buildSecretCatalog(environment));
       for (const path of new Set(stored.map((secret) => secret.path))) {
         const items = stored
           .filter((secret) => secret.path === path)
           .map(({ field }) => [field, secrets[field] ?? "a"]);
-        await nomad.call("PUT", `var/${secretVariable(path)}`, { Items: Object.fromEntries(items) });
+        await nomad.call("PUT", `var/${getSecretVariablePath(path)}`, { Items: Object.fromEntries(items) });
       }
       await nomad.call("POST", "acl/policy/read", {
         Name: "read",

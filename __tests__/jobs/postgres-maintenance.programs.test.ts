@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { postgresJob, ROLE_SETUP_SCRIPT } from "../../constructs/jobs/postgres";
-import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
+import { VOLUME_INIT_PERMIT_FILE } from "../../contracts/volumes";
 import { checkPostgresImageCompatibility } from "../../scripts/deploy/postgres-image";
 import { checkPostgresChecksumsAndCollation } from "../../scripts/health/doctor/checks/node-postgres";
 import { postgresVersionFile } from "../../scripts/health/doctor/probe/plan";
@@ -91,7 +91,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     await start(IMAGE, "yes");
     expect(sql("SHOW data_checksums", "postgres")).toBe("on");
     stop();
-    inVolume(`rm -r pgdata; echo 9999999999 >${FIRST_BOOT_PERMIT}`);
+    inVolume(`rm -r pgdata; echo 9999999999 >${VOLUME_INIT_PERMIT_FILE}`);
     await start();
     createRoles();
     expect(sql("SHOW data_checksums")).toBe("on");

@@ -1,7 +1,7 @@
 /** The schedules of declared jobs. declared-runs.programs.test.ts checks the times with a real Nomad. */
 import { declaredJobs } from "../../constructs/jobs/declared";
 import { renderJob } from "../../constructs/nomad/render";
-import { findShiftedHours } from "../../contracts/cron";
+import { findDstAffectedHours } from "../../contracts/cron";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
@@ -72,7 +72,7 @@ test.each([
 ])(
   "for the cron expression %s in the time zone %s, the hours that daylight saving time skips or repeats are %j",
   (cron, timeZone, hours) => {
-    expect(findShiftedHours(cron, timeZone, Date.UTC(2024, 0))).toEqual(hours);
+    expect(findDstAffectedHours(cron, timeZone, Date.UTC(2024, 0))).toEqual(hours);
   },
 );
 

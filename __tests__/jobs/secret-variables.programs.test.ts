@@ -11,7 +11,7 @@ import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import type { ApiTask } from "../../constructs/nomad/api";
 import { renderJob } from "../../constructs/nomad/render";
 import { VariableWorkloads } from "../../constructs/secrets/variable-workloads";
-import { jobsWithSecrets, SECRETS, secretPathsFor, secretVariable } from "../../contracts/secrets";
+import { jobsWithSecrets, SECRETS, secretPathsFor, getSecretVariablePath } from "../../contracts/secrets";
 import { JOB_KEYS, JOBS } from "../../contracts/services";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { NomadAgent, waitFor } from "./support/nomad-agent";
@@ -98,7 +98,7 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
     for (const path of PATHS.filter((it) => it !== ABSENT_PATH)) {
       const fields = SECRETS.filter((secret) => secret.path === path && secret.field !== ABSENT_FIELD);
       const Items = Object.fromEntries(fields.map(({ field }) => [field, field === EMPTY_FIELD ? "" : awkward(field)]));
-      await nomad.call("PUT", `var/${secretVariable(path)}`, { Items });
+      await nomad.call("PUT", `var/${getSecretVariablePath(path)}`, { Items });
     }
     for (const { ID, Periodic } of JOBS_WITH_SECRETS) {
       await register(ID, readingTasks(ID), Periodic);
@@ -137,8 +137,8 @@ describeUnless(missing, "secrets in Nomad Variables", () => {
       const { NOMAD_TOKEN: token } = await environmentOf(job, readingTasks(job)[0].Name);
       const own = secretPathsFor(job);
       for (const path of PATHS) {
-        const read = await nomad.request("GET", `var/${secretVariable(path)}`, token);
-        const write = await nomad.request("PUT", `var/${secretVariable(path)}`, token, { Items: { A: "b" } });
+        const read = await nomad.request("GET", `var/${getSecretVariablePath(path)}`, token);
+        const write = await nomad.request("PUT", `var/${getSecretVariablePath(path)}`, token, { Items: { A: "b" } });
         const permitted = path === ABSENT_PATH ? 404 : 200;
         expect([path, read.status, write.status]).toEqual([path, own.includes(path) ? permitted : 403, 403]);
       }

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hasFinishedCandleBackfill } from "../../scripts/build/bench/lab-growth/catch-up";
 import { parseMemoryStat } from "../../scripts/build/bench/lab-growth/sampler";
-import { appendSample, readSamples, type GrowthSample } from "../../scripts/build/bench/lab-growth/samples";
-import { formatGrowth, summarizeGrowth } from "../../scripts/build/bench/lab-growth/summary";
+import { appendSample, readSamples, type DiskAndMemoryUsageSample } from "../../scripts/build/bench/lab-growth/samples";
+import { formatDiskAndMemoryGrowth, summarizeDiskAndMemoryGrowth } from "../../scripts/build/bench/lab-growth/summary";
 
 const MB = 1e6;
 
-const sampleAt = (minute: number, values: Partial<GrowthSample> = {}): GrowthSample => ({
+const sampleAt = (minute: number, values: Partial<DiskAndMemoryUsageSample> = {}): DiskAndMemoryUsageSample => ({
   at: Date.parse("2026-01-01T00:00:00Z") + minute * 60_000,
   marketData: "Postgres",
   walBytes: 0,
@@ -21,7 +21,7 @@ const convexUsing = (megabytes: number, startedAt = "first") => ({
 });
 
 test("storage growth is reported per hour, may be negative, and counts from 0 for a new bucket or table", () => {
-  const summary = summarizeGrowth([
+  const summary = summarizeDiskAndMemoryGrowth([
     sampleAt(0, { databaseBytes: { app: 100 * MB, convex: 50 * MB }, walBytes: 1_000 * MB }),
     sampleAt(30, {
       databaseBytes: { app: 130 * MB, convex: 45 * MB },
@@ -35,30 +35,34 @@ test("storage growth is reported per hour, may be negative, and counts from 0 fo
     walBytes: 400 * MB,
     documents: { runs: 42 },
   });
-  expect(formatGrowth(summary)).toMatch(/^database app +60\.0 +130\.0$[^]*^object store +6\.0 +3\.0$/m);
+  expect(formatDiskAndMemoryGrowth(summary)).toMatch(/^database app +60\.0 +130\.0$[^]*^object store +6\.0 +3\.0$/m);
 });
 
 test("the rate of inserted rows stays correct when the row counter is reset between samples", () => {
   const samples = [500, 700, 50, 150].map((trades, index) => sampleAt(index * 40, { insertedRows: { trades } }));
-  expect(summarizeGrowth(samples).perHour.insertedRows).toEqual({ trades: (200 + 50 + 100) / 2 });
+  expect(summarizeDiskAndMemoryGrowth(samples).perHour.insertedRows).toEqual({ trades: (200 + 50 + 100) / 2 });
 });
 
 test("a task's memory growth per hour is a linear fit over all samples, even if they are unevenly spaced", () => {
   const samples = [sampleAt(0, convexUsing(100)), sampleAt(60, convexUsing(400)), sampleAt(180, convexUsing(300))];
-  const summary = summarizeGrowth(samples);
+  const summary = summarizeDiskAndMemoryGrowth(samples);
   const [{ slopePerHour, ...memory }] = summary.memory;
   expect(memory).toMatchObject({ start: 100 * MB, end: 300 * MB, peak: 400 * MB, restarts: 0 });
   expect(slopePerHour / MB).toBeCloseTo(50);
-  expect(formatGrowth(summary)).toMatch(/^convex \(double\) +100\.0 +300\.0 +400\.0 +50\.0 +0$/m);
+  expect(formatDiskAndMemoryGrowth(summary)).toMatch(/^convex \(double\) +100\.0 +300\.0 +400\.0 +50\.0 +0$/m);
 });
 
 test("the memory summary counts a task's restart, and skips a sample in which the task is absent", () => {
-  const { memory } = summarizeGrowth([sampleAt(0, convexUsing(90)), sampleAt(1), sampleAt(2, convexUsing(10, "next"))]);
+  const { memory } = summarizeDiskAndMemoryGrowth([
+    sampleAt(0, convexUsing(90)),
+    sampleAt(1),
+    sampleAt(2, convexUsing(10, "next")),
+  ]);
   expect(memory).toMatchObject([{ start: 90 * MB, end: 10 * MB, restarts: 1 }]);
 });
 
 test("summarizing growth throws if there are fewer than two samples", () => {
-  expect(() => summarizeGrowth([sampleAt(0)])).toThrow(/two samples/);
+  expect(() => summarizeDiskAndMemoryGrowth([sampleAt(0)])).toThrow(/two samples/);
 });
 
 test("reading a samples file ignores an unfinished last line, and reports the number of a corrupt line", () => {

@@ -3,7 +3,7 @@ import { SECRETS } from "../../contracts/secrets";
 import { loadEnvironment } from "../../environments/load";
 import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../scripts/lab/app-source";
 import { formatStepTimingsTable } from "../../scripts/lab/command";
-import { toLoopbackRepository } from "../../scripts/lab/registry";
+import { rewriteImageRepositoryToLoopback } from "../../scripts/lab/registry";
 import { run, RunFailed } from "../../scripts/systems/run";
 import { generateLabSecrets } from "../../scripts/lab/secrets";
 import { createLogReporter } from "../../scripts/procedure/reporter";
@@ -115,10 +115,10 @@ describe("secrets of the lab", () => {
 });
 
 test("images are pushed to the lab registry's published port on 127.0.0.1, and an error names lab.published if there is none", () => {
-  expect(toLoopbackRepository(environment.images.backend, environment.images.registry, lab)).toBe(
+  expect(rewriteImageRepositoryToLoopback(environment.images.backend, environment.images.registry, lab)).toBe(
     "127.0.0.1:15000/tv-goldviewfx-backend",
   );
-  expect(() => toLoopbackRepository("x", environment.images.registry, { ...lab, published: [] })).toThrow(
+  expect(() => rewriteImageRepositoryToLoopback("x", environment.images.registry, { ...lab, published: [] })).toThrow(
     /lab\.published/,
   );
 });

@@ -3,9 +3,9 @@
  * schedule. They have two pairs and frequent frames. soak.programs.test.ts says what the simulated clock cannot show.
  */
 import { FEED_NAMES } from "../../contracts/markets";
-import { CORRECTIONS_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
+import { MARKET_CORRECTIONS_ENV_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
 import { INTERVALS } from "../../lab/doubles/exchange/intervals";
-import { INGEST_LOCK_PSEUDO_FEED } from "../../scripts/data/backfill/market-data";
+import { INGEST_LOCK_FEED_NAME } from "../../scripts/data/backfill/market-data";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import type { Edit } from "./support/app-copy";
 import { listPolls, median } from "./support/figures";
@@ -47,7 +47,7 @@ const REFRESH_FUNDING: Edit = [
 ];
 
 const lastReport = ({ reports }: Outcome): MarketDataReport => reports.at(-1)!.marketData!;
-const countLocks = ({ runs }: Outcome): number => runs.filter(({ feed }) => feed === INGEST_LOCK_PSEUDO_FEED).length;
+const countLocks = ({ runs }: Outcome): number => runs.filter(({ feed }) => feed === INGEST_LOCK_FEED_NAME).length;
 
 describeUnless(simulationMissing(), "the real worker", () => {
   const simulations: Simulation[] = [];
@@ -68,7 +68,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     compareCandles(simulation, { from: CANDLES_FROM, closedBy: now - 10 * MINUTE, now }).differences;
 
   test("with the market data corrections off, stores time-shifted candles and stale funding rates, and reports differences from the exchange", async () => {
-    const simulation = await simulate({ settings: { [CORRECTIONS_VARIABLE]: "off" } });
+    const simulation = await simulate({ settings: { [MARKET_CORRECTIONS_ENV_VARIABLE]: "off" } });
     const until = MONTH_END + 35 * MINUTE;
     const outcome = await simulation.run({ ...SPAN, until, preload: true });
 

@@ -3,7 +3,7 @@
  * pairs and three intervals. soak.programs.test.ts says what the simulated clock cannot show.
  */
 import type { MarketDataReport } from "../../contracts/market-data-report";
-import { MARKET_REPAIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
+import { MARKET_DATA_REPAIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { findFaultStatement } from "./support/fault-guide";
 import { listPolls } from "./support/figures";
@@ -120,7 +120,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
   });
 
   test("with candle repair turned off, changes no stored candle, but still reports differences from the exchange", async () => {
-    await simulate({ [MARKET_REPAIR_ENV_VARIABLE]: "off", DATA_GAP_HEAL_ENABLED: "false" });
+    await simulate({ [MARKET_DATA_REPAIR_ENV_VARIABLE]: "off", DATA_GAP_HEAL_ENABLED: "false" });
     await simulation.run({ from: START - 70 * MINUTE, until: START, preload: false });
     const rows = `SELECT * FROM bingx_candles WHERE close_time < to_timestamp(${START / 1_000}) ORDER BY 1, 2, 3`;
     const before = simulation.query(rows);

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { inheritedSettings } from "../../constructs/jobs/app-environment";
-import { programText } from "../../constructs/jobs/program";
+import { buildInheritedBackendEnv } from "../../constructs/jobs/app-environment";
+import { readRuntimeProgram } from "../../constructs/jobs/program";
 import { DECLARATIONS, evaluate } from "../jobs/support/guide-example";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { AppCopy } from "./support/app-copy";
@@ -25,7 +25,7 @@ describeUnless(simulationMissing(), "the example job from the documentation", ()
     });
     app = new AppCopy();
     folder = mkdtempSync(join(tmpdir(), "gvfx-guide-job-"));
-    writeFileSync(join(folder, "preload.mjs"), programText("app-preload.mjs"));
+    writeFileSync(join(folder, "preload.mjs"), readRuntimeProgram("app-preload.mjs"));
   });
   afterAll(async () => {
     await simulation.destroy();
@@ -36,7 +36,9 @@ describeUnless(simulationMissing(), "the example job from the documentation", ()
   /** Runs a command with a job's settings, in which every address but that of Postgres is a closed port. */
   async function run([program, ...args]: readonly string[], settings: object = {}): Promise<string> {
     const env = {
-      ...Object.fromEntries(Object.entries(inheritedSettings(ENVIRONMENT)).filter(([key]) => !key.includes("URL"))),
+      ...Object.fromEntries(
+        Object.entries(buildInheritedBackendEnv(ENVIRONMENT)).filter(([key]) => !key.includes("URL")),
+      ),
       ...Object.fromEntries(["CONVEX", "RL_SERVICE", "BINGX_BASE"].map((key) => [`${key}_URL`, "http://127.0.0.1:3"])),
       TIMESCALE_URL: simulation.settings.TIMESCALE_URL,
       BUN_OPTIONS: `--preload=${join(folder, "preload.mjs")}`,

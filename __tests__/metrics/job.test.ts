@@ -1,4 +1,4 @@
-import { METRICS_SCRAPE_TARGETS, servicesOf } from "../../contracts/services";
+import { METRICS_SCRAPE_TARGETS, listJobConsulServices } from "../../contracts/services";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { DRAIN_SCRIPT_PATH } from "../../constructs/jobs/drain";
 import { metricsJob } from "../../constructs/metrics/job";
@@ -14,7 +14,8 @@ test("Prometheus scrapes no service that waits for open connections to close whe
     .filter(({ group }) => JSON.stringify(group).includes(DRAIN_SCRIPT_PATH));
   expect(drained.map(({ id }) => id)).toEqual(["gvfx-api"]);
   const scrapedServices = METRICS_SCRAPE_TARGETS.map(({ service }) => service);
-  for (const { id } of drained) for (const service of servicesOf(id)) expect(scrapedServices).not.toContain(service);
+  for (const { id } of drained)
+    for (const service of listJobConsulServices(id)) expect(scrapedServices).not.toContain(service);
 });
 
 test("Go templates in Prometheus's alert rules are escaped so that Nomad's template rendering leaves them unchanged", () => {

@@ -11,7 +11,7 @@ import {
 } from "../../scripts/migration/checklist/next-step";
 import {
   listCutoverWarnings,
-  readLocalProgress,
+  readLocalMigrationProgress,
   readMigrationProgress,
   type MigrationProgress,
 } from "../../scripts/migration/checklist/progress";
@@ -93,7 +93,10 @@ describe("after a command", () => {
     rmSync(folder, { recursive: true });
   });
 
-  const deployed = async () => ({ ...readLocalProgress(env), milestones: new Set<MigrationMilestone>(["deployed"]) });
+  const deployed = async () => ({
+    ...readLocalMigrationProgress(env),
+    milestones: new Set<MigrationMilestone>(["deployed"]),
+  });
   async function run(
     line: string,
     environment = env,

@@ -1,6 +1,6 @@
 /** Tests which migration steps declare downtime, and which runs leave a claim. Uses the real claims on doubles. */
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
-import { createUnreleasableClaim } from "../../scripts/migration/downtime";
+import { wrapClaimForNestedProcedure } from "../../scripts/migration/downtime";
 import type { Claim } from "../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../procedure/support/memory-kv";
 import { ClientsDouble as CutoverDouble } from "./cutover/support/clients-double";
@@ -114,7 +114,7 @@ describe("data move and undo", () => {
     await performMove(mover);
     steps.length = 0;
     const outer = await clients.keys.hold("outer");
-    clients.keys.hold = async () => createUnreleasableClaim(outer);
+    clients.keys.hold = async () => wrapClaimForNestedProcedure(outer);
     await undoMove(mover, true);
     expect([steps.join(" "), claimIn(clients.state.lock)?.id]).toEqual(["start switch evidence stop", "outer"]);
   });

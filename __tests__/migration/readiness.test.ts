@@ -1,4 +1,4 @@
-import { findUnwritableKeys } from "../../scripts/migration/key-permissions";
+import { findUnwritableConsulKeys } from "../../scripts/migration/key-permissions";
 import { UnexpectedResponse } from "../../scripts/systems/http";
 import { parseProgramNames } from "../../scripts/systems/legacy/readiness";
 
@@ -13,11 +13,11 @@ test.each([
   expect(parseProgramNames(command)).toEqual(programs),
 );
 
-test("findUnwritableKeys lists a key for which Consul returns 403, and throws when Consul returns 500", async () => {
+test("findUnwritableConsulKeys lists a key for which Consul returns 403, and throws when Consul returns 500", async () => {
   const kv = {
     compareAndSet: (key: string): Promise<boolean> =>
       key === "open" ? Promise.resolve(false) : Promise.reject(new UnexpectedResponse(Number(key), "Consul")),
   };
-  expect(await findUnwritableKeys(kv, ["open", "403"])).toEqual(["403"]);
-  await expect(findUnwritableKeys(kv, ["500"])).rejects.toThrow("500");
+  expect(await findUnwritableConsulKeys(kv, ["open", "403"])).toEqual(["403"]);
+  await expect(findUnwritableConsulKeys(kv, ["500"])).rejects.toThrow("500");
 });

@@ -3,7 +3,7 @@
  */
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { createDowntimeTracker } from "../../scripts/deploy/claim";
+import { createPlannedDowntimeAnnouncer } from "../../scripts/deploy/claim";
 import { rotateSecrets } from "../../scripts/keys/secrets/rotate";
 import type { HeldClaim } from "../../scripts/procedure/claims";
 import { connect } from "../../scripts/systems/connect";
@@ -27,7 +27,7 @@ const held: HeldClaim = {
 };
 
 test("a deploy declares downtime from when the first singleton job (worker, Postgres) starts restarting until the last one has finished", () => {
-  const track = createDowntimeTracker(held);
+  const track = createPlannedDowntimeAnnouncer(held);
   for (const [line, expected] of [
     ["gvfx-api: Modifying... [id=gvfx-api]", []],
     ["gvfx-convex: Creation complete after 9s [id=gvfx-convex]", []],

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { JOBS } from "../../contracts/services";
 import { silentProgress } from "../../scripts/command/progress";
-import { RESTORE_CLAIM_LOCK_ID, runRestore } from "../../scripts/data/restore/procedure";
+import { RESTORE_CONSUL_LOCK_ID, runRestore } from "../../scripts/data/restore/procedure";
 import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
 import { rotateCommand } from "../../scripts/keys/rotation/command";
 import { restartJobs, rotateSecrets } from "../../scripts/keys/secrets/rotate";
@@ -14,7 +14,7 @@ import { CUTOVER_CLAIM_ID } from "../../scripts/migration/cutover/half-done";
 import { replayLedger } from "../../scripts/migration/cutover/state";
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../scripts/migration/data-move/state";
-import { acquireDeployClaim, takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
+import { acquireDeployClaim, takeClaimOrAskToContinueWithout } from "../../scripts/procedure/open-claims";
 import * as ssh from "../../scripts/systems/ssh";
 import { parsed } from "../command/support/parsed";
 import { OperationsDouble, plan } from "../data/restore/support/operations-double";
@@ -35,7 +35,7 @@ import { claimsIn, MemoryKv } from "./support/memory-kv";
 
 jest.mock("../../scripts/procedure/open-claims", () => ({
   ...jest.requireActual<object>("../../scripts/procedure/open-claims"),
-  takeClaimOrConfirmSkip: jest.fn(),
+  takeClaimOrAskToContinueWithout: jest.fn(),
   acquireDeployClaim: jest.fn(),
 }));
 jest.mock("../../scripts/systems/ssh", () => ({
@@ -46,7 +46,7 @@ jest.mock("../../scripts/systems/ssh", () => ({
 /** The process that runs now. */
 let current: ProcessDouble;
 const realSsh = jest.requireActual<typeof ssh>("../../scripts/systems/ssh");
-jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => current.claims.take(...args));
+jest.mocked(takeClaimOrAskToContinueWithout).mockImplementation((_, ...args) => current.claims.take(...args));
 jest.mocked(acquireDeployClaim).mockImplementation((_, stacks) => current.claims.takeForDeploy(stacks));
 jest.mocked(ssh.runScript).mockImplementation((...args) => current.wrap({ run: realSsh.runScript }).run(...args));
 const silent = (): void => undefined;
@@ -123,7 +123,7 @@ function restorePlan(): Scenario {
   const [clients, nodes] = [new OperationsDouble(), twoNodes()];
   const start = () =>
     runRestore(plan("in-place"), current.wrap(clients), {
-      claim: () => current.claims.take("restore", RESTORE_CLAIM_LOCK_ID),
+      claim: () => current.claims.take("restore", RESTORE_CONSUL_LOCK_ID),
       signal: current.signal,
       progress: silentProgress,
       convexDatabase: "tv_goldviewfx",

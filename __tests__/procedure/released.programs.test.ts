@@ -9,7 +9,7 @@ import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
 import { JournalFile } from "../../scripts/migration/data-move/journal";
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../scripts/migration/data-move/state";
-import { takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
+import { takeClaimOrAskToContinueWithout } from "../../scripts/procedure/open-claims";
 import { twoNodes } from "../data/restore/support/two-nodes";
 import { ClientsDouble as CutoverDouble } from "../migration/cutover/support/clients-double";
 import { MemoryLedger } from "../migration/cutover/support/memory-ledger";
@@ -78,7 +78,7 @@ test.each([
   "a restore that was killed under an earlier release after only one of its two volumes can be completed with `restore %s`",
   async (flags, data) => {
     const kv = new MemoryKv({ value: restore.claims });
-    jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => claimsIn(kv).take(...args));
+    jest.mocked(takeClaimOrAskToContinueWithout).mockImplementation((_, ...args) => claimsIn(kv).take(...args));
     const nodes = twoNodes();
     cleanUp = () => nodes.remove();
     for (const [path, content] of Object.entries(restore.files)) nodes.put(path, content);

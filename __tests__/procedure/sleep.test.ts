@@ -1,7 +1,7 @@
 /** A procedure whose computer sleeps or goes offline, with doubles of Consul and the clock. */
 import { ClaimRevokedError } from "../../scripts/command/write-guard";
 import type { ClaimKind } from "../../scripts/procedure/claims";
-import { InconclusiveResultError, runDetectingSleepOrDisconnect } from "../../scripts/procedure/observe";
+import { InconclusiveResultError, runDetectingSuspendOrDisconnect } from "../../scripts/procedure/observe";
 import { runProcedure } from "../../scripts/procedure/runner";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
@@ -89,7 +89,7 @@ test("a procedure stops if it cannot confirm that it still holds its claim (lock
 
 test("a failure while this computer is asleep or offline is reported as InconclusiveResultError, not as a platform failure", async () => {
   const failing = (during: () => unknown) => () =>
-    runDetectingSleepOrDisconnect(async () => (during(), Promise.reject(new Error("down"))));
+    runDetectingSuspendOrDisconnect(async () => (during(), Promise.reject(new Error("down"))));
   await expect(
     start(
       "deploy",

@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findUnsupportedInputs } from "../../images/unsupported.cjs";
-import { AppSource } from "../../scripts/release/app-source";
+import { AppSourceCodeReader } from "../../scripts/release/app-source";
 import { createGitRunner } from "../../scripts/systems/app/repository";
 import { problem } from "../command/support/problem";
 import { AppRepository, GIT_VARIABLES } from "./support/app-repository";
@@ -26,7 +26,7 @@ let app: AppRepository;
 let store: string;
 let first: string;
 const open = (checkout: string | undefined, variables = {}) =>
-  new AppSource({
+  new AppSourceCodeReader({
     checkout,
     store,
     dataMoveFolder: undefined,

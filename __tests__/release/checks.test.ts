@@ -3,7 +3,7 @@ import { UNPINNED_IMAGES } from "../../contracts/images";
 import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../../scripts/command/outcome";
 import { assessRelease, findReleaseProblems, formatReleaseSection } from "../../scripts/health/status/release";
 import { waitUntilAllocationsRunImages, waitForSmokeChecks } from "../../scripts/release/checks";
-import { findRegressions, listBaselineFailures } from "../../scripts/release/market-data-checks";
+import { findRegressions, listPreReleaseFailingCheckIds } from "../../scripts/release/market-data-checks";
 import {
   createReleaseHistoryStore,
   parseCommitFromImageSource,
@@ -162,6 +162,6 @@ test.each([
         outcome: { fail: failedOutcome, inconclusive: inconclusiveOutcome }[verdict]("", ""),
       },
     ];
-    expect(findRegressions(checks(after), listBaselineFailures(checks(before)))).toHaveLength(count);
+    expect(findRegressions(checks(after), listPreReleaseFailingCheckIds(checks(before)))).toHaveLength(count);
   },
 );

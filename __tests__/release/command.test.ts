@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
 import type { Environment } from "../../environments/schema";
-import { releaseCommand, type ReleaseCommandDependencies } from "../../scripts/release/command";
+import { createReleaseCommand, type ReleaseCommandDependencies } from "../../scripts/release/command";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript, type Said } from "../command/support/transcript";
 import { reportAt } from "../health/acceptance/support/worker-report";
@@ -27,7 +27,7 @@ async function gvfx(
   env: Environment = environment,
 ): Promise<Said> {
   const [written, errorOutput]: string[][] = [[], []];
-  const command = releaseCommand(() => env, {
+  const command = createReleaseCommand(() => env, {
     variables: GIT_VARIABLES,
     write: (text) => written.push(text),
     logError: (text) => errorOutput.push(text),

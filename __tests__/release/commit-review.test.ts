@@ -1,6 +1,6 @@
 /** A release's warnings about a commit, with a real Git repository. */
 import { rmSync } from "node:fs";
-import { AppSource } from "../../scripts/release/app-source";
+import { AppSourceCodeReader } from "../../scripts/release/app-source";
 import { createGitRunner } from "../../scripts/systems/app/repository";
 import { AppRepository, GIT_VARIABLES } from "./support/app-repository";
 
@@ -23,7 +23,7 @@ afterEach(() => rmSync(app.folder, { recursive: true }));
 
 async function review(revision?: string, running = first) {
   const git = createGitRunner(GIT_VARIABLES, undefined);
-  const source = new AppSource({ checkout: app.folder, store: "", dataMoveFolder: undefined, git });
+  const source = new AppSourceCodeReader({ checkout: app.folder, store: "", dataMoveFolder: undefined, git });
   return source.review(await source.resolveCommit(revision), running);
 }
 const only = (text: string) => [expect.stringContaining(text)];

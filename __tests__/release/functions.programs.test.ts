@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { AppSource } from "../../scripts/release/app-source";
+import { AppSourceCodeReader } from "../../scripts/release/app-source";
 import { validateConvexFunctions } from "../../scripts/release/functions";
 import { createGitRunner } from "../../scripts/systems/app/repository";
 import { createConvexCli } from "../../scripts/systems/convex/cli";
@@ -25,7 +25,7 @@ describeUnless(HAS_BUN ? undefined : "Bun is not installed", "the review of Conv
   const cli = () => createConvexCli(double.access("nomad"), { variables: process.env });
   async function commit(files: Record<string, string>) {
     const git = createGitRunner(GIT_VARIABLES, undefined);
-    const source = new AppSource({ checkout: app.folder, store, dataMoveFolder: undefined, git });
+    const source = new AppSourceCodeReader({ checkout: app.folder, store, dataMoveFolder: undefined, git });
     const id = app.commit("Change", files);
     await source.fetchFunctions(id);
     return source.functionsFolder(id);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { listBuildArguments, localImageName, runImageBuild } from "../../scripts/deploy/images/build";
-import { ReleaseImages } from "../../scripts/release/images";
+import { ReleaseImageBuilder } from "../../scripts/release/images";
 import { parseCommitFromImageSource, type AppImages } from "../../scripts/systems/app/release-history";
 import { connect } from "../../scripts/systems/connect";
 import { DockerClient } from "../../scripts/systems/docker";
@@ -28,7 +28,7 @@ describeWithEngine("the images of a release", ["registry:3"], () => {
   let app: AppRepository;
   let env: typeof environment;
   let first: AppImages;
-  const open = (serving: AppImages) => new ReleaseImages(connect(env, {}), app.git("rev-parse", "HEAD"), serving);
+  const open = (serving: AppImages) => new ReleaseImageBuilder(connect(env, {}), app.git("rev-parse", "HEAD"), serving);
   const changed = (images: AppImages) => APP_IMAGE_ROLES.filter((role) => images[role].digest !== first[role].digest);
   async function build(serving: AppImages) {
     const built: string[] = [];

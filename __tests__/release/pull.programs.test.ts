@@ -1,6 +1,6 @@
 /** A release's pull job on a real Nomad, with the deployer's token. A shell script stands in for Docker's pull. */
 import { deployerRules, nomadPolicyText, readerRules } from "../../constructs/access/nomad-rules";
-import { releasePullJob } from "../../constructs/jobs/prepull";
+import { buildReleaseImagePullJob } from "../../constructs/jobs/prepull";
 import { pullImages } from "../../scripts/release/pull";
 import { NomadApi } from "../../scripts/systems/nomad/api";
 import { problem } from "../command/support/problem";
@@ -28,7 +28,7 @@ describeUnless(missingProgram("nomad"), "the job that pulls images onto the node
   afterAll(() => agent.stop());
 
   function pull(task: object, options = {}) {
-    const job = releasePullJob(environment, `${count++}`, [{ role: "rlService", image: "unused" }]);
+    const job = buildReleaseImagePullJob(environment, `${count++}`, [{ role: "rlService", image: "unused" }]);
     const Tasks = [{ Name: "pull", Driver: "raw_exec", ...task }];
     const TaskGroups = [{ Name: job.TaskGroups[0].Name, RestartPolicy: { Attempts: 0, Mode: "fail" }, Tasks }];
     const local = { ...job, Region: "global", Datacenters: ["*"], TaskGroups } as never;

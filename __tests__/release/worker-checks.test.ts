@@ -2,7 +2,7 @@
 import {
   checkWorkerStable,
   checkWorkerWrites,
-  findWorkerStart,
+  findWorkerStartTime,
   listChecksBlockedByIngestLock,
 } from "../../scripts/release/worker-checks";
 import { environment } from "../jobs/support/example-environment";
@@ -35,7 +35,10 @@ test.each([
 );
 
 test("the worker's start time is that of its latest start event", () =>
-  expect([findWorkerStart([allocation(2, ...CRASH, "Started")]), findWorkerStart([])]).toEqual([2 * MINUTE, Infinity]));
+  expect([findWorkerStartTime([allocation(2, ...CRASH, "Started")]), findWorkerStartTime([])]).toEqual([
+    2 * MINUTE,
+    Infinity,
+  ]));
 
 test.each([
   ["every feed has a new row", "", undefined, true, "pass"],

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readText } from "../../contracts/text-file";
-import { replaceEnvValues, restoreAssignments } from "../../scripts/migration/data-move/env-file";
+import { replaceEnvValues, restoreEnvFileVariables } from "../../scripts/migration/data-move/env-file";
 import { dotenvVariables, parseDotenv } from "../../scripts/systems/dotenv";
 import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
@@ -53,7 +53,7 @@ test.each<[string, string | Buffer]>([
     const changed = replaceEnvValues(text, changes);
     writeFileSync(file, changed, "latin1");
     expect(await host.envValues(".env", Object.keys(VALUES))).toEqual({ ...VALUES, ...changes });
-    expect(restoreAssignments(changed, text, Object.keys(changes))).toBe(text);
+    expect(restoreEnvFileVariables(changed, text, Object.keys(changes))).toBe(text);
   },
 );
 

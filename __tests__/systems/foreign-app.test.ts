@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { parseEnvironment } from "../../environments/parse";
-import { refuseExistingAppJobs } from "../../scripts/systems/existing-app-jobs";
+import { requireNoAppJobsInOtherNamespaces } from "../../scripts/systems/existing-app-jobs";
 import { colocated } from "../environments/support/colocated";
 
 const env = parseEnvironment("colocated", colocated);
@@ -19,7 +19,7 @@ async function check(jobs: readonly string[], status: number = 200): Promise<voi
   await once(server, "listening");
   const addresses = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`];
   try {
-    await refuseExistingAppJobs(env, { addresses, namespace: "gvfx", token: "token" });
+    await requireNoAppJobsInOtherNamespaces(env, { addresses, namespace: "gvfx", token: "token" });
   } finally {
     server.close().closeAllConnections();
   }

@@ -1,7 +1,7 @@
 /** The operator's own policy beside the platform's, on three existing machines, evaluated by Terraform. */
 import { candidatePolicy } from "../../constructs/tailnet/candidate";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
-import { interimGrants } from "../../constructs/tailnet/ports";
+import { buildGrantsBeforeFirstDeploy } from "../../constructs/tailnet/ports";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
 import { COLOCATED, mergeModule, plannedOutputs, PRODUCTION } from "./support/stack";
 
@@ -57,7 +57,7 @@ const KEPT: Readonly<Record<string, object>> = {
       { src: ["tag:nomad-client", "spare"], dst: ["tag:nomad-server"], ip: ["tcp:4647"] },
     ],
   },
-  "the grants that the refusal offers": { grants: interimGrants(COLOCATED, tailnetPolicy(COLOCATED)) },
+  "the grants that the refusal offers": { grants: buildGrantsBeforeFirstDeploy(COLOCATED, tailnetPolicy(COLOCATED)) },
 };
 
 const EXISTING = {

@@ -4,7 +4,7 @@ import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { buildStatusCards } from "../../runtime/dashboard/state";
 import { markIdleTradingAgentRuns, type TradingAgentPause } from "../../runtime/guardian/agent-runs";
 import { findTradingAgentProblems, formatTradingAgentSection } from "../../scripts/health/status/trading";
-import { addPausedTradingRunsReportHook, type TradingAgentStatus } from "../../scripts/trading/agent";
+import { addHookToListPausedTradingRuns, type TradingAgentStatus } from "../../scripts/trading/agent";
 import { environment } from "../jobs/support/example-environment";
 
 const RUN = { id: "r1", pair: "XAUTUSDT", mode: "paper", status: "running" };
@@ -43,7 +43,7 @@ test.each<[string, TradingAgentStatus, RegExp]>([
       .split(" ")
       .reduce((parent, name) => parent.command(name), program)
       .action(() => undefined);
-    addPausedTradingRunsReportHook(program, () => environment, {
+    addHookToListPausedTradingRuns(program, () => environment, {
       read: async () => agent,
       write: (text) => void (output += text),
     });

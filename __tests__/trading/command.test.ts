@@ -4,7 +4,7 @@
  */
 import { Command } from "commander";
 import { Duration } from "../../contracts/units";
-import { CIRCUIT_BREAKER_REASON, formatHaltRecord } from "../../runtime/guardian/halt-record";
+import { CIRCUIT_BREAKER_KILL_SWITCH_REASON, formatHaltRecord } from "../../runtime/guardian/halt-record";
 import { createTradingHaltClients } from "../../scripts/trading/access";
 import { createTradingCommand } from "../../scripts/trading/command";
 import { parsed } from "../command/support/parsed";
@@ -134,7 +134,7 @@ describe("halt", () => {
   });
 
   test("replaces the circuit breaker's reason on the kill switch, so that the breaker does not clear it", async () => {
-    platform.app.killSwitch = { enabled: true, reason: CIRCUIT_BREAKER_REASON };
+    platform.app.killSwitch = { enabled: true, reason: CIRCUIT_BREAKER_KILL_SWITCH_REASON };
     expect([await exitOf(HALT), platform.app.killSwitch]).toEqual([0, MARKED]);
   });
 

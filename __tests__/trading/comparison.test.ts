@@ -1,4 +1,4 @@
-import { UNSETTLED_AFTER_MS } from "../../contracts/positions";
+import { ORDER_UNSETTLED_AFTER_MS } from "../../contracts/positions";
 import { comparePositions, formatPositionSize, toExchangeSymbol } from "../../runtime/shared/position-comparison";
 import { books, long, order, reading, short } from "./support/readings";
 
@@ -66,17 +66,17 @@ test("an order in flight does not excuse a position difference larger than the o
   expect(judge(reading(app, [long(4)])).map((row) => row.split(" ").at(-1))).toEqual(["differs", "differs", "differs"]);
 });
 
-test("an order pending longer than UNSETTLED_AFTER_MS is reported as unsettled, and no longer excuses a position difference", () => {
+test("an order pending longer than ORDER_UNSETTLED_AFTER_MS is reported as unsettled, and no longer excuses a position difference", () => {
   const at = (ageMs: number) => comparePositions(reading(books([long(1)], [order(long(1, "BTCUSDT"), ageMs)])));
-  expect(at(UNSETTLED_AFTER_MS - 1)).toMatchObject({ positions: [{ verdict: "in-flight" }], unsettled: [] });
-  expect(at(UNSETTLED_AFTER_MS)).toMatchObject({
+  expect(at(ORDER_UNSETTLED_AFTER_MS - 1)).toMatchObject({ positions: [{ verdict: "in-flight" }], unsettled: [] });
+  expect(at(ORDER_UNSETTLED_AFTER_MS)).toMatchObject({
     positions: [{ verdict: "differs" }],
     unsettled: [{ symbol: "BTC-USDT" }],
   });
 });
 
 test("an excluded symbol's positions are not compared, however the symbol is spelled, but its unsettled order is still reported", () => {
-  const app = books([], [order(long(1), UNSETTLED_AFTER_MS)]);
+  const app = books([], [order(long(1), ORDER_UNSETTLED_AFTER_MS)]);
   expect(comparePositions(reading(app, [long(1), long(1, "ETH-USDT")]), ["BTCUSDT"])).toMatchObject({
     positions: [{ symbol: "ETH-USDT" }],
     unsettled: [{ symbol: "BTC-USDT" }],

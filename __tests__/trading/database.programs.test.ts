@@ -1,5 +1,5 @@
 /** The kill switch's SQL on a real Postgres, with the columns of the app's tables that it uses. */
-import { CIRCUIT_BREAKER_REASON } from "../../runtime/guardian/halt-record";
+import { CIRCUIT_BREAKER_KILL_SWITCH_REASON } from "../../runtime/guardian/halt-record";
 import {
   TradingAgentConfigMissing,
   createSqlKillSwitchClient,
@@ -37,7 +37,7 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
 
   test.each([
     [false, "NULL", false, marked],
-    [true, `'${CIRCUIT_BREAKER_REASON}'`, false, marked],
+    [true, `'${CIRCUIT_BREAKER_KILL_SWITCH_REASON}'`, false, marked],
     [true, "'own'", false, { enabled: true, reason: "own" }],
     [true, "NULL", false, { enabled: true, reason: null }],
     [true, "'own'", true, marked],

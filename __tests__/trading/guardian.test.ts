@@ -1,5 +1,9 @@
 /** Tests how the guardian enforces a trading halt, against doubles of Consul, the gateway and the API. */
-import { CIRCUIT_BREAKER_REASON, formatHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
+import {
+  CIRCUIT_BREAKER_KILL_SWITCH_REASON,
+  formatHaltRecord,
+  type TradingHaltRecord,
+} from "../../runtime/guardian/halt-record";
 import { formatMetrics } from "../../runtime/guardian/metrics";
 import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
@@ -8,8 +12,8 @@ import { API_TOKEN, PlatformDouble } from "./support/platform-double";
 import { PageRecorder } from "../guardian/support/page-recorder";
 
 const HALT = { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
-const HALTED: HaltRecord = { state: "halted", ...HALT };
-const RESUMED: HaltRecord = { state: "resumed", ...HALT, resumedAt: "2026-11-26T04:00:00.000Z" };
+const HALTED: TradingHaltRecord = { state: "halted", ...HALT };
+const RESUMED: TradingHaltRecord = { state: "resumed", ...HALT, resumedAt: "2026-11-26T04:00:00.000Z" };
 const MARKED = { enabled: true, reason: `gvfx-halt ${HALT.since}: bad fills` };
 const OFF = { enabled: false, reason: null };
 
@@ -20,7 +24,7 @@ let recorder: PageRecorder;
 let logged: string[];
 let now: number;
 
-const store = (record: HaltRecord) => platform.kv.set(KEYS.tradingHalt, formatHaltRecord(record));
+const store = (record: TradingHaltRecord) => platform.kv.set(KEYS.tradingHalt, formatHaltRecord(record));
 async function check(times = 2) {
   for (let n = 0; n < times; n++) {
     await guardian.check();
@@ -85,7 +89,7 @@ test.each([
 test.each([
   ["a stale dashboard", { ...MARKED, enabled: false }],
   ["a restore", OFF],
-  ["the circuit breaker", { enabled: true, reason: CIRCUIT_BREAKER_REASON }],
+  ["the circuit breaker", { enabled: true, reason: CIRCUIT_BREAKER_KILL_SWITCH_REASON }],
 ])(
   "during a halt, the guardian restores the kill switch and its reason after %s changed them, without another alert",
   async (_name, changed) => {

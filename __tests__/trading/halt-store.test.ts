@@ -1,5 +1,5 @@
 /** The halt's clients of Consul and of the kill switches, against doubles on loopback. */
-import { formatHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
+import { formatHaltRecord, type TradingHaltRecord } from "../../runtime/guardian/halt-record";
 import { createTradingHaltClients } from "../../scripts/trading/access";
 import { createConsulHaltStore } from "../../scripts/trading/halt-store";
 import { runKillSwitchAction } from "../../scripts/trading/layers";
@@ -8,7 +8,7 @@ import { environment } from "../jobs/support/example-environment";
 import { replace } from "../support/replace-export";
 import { AppDouble, PlatformDouble } from "./support/platform-double";
 
-const HALTED: HaltRecord = { state: "halted", since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
+const HALTED: TradingHaltRecord = { state: "halted", since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
 let platform: PlatformDouble;
 beforeEach(async () => void (platform = await PlatformDouble.start()));
 afterEach(() => platform.close());
@@ -25,7 +25,7 @@ test.each([
 
 test("the halt store writes nothing to Consul if an update returns the same halt record or none", async () => {
   platform.kv.set(KEYS.tradingHalt, formatHaltRecord(HALTED));
-  for (const change of [(record?: HaltRecord) => record, () => undefined])
+  for (const change of [(record?: TradingHaltRecord) => record, () => undefined])
     expect((await createStore().update(change)).record).toEqual(HALTED);
   expect(platform.kv.writes).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /** The decisions of halt, resume and status, with in-memory doubles of Consul, the gateways and the kill switches. */
 import { Duration } from "../../contracts/units";
-import { formatKillSwitchReason, type HaltRecord } from "../../runtime/guardian/halt-record";
+import { formatKillSwitchReason, type TradingHaltRecord } from "../../runtime/guardian/halt-record";
 import { TradingAgentConfigMissing, type KillSwitchAction } from "../../scripts/systems/app/kill-switch";
 import { Unreachable } from "../../scripts/systems/http";
 import type { TradingHaltClients } from "../../scripts/trading/access";
@@ -14,7 +14,7 @@ import {
 } from "../../scripts/trading/operations";
 
 const HALT = { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
-const HALTED: HaltRecord = { state: "halted", ...HALT };
+const HALTED: TradingHaltRecord = { state: "halted", ...HALT };
 const NOW = new Date("2026-11-26T05:00:00.000Z");
 const TIMEOUTS = { consulHeadStart: Duration.minutes(1), gateway: Duration.minutes(1) };
 const fail = (error: Error) => () => Promise.reject(error);
@@ -38,7 +38,7 @@ function createDatabase(name: string) {
   return database;
 }
 
-function createPlatform(record?: HaltRecord, dataMoved = true) {
+function createPlatform(record?: TradingHaltRecord, dataMoved = true) {
   const [platform, legacy] = ["platform", "legacy"].map(createDatabase);
   const consul = { record, dataMoved, reach: async (): Promise<unknown> => undefined };
   const read = async () => consul.reach().then(() => ({ record: consul.record, dataMoved }));
@@ -50,7 +50,7 @@ function createPlatform(record?: HaltRecord, dataMoved = true) {
   const access = {
     store: {
       read,
-      async update(change: (record?: HaltRecord) => HaltRecord | undefined) {
+      async update(change: (record?: TradingHaltRecord) => TradingHaltRecord | undefined) {
         await consul.reach();
         consul.record = change(consul.record);
         return { record: consul.record, dataMoved };

@@ -75,9 +75,9 @@ test("giving the worker to Nomad is refused while a manually started legacy work
 });
 
 test.each([
-  ["the guard dropped", "!options.legacyWorkerStopped && !isHeldByLegacy(found)", "false"],
+  ["the guard dropped", "!options.legacyWorkerStopped && !isLeaseHeldByLegacyWorker(found)", "false"],
   ["the statement taken as made", "!options.legacyWorkerStopped", "false"],
-  ["a free lease taken for legacy's", "!isHeldByLegacy(found)", "found.holder !== undefined"],
+  ["a free lease taken for legacy's", "!isLeaseHeldByLegacyWorker(found)", "found.holder !== undefined"],
 ])(
   "a deliberately broken handover (%s) lets the legacy worker and Nomad's worker run at the same time",
   async (_what, text, by) => {

@@ -7,7 +7,7 @@ import {
   type LedgerHead,
 } from "../../scripts/migration/cutover/ledger-entry";
 import { openCutoverLedger } from "../../scripts/migration/cutover/connect";
-import { handWorkerToNomadOnFirstLabUp } from "../../scripts/lab/worker-owner";
+import { performInitialWorkerHandover } from "../../scripts/lab/worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import { openProcedureClaims } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./support/consul-double";
@@ -110,7 +110,7 @@ test("lab up does not hand the worker to Nomad while a data move is in progress"
   operator.consul.set(LOCK, `${MOVE} on laptop`);
   const { sources } = createWorkerLeaseClients(connection());
   const up = (choice?: "nomad") =>
-    handWorkerToNomadOnFirstLabUp(sources, {
+    performInitialWorkerHandover(sources, {
       choice,
       commands: buildLeaseCommandHints(operator.env),
       stopLegacy: async () => undefined,

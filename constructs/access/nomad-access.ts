@@ -8,8 +8,8 @@ import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { NOMAD_ROLES, nomadRole, type NomadRole } from "../../contracts/identity";
 import type { Secret } from "../../contracts/secrets";
-import { APP_SERVICE_JOB, JOBS } from "../../contracts/services";
-import { TUNED_SERVICES } from "../../contracts/variables";
+import { JOB_NAME_BY_APP_SERVICE, JOBS } from "../../contracts/services";
+import { TUNABLE_SERVICES } from "../../contracts/variables";
 import {
   backupJobRules,
   backupRehearsalJobRules,
@@ -95,8 +95,8 @@ export class NomadAccess extends Construct {
       AclToken
     >;
 
-    for (const service of TUNED_SERVICES) {
-      const jobId = APP_SERVICE_JOB[service];
+    for (const service of TUNABLE_SERVICES) {
+      const jobId = JOB_NAME_BY_APP_SERVICE[service];
       new AclPolicy(this, `variables-${service}`, {
         name: `${props.namespace}-variables-${service}`,
         description: `Nomad variables that ${jobId} reads`,

@@ -1,17 +1,17 @@
 /** Nomad ACL rules for each role and job. Rules use exact names instead of globs wherever the name is known. */
-import { REPORTED_RUNS_VARIABLE } from "../../contracts/declared-runs";
+import { REPORTED_FAILED_RUNS_VARIABLE } from "../../contracts/declared-runs";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
 import {
-  CUTOVER_VARIABLES,
-  GUARDIAN_LEDGER,
+  CUTOVER_LEDGER_PATH_PREFIX,
+  GUARDIAN_LEDGER_PATH_PREFIX,
   INCIDENTS_VARIABLE,
-  MARKET_VARIABLE,
-  TUNED_SERVICES,
-  tuningVariable,
-  variablesFor,
+  MARKET_CATALOG_VARIABLE_PATH,
+  TUNABLE_SERVICES,
+  getTuningVariablePath,
+  listReadableVariablePaths,
 } from "../../contracts/variables";
 import { hostVolume, VOLUME_JOBS } from "../../contracts/volumes";
 import type { AppService } from "../../contracts/services";
@@ -75,7 +75,7 @@ const DEPLOY_CAPABILITIES: readonly NamespaceCapability[] = [
   "purge-job",
 ];
 
-const CATALOG_VARIABLES = [MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)];
+const CATALOG_VARIABLES = [MARKET_CATALOG_VARIABLE_PATH, ...TUNABLE_SERVICES.map(getTuningVariablePath)];
 const BACKUP_VARIABLES = [
   BACKUP_STATUS_VARIABLE,
   STREAM_STATUS_VARIABLE,
@@ -83,7 +83,7 @@ const BACKUP_VARIABLES = [
   DISK_USAGE_VARIABLE,
 ];
 /** Glob that matches the Nomad variables of all entries in the cutover's audit log (ledger). */
-const LEDGER_GLOB = `${CUTOVER_VARIABLES}/*`;
+const LEDGER_GLOB = `${CUTOVER_LEDGER_PATH_PREFIX}/*`;
 
 /**
  * Returns the deployer's Nomad ACL rules: manage jobs, their host volumes, and the Nomad variables with the app's
@@ -237,8 +237,8 @@ export function guardianJobRules(namespace: string): NomadRules {
         ],
         variables: {
           path: {
-            ...variableRules([`${GUARDIAN_LEDGER}/*`], ["read", "write", "destroy"]).path,
-            ...variableRules([INCIDENTS_VARIABLE, REPORTED_RUNS_VARIABLE], ["read", "write"]).path,
+            ...variableRules([`${GUARDIAN_LEDGER_PATH_PREFIX}/*`], ["read", "write", "destroy"]).path,
+            ...variableRules([INCIDENTS_VARIABLE, REPORTED_FAILED_RUNS_VARIABLE], ["read", "write"]).path,
             ...variableRules([SILENCES_VARIABLE, ...BACKUP_VARIABLES], ["read"]).path,
           },
         },
@@ -283,7 +283,7 @@ export function backupStreamJobRules(namespace: string): NomadRules {
  * lets a job read only the variables under `nomad/jobs/<job>`.
  */
 export function variableReaderRules(namespace: string, service: AppService): NomadRules {
-  return { namespace: { [namespace]: { variables: variableRules(variablesFor(service), ["read"]) } } };
+  return { namespace: { [namespace]: { variables: variableRules(listReadableVariablePaths(service), ["read"]) } } };
 }
 
 function hostVolumeRules(): NonNullable<NomadRules["host_volume"]> {

@@ -1,11 +1,11 @@
 /** Paths of the Nomad variables that hold secrets in an environment without Vault. */
-import { ALERT_FIELDS, type Secret, SECRETS, secretVariable } from "../../contracts/secrets";
+import { ALERT_SECRET_FIELDS, type Secret, SECRETS, getSecretVariablePath } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 
 const HISTORY_PREFIX = "secret-history";
 
 /** Glob that matches the Nomad variables of all secrets, including secrets that are no longer in the catalog. */
-export const ALL_SECRETS = secretVariable("*");
+export const ALL_SECRETS = getSecretVariablePath("*");
 
 /** Glob that matches the saved previous versions of all secrets. No job reads them. */
 export const SECRET_HISTORY = `${HISTORY_PREFIX}/*`;
@@ -23,7 +23,7 @@ export function secretHistoryVariable(path: string, version: number): string {
  */
 export function secretVariables(fields?: readonly string[], catalog: readonly Secret[] = SECRETS): string[] {
   const secrets = catalog.filter(({ field }) => fields?.includes(field) ?? true);
-  return [...new Set(secrets.map(({ path }) => secretVariable(path)))];
+  return [...new Set(secrets.map(({ path }) => getSecretVariablePath(path)))];
 }
 
 /**
@@ -34,5 +34,5 @@ export function secretVariables(fields?: readonly string[], catalog: readonly Se
 export function migrationSecretVariables({ vault, dataMove }: Environment): string[] {
   if (vault) return [];
   const database = dataMove.timescale ? ["TIMESCALE_URL"] : [];
-  return secretVariables(["API_TOKEN", "CONVEX_ADMIN_KEY", ...ALERT_FIELDS, ...database]);
+  return secretVariables(["API_TOKEN", "CONVEX_ADMIN_KEY", ...ALERT_SECRET_FIELDS, ...database]);
 }

@@ -1,7 +1,7 @@
 /** Lets each job log in to Consul and read its secrets with its Nomad workload identity. */
 import type { ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
-import { secretsOf } from "../../contracts/secrets";
+import { buildSecretCatalog } from "../../contracts/secrets";
 import { listDeclaredJobs } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { ConsulWorkloads } from "../consul/consul-workloads";
@@ -31,7 +31,7 @@ export function declareWorkloadIdentities(scope: Construct, props: WorkloadIdent
     vault,
     protect,
   } = environment;
-  const secrets = secretsOf(environment);
+  const secrets = buildSecretCatalog(environment);
   const workloads = { namespace, jwksCaPem, protect, dependsOn };
   if (vault)
     new VaultWorkloads(scope, "vault-workloads", {

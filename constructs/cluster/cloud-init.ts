@@ -2,7 +2,7 @@
  * cloud-init user data for the first boot of the witness (the third Nomad server). It enables the firewall, joins the
  * tailnet and installs Nomad and Consul. All other configuration is delivered later over SSH.
  */
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
 import { INSTALL_PROGRAMS } from "./apply/install";
@@ -83,16 +83,16 @@ function sshdConfig(port: number): string {
 
 function firstBootScript({ hostname, sshPort, versions, controlServer }: CloudInitOptions): string {
   const program = (name: "nomad" | "consul") =>
-    `program_ready ${name} ${[versions[name].version, versions[name].url, versions[name].sha256].map(quoted).join(" ")}\nprogram_place ${name}`;
+    `program_ready ${name} ${[versions[name].version, versions[name].url, versions[name].sha256].map(quoteShellWord).join(" ")}\nprogram_place ${name}`;
   return loadShellScript("constructs/cluster/first-boot.sh", {
-    HOSTNAME: quoted(hostname),
+    HOSTNAME: quoteShellWord(hostname),
     PROGRAMS: NODE_BIN_DIR,
     PROGRAM_CACHE,
     TAILSCALE_PORT,
-    TAILSCALE_VERSION: quoted(versions.tailscale),
+    TAILSCALE_VERSION: quoteShellWord(versions.tailscale),
     AUTH_KEY_FILE,
     NAME_FILE,
-    LOGIN_SERVER_FLAG: controlServer ? ` --login-server=${quoted(controlServer)}` : "",
+    LOGIN_SERVER_FLAG: controlServer ? ` --login-server=${quoteShellWord(controlServer)}` : "",
     SSH_PORT: sshPort,
     INSTALL_PROGRAMS,
     INSTALL_CONSUL: program("consul"),

@@ -9,4 +9,7 @@ import { loadShellScript } from "../shell-script";
  * also answers the node's DNS queries, so an unhealthy one is deselected even if there is no alternative, and a
  * candidate is pinged before it is selected.
  */
-export const EGRESS_FAILOVER = loadShellScript("constructs/cluster/egress-failover.sh");
+export const EGRESS_FAILOVER_FUNCTIONS = loadShellScript("constructs/cluster/egress-failover.sh");
+
+/** @deprecated Use {@link EGRESS_FAILOVER_FUNCTIONS}. */
+export { EGRESS_FAILOVER_FUNCTIONS as EGRESS_FAILOVER };

@@ -17,10 +17,13 @@ import { loadShellScript } from "../shell-script";
  * `ensure_routing` is idempotent and runs every few seconds, because restarting tailscaled, systemd-networkd or a
  * firewall removes some of the rules.
  */
-export const EGRESS_ROUTING = loadShellScript("constructs/cluster/egress-routing.sh");
+export const EGRESS_ROUTING_FUNCTIONS = loadShellScript("constructs/cluster/egress-routing.sh");
 
 /** Encodes a domain as the suffix of a name in a DNS query, in the notation of iptables' --hex-string. */
 export function encodeDnsSuffix(domain: string): string {
   const labels = domain.split(".").map((label) => `|${label.length.toString(16).padStart(2, "0")}|${label}`);
   return `${labels.join("")}|00|`;
 }
+
+/** @deprecated Use {@link EGRESS_ROUTING_FUNCTIONS}. */
+export { EGRESS_ROUTING_FUNCTIONS as EGRESS_ROUTING };

@@ -4,11 +4,11 @@
  * Docker network. Other traffic keeps the machine's own route.
  */
 import { EGRESS_NETWORK } from "../../contracts/services";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
-import { EGRESS_FAILOVER } from "./egress-failover";
-import { EGRESS_ROUTING, encodeDnsSuffix } from "./egress-routing";
+import { EGRESS_FAILOVER_FUNCTIONS } from "./egress-failover";
+import { EGRESS_ROUTING_FUNCTIONS, encodeDnsSuffix } from "./egress-routing";
 import type { ClusterNode } from "./node";
 import { NODE_BIN_DIR, SYSTEMD_UNIT_DIR } from "./paths";
 
@@ -85,13 +85,13 @@ function egressClientScript(
   consulDomain: string,
 ): string {
   return loadShellScript("constructs/cluster/egress-client.sh", {
-    NETWORK: quoted(EGRESS_NETWORK),
-    ADDRESS: quoted(node.address),
-    CONSUL_SUFFIX: quoted(encodeDnsSuffix(consulDomain)),
-    EXITS: quoted(exits.join(" ")),
-    KNOWN_ADDRESSES: quoted(addresses.join(" ")),
-    URLS: quoted(addressServices.join(" ")),
-    HOSTS: quoted(addressServices.map((url) => new URL(url).hostname).join(" ")),
-    FUNCTIONS: EGRESS_ROUTING + EGRESS_FAILOVER,
+    NETWORK: quoteShellWord(EGRESS_NETWORK),
+    ADDRESS: quoteShellWord(node.address),
+    CONSUL_SUFFIX: quoteShellWord(encodeDnsSuffix(consulDomain)),
+    EXITS: quoteShellWord(exits.join(" ")),
+    KNOWN_ADDRESSES: quoteShellWord(addresses.join(" ")),
+    URLS: quoteShellWord(addressServices.join(" ")),
+    HOSTS: quoteShellWord(addressServices.map((url) => new URL(url).hostname).join(" ")),
+    FUNCTIONS: EGRESS_ROUTING_FUNCTIONS + EGRESS_FAILOVER_FUNCTIONS,
   });
 }

@@ -3,9 +3,9 @@ import { Fn, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { TerraformData } from "../state/terraform-data";
-import { adoptionSettings, REFUSE_UNADOPTABLE, ADOPTION_SURVEY_SCRIPT } from "./adopt/survey";
-import { REFUSE_FOREIGN_NODE, ownershipSettings } from "./apply/ownership";
-import { AS_ROOT, formatSettings } from "./apply/script";
+import { adoptionSettings, ADOPTION_CHECK_FUNCTION, ADOPTION_SURVEY_SCRIPT } from "./adopt/survey";
+import { FOREIGN_AGENT_CHECK_SCRIPT, ownershipSettings } from "./apply/ownership";
+import { RUN_AS_ROOT_SCRIPT, formatSettings } from "./apply/script";
 import { assertNoTerraformTemplate } from "./bundle";
 import type { ClusterNode } from "./node";
 import { sshConnection } from "./ssh";
@@ -63,8 +63,10 @@ function ownershipCheckScript(env: Environment, { name }: ClusterNode): string {
     "#!/bin/sh\nset -eu",
     `trap 'rm -rf ${CHECK_DIRECTORY} ${CHECK_DIRECTORY}-*.sh' EXIT`,
     ...formatSettings({ node: name, ...ownershipSettings(env, "", name), ...adoptionSettings(env, name) }),
-    AS_ROOT,
-    REFUSE_FOREIGN_NODE,
-    ...(env.nomad.adopt ? [ADOPTION_SURVEY_SCRIPT, REFUSE_UNADOPTABLE, '[ -z "$former" ] || refuse_unadoptable'] : []),
+    RUN_AS_ROOT_SCRIPT,
+    FOREIGN_AGENT_CHECK_SCRIPT,
+    ...(env.nomad.adopt
+      ? [ADOPTION_SURVEY_SCRIPT, ADOPTION_CHECK_FUNCTION, '[ -z "$former" ] || refuse_unadoptable']
+      : []),
   ].join("\n");
 }

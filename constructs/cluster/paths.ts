@@ -9,9 +9,9 @@ export const NODE_BIN_DIR = "/usr/local/bin";
 /** Directory of the systemd unit files. */
 export const SYSTEMD_UNIT_DIR = "/etc/systemd/system";
 /** Directory in which the script that configures a node records its last run. Readable only by root. */
-export const ROLLOUT_STATE = "/var/lib/gvfx-rollout";
+export const ROLLOUT_STATE_DIR = "/var/lib/gvfx-rollout";
 /** Directory in which adoption stores the former Nomad agent's files and the rollback script. Readable only by root. */
-export const ADOPTION_STATE = "/var/lib/gvfx-adoption";
+export const ADOPTION_STATE_DIR = "/var/lib/gvfx-adoption";
 /**
  * Directory of downloaded Nomad and Consul archives. An operator can place an archive here if the node has no internet
  * access.
@@ -67,3 +67,7 @@ export { NODE_BIN_DIR as PROGRAMS };
 export { SYSTEMD_UNIT_DIR as UNITS };
 /** @deprecated Use {@link BUNDLE_UPLOAD_DIR}. */
 export { BUNDLE_UPLOAD_DIR as STAGING };
+/** @deprecated Use {@link ROLLOUT_STATE_DIR}. */
+export { ROLLOUT_STATE_DIR as ROLLOUT_STATE };
+/** @deprecated Use {@link ADOPTION_STATE_DIR}. */
+export { ADOPTION_STATE_DIR as ADOPTION_STATE };

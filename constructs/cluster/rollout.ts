@@ -9,7 +9,7 @@ import {
 } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
-import { APPLY_BODY, renderApplyScriptHeader, renderApplyScriptVariables, type ApplyMode } from "./apply/script";
+import { APPLY_SCRIPT_BODY, renderApplyScriptHeader, renderApplyScriptVariables, type ApplyMode } from "./apply/script";
 import { assertNoTerraformTemplate, bundleText, nodeBundle, type NodeSecrets } from "./bundle";
 import { TerraformData } from "../state/terraform-data";
 import { rolloutOrder, type ClusterNode } from "./node";
@@ -60,8 +60,8 @@ export class NodeRollout extends Construct {
 
   constructor(scope: Construct, id: string, props: NodeRolloutProps) {
     super(scope, id);
-    assertNoTerraformTemplate("the apply script", APPLY_BODY);
-    const script = new TerraformLocal(this, "script", APPLY_BODY);
+    assertNoTerraformTemplate("the apply script", APPLY_SCRIPT_BODY);
+    const script = new TerraformLocal(this, "script", APPLY_SCRIPT_BODY);
     const deliveries = props.nodes.map((node) => this.createDelivery(node, script, props));
 
     const inOrder = rolloutOrder(props.nodes).map(({ name }) => deliveries.find((d) => d.node.name === name)!);

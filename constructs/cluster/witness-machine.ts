@@ -5,7 +5,7 @@ import type { Environment } from "../../environments/schema";
 import type { Tailnet, TailnetProps } from "../tailnet";
 import { hasTailnet } from "../tailnet/policy";
 import { WitnessDevice } from "../tailnet/witness-device";
-import { WitnessName } from "../tailnet/witness-name";
+import { WitnessHostnameGenerator } from "../tailnet/witness-name";
 import { ConsulTrust } from "./consul-trust";
 import type { AppClusterNode, ClusterNode, ProvisionedWitness, WitnessClusterNode } from "./node";
 import { Witness } from "./witness";
@@ -14,7 +14,7 @@ import { Witness } from "./witness";
  * Provides the machine of the witness (the third Nomad server) before it joins the tailnet: a Vultr instance or a lab
  * container.
  */
-export interface WitnessSource {
+export interface WitnessMachineFactory {
   /** Settings of the single-use auth key with which the witness joins the tailnet. */
   readonly key: Pick<TailnetProps, "witnessKeyDescription" | "witnessKeyLife">;
   join(tailnet: Tailnet): {
@@ -25,10 +25,10 @@ export interface WitnessSource {
   };
 }
 
-/** Returns a `WitnessSource` that creates the witness on Vultr, or undefined if the environment does not use Vultr. */
-export function vultrWitness(scope: Construct, environment: Environment): WitnessSource | undefined {
+/** Returns a `WitnessMachineFactory` that creates the witness on Vultr, or undefined if the environment does not use Vultr. */
+export function vultrWitness(scope: Construct, environment: Environment): WitnessMachineFactory | undefined {
   if (!hasTailnet(environment) || !environment.vultr.enabled) return undefined;
-  const device = new WitnessName(scope, "witness-name", environment);
+  const device = new WitnessHostnameGenerator(scope, "witness-name", environment);
   return {
     key: { witnessKeyDescription: device.keyDescription },
     join(tailnet) {
@@ -42,7 +42,7 @@ export interface WitnessMachineProps {
   readonly environment: Environment;
   readonly tailnet: Tailnet;
   /** Hostname under which the witness joins the tailnet. */
-  readonly device: Pick<WitnessName, "value">;
+  readonly device: Pick<WitnessHostnameGenerator, "value">;
 }
 
 export class WitnessMachine extends Construct implements ProvisionedWitness {

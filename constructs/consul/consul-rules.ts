@@ -2,9 +2,9 @@
  * Consul ACL rules for each job, agent and operator. Rules use exact names instead of prefixes wherever the name is
  * known. Only the Nomad and legacy workers may write the worker's lock key; a test checks every policy for this.
  */
-import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES, servicesOf } from "../../contracts/identity";
+import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
-import { DECLARED_JOB_PREFIX, JOB_KEYS, type JobName, JOBS } from "../../contracts/services";
+import { DECLARED_JOB_PREFIX, JOB_KEYS, type JobName, JOBS, listJobConsulServices } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
 type Access = { readonly policy: "read" | "write" | "deny" };
@@ -31,7 +31,7 @@ function grantToEach(names: readonly string[], access: Access): Rules {
 
 /** Returns the jobs that register a Consul service. Other jobs get no Consul ACL role, and cannot log in to Consul. */
 export function listJobsUsingConsul(): JobName[] {
-  return JOB_KEYS.map((key) => JOBS[key]).filter((job) => servicesOf(job).length > 0);
+  return JOB_KEYS.map((key) => JOBS[key]).filter((job) => listJobConsulServices(job).length > 0);
 }
 
 /** Environment settings that affect a job's Consul rules. */
@@ -48,7 +48,7 @@ export interface JobRulesOptions {
 /** Returns a job's Consul rules: register its own services, and read or write the keys that it uses. */
 export function jobRules(namespace: string, job: JobName, { leaseNodes, guardianMode }: JobRulesOptions): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, claims, dataMove } = kvPaths(namespace);
-  const service = grantToEach(servicesOf(job), WRITE);
+  const service = grantToEach(listJobConsulServices(job), WRITE);
   switch (job) {
     case JOBS.worker:
       return { service, key: { [workerOwner]: READ, [workerLease]: WRITE }, session: grantToEach(leaseNodes, WRITE) };

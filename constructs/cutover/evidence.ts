@@ -3,10 +3,10 @@ import { DataConsulKeys } from "@cdktf/provider-consul/lib/data-consul-keys";
 import type { TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
-import { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
+import { GATES_THAT_RECORD_EVIDENCE, type EvidenceGate } from "../../contracts/evidence";
 
 /** @deprecated Import from contracts/evidence.ts. */
-export { EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
+export { GATES_THAT_RECORD_EVIDENCE as EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
 
 /** Reads the results of the cutover's checks (gates) from Consul, for use in Terraform preconditions. */
 export class CutoverGateResults extends Construct {
@@ -17,7 +17,7 @@ export class CutoverGateResults extends Construct {
     const folder = kvPaths(props.namespace).evidence;
     // A missing Consul key reads as "none", meaning that this cutover check (gate) has no result yet.
     this.keys = new DataConsulKeys(this, "gates", {
-      key: EVIDENCE_GATES.map((gate) => ({ name: gate, path: `${folder}/${gate}`, default: "none" })),
+      key: GATES_THAT_RECORD_EVIDENCE.map((gate) => ({ name: gate, path: `${folder}/${gate}`, default: "none" })),
     });
   }
 

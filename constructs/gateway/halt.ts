@@ -1,13 +1,13 @@
 /** HAProxy rules for a trading halt: reject requests that can open a position, and count those in flight. */
 import { FRONTEND_PROXY_PREFIX, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
 import { API_WRITES, type WriteRoute } from "../../contracts/http-writes";
-import { AGENT_CONFIG_PATH, HALTED_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";
+import { TRADING_AGENT_CONFIG_ROUTE, TRADING_HALTED_HTTP_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";
 import type { Environment } from "../../environments/schema";
 
 const ORDER_COUNTER = "orders_in_flight";
 
 /** HAProxy stick table that counts in-flight order requests across all ports. It is decremented when a request ends. */
-export const ORDER_COUNTER_SECTION = `backend ${ORDER_COUNTER}\n  stick-table type integer size 10 store conn_cur`;
+export const IN_FLIGHT_ORDERS_STICK_TABLE = `backend ${ORDER_COUNTER}\n  stick-table type integer size 10 store conn_cur`;
 
 /**
  * Last path segments of the routes that can open a position. Matching only the last segment also covers the frontend's
@@ -18,7 +18,7 @@ const POSITION_OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opens
 );
 
 /** Returns the HTTP routes that change data (writes) and are served on a service's gateway port. */
-export function listKnownWrites({ lab }: Environment, service: "api" | "frontend"): readonly WriteRoute[] {
+export function listWriteRoutes({ lab }: Environment, service: "api" | "frontend"): readonly WriteRoute[] {
   // The lab's load tests write to a route that exists only in the API's test double.
   const api: readonly WriteRoute[] = lab ? [...API_WRITES, { method: "POST", path: "/lab/echo" }] : API_WRITES;
   if (service === "api") return api;
@@ -34,7 +34,7 @@ function allowRule({ method, path }: WriteRoute): string {
 
 function refusalRule(message: string, condition: string): string {
   const body = JSON.stringify({ error: `Trading is halted: ${message}` });
-  return `  http-request return status ${HALTED_STATUS} content-type application/json string '${body}' if halted ${condition}`;
+  return `  http-request return status ${TRADING_HALTED_HTTP_STATUS} content-type application/json string '${body}' if halted ${condition}`;
 }
 
 /**
@@ -64,7 +64,7 @@ export function haltRules(switchesMap: string, writes: readonly WriteRoute[] = A
       "!safe_method !allowed_write",
     ),
     `  # A page loaded before the halt would save the kill switch as off.`,
-    `  acl saves_config path -i -m reg ${AGENT_CONFIG_PATH.replaceAll("/", "/+")}/*$`,
+    `  acl saves_config path -i -m reg ${TRADING_AGENT_CONFIG_ROUTE.replaceAll("/", "/+")}/*$`,
     `  http-request wait-for-body time 5s if halted !safe_method saves_config`,
     `  acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'`,
     refusalRule(
@@ -74,3 +74,8 @@ export function haltRules(switchesMap: string, writes: readonly WriteRoute[] = A
     `  http-request track-sc0 int(0) table ${ORDER_COUNTER} if !safe_method opens_position || !safe_method !allowed_write || !safe_method !plain_path || !safe_method odd_host`,
   ];
 }
+
+/** @deprecated Use {@link IN_FLIGHT_ORDERS_STICK_TABLE}. */
+export { IN_FLIGHT_ORDERS_STICK_TABLE as ORDER_COUNTER_SECTION };
+/** @deprecated Use {@link listWriteRoutes}. */
+export { listWriteRoutes as listKnownWrites };

@@ -11,8 +11,8 @@ import {
   type GatewayService,
 } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
-import { haltRules, listKnownWrites, ORDER_COUNTER_SECTION } from "./halt";
-import { FRAME_RULE, originRules } from "./origins";
+import { haltRules, listWriteRoutes, IN_FLIGHT_ORDERS_STICK_TABLE } from "./halt";
+import { FRAME_ANCESTORS_RULE, originRules } from "./origins";
 import { requestTimeouts } from "../../environments/request-timeouts";
 import type { Duration } from "../../contracts/units";
 
@@ -80,7 +80,7 @@ export function haproxyConfig(env: Environment): string {
       resolversSection(),
       defaultsSection(env),
       ...upstreams(env).flatMap((u) => [frontendSection(env, u), nomadBackend(env, u), legacyBackend(env, u)]),
-      ORDER_COUNTER_SECTION,
+      IN_FLIGHT_ORDERS_STICK_TABLE,
     ].join("\n\n") + "\n"
   );
 }
@@ -162,7 +162,7 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
     ...originRules(env),
     // Apply the trading halt rules to the frontend's port too: the legacy frontend forwards orders straight to the
     // legacy API, bypassing the gateway's API port.
-    ...(service === "rl-service" ? [] : haltRules(SWITCHES_MAP, listKnownWrites(env, service))),
+    ...(service === "rl-service" ? [] : haltRules(SWITCHES_MAP, listWriteRoutes(env, service))),
     `  http-request set-var(txn.traffic) str(traffic),map(${SWITCHES_MAP},legacy)`,
     `  # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.`,
     `  acl names_side req.hdr(${SERVED_BY_HEADER}) -m str nomad legacy`,
@@ -181,7 +181,7 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
       `  acl to_nomad var(txn.traffic) -m str nomad`,
       `  acl sections_open var(txn.sections) -m str open`,
       ...closedSectionRules("to_nomad !sections_open"),
-      FRAME_RULE,
+      FRAME_ANCESTORS_RULE,
     );
   }
   lines.push(

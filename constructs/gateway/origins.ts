@@ -55,4 +55,7 @@ export function originRules(env: Environment): string[] {
 }
 
 /** Prevents clickjacking: forbids pages on other origins from embedding the app in a frame. */
-export const FRAME_RULE = `  http-response add-header content-security-policy "frame-ancestors 'self'"`;
+export const FRAME_ANCESTORS_RULE = `  http-response add-header content-security-policy "frame-ancestors 'self'"`;
+
+/** @deprecated Use {@link FRAME_ANCESTORS_RULE}. */
+export { FRAME_ANCESTORS_RULE as FRAME_RULE };

@@ -5,7 +5,7 @@
  */
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { RESUMED_HALT_RECORD_PREFIX } from "../../runtime/guardian/halt-record";
+import { TRADING_RESUMED_JSON_PREFIX } from "../../runtime/guardian/halt-record";
 import { loadShellScript } from "../shell-script";
 import { ADMIN_SOCKET_PORT, CONFIG_FILE, SWITCHES_MAP } from "./haproxy";
 
@@ -15,7 +15,7 @@ import { ADMIN_SOCKET_PORT, CONFIG_FILE, SWITCHES_MAP } from "./haproxy";
  */
 export function switchesTemplate(namespace: string): string {
   const { traffic, sections, tradingHalt } = kvPaths(namespace);
-  const notHalted = JSON.stringify(`^($|[{]${RESUMED_HALT_RECORD_PREFIX.slice(1)})`);
+  const notHalted = JSON.stringify(`^($|[{]${TRADING_RESUMED_JSON_PREFIX.slice(1)})`);
   return [
     `traffic {{ keyOrDefault "${traffic}" "legacy" }}`,
     `sections {{ keyOrDefault "${sections}" "closed" }}`,

@@ -185,7 +185,7 @@ function findDisallowedFields(shape: Shape, value: unknown, where: string): stri
 }
 
 /** Guardrail: a job uses only the fields in JOB_FIELDS, with values of the right type, and its tasks run in Docker. */
-export const knownFields: JobRule = {
+export const knownJobFieldsRule: JobRule = {
   id: "known-fields",
   rule: "A job uses only allowed fields, with values of the right type, and its tasks run in Docker",
   defects: [
@@ -221,3 +221,5 @@ export const knownFields: JobRule = {
 
 /** @deprecated Use {@link JobFieldTypeError}. */
 export { JobFieldTypeError as Misshapen };
+/** @deprecated Use {@link knownJobFieldsRule}. */
+export { knownJobFieldsRule as knownFields };

@@ -3,10 +3,10 @@
  */
 import { Aspects, TerraformDataSource, TerraformResource, TerraformStack, type App, type IAspect } from "cdktf";
 import type { IConstruct } from "constructs";
-import { catalogErrors, ingestedPairs, type MarketCatalog } from "../../contracts/markets";
+import { findDuplicatePairErrors, ingestedPairs, type MarketCatalog } from "../../contracts/markets";
 import type { Secret } from "../../contracts/secrets";
 import { Duration } from "../../contracts/units";
-import { MARKET_VARIABLE } from "../../contracts/variables";
+import { MARKET_CATALOG_VARIABLE_PATH } from "../../contracts/variables";
 import { unescapeTemplates } from "../nomad/job";
 import { protectedResource } from "./protected";
 import { isBatch, type UnvalidatedJob } from "./rule";
@@ -86,7 +86,9 @@ export class Guardrails implements IAspect {
         return this.jobResourceViolations(where, synthesizedArguments(node));
       case "nomad_variable": {
         const block = synthesizedArguments(node);
-        return block?.path === MARKET_VARIABLE ? marketVariableViolations(block, this.props.pairsOverridden) : [];
+        return block?.path === MARKET_CATALOG_VARIABLE_PATH
+          ? marketVariableViolations(block, this.props.pairsOverridden)
+          : [];
       }
       default:
         return protectedResource(type, where) ? this.protectionViolations(type, where, synthesizedArguments(node)) : [];
@@ -180,13 +182,13 @@ function healthWaitViolations(job: UnvalidatedJob, block: ResourceArguments): st
 function marketVariableViolations({ items = {} }: ResourceArguments, overridden: boolean): string[] {
   const list = (key: string) => (items[key] ?? "").split(",").filter(Boolean);
   const catalog: MarketCatalog = { gold: list("MARKET_GOLD_PAIRS"), crypto: list("MARKET_CRYPTO_PAIRS") };
-  const messages = catalogErrors(catalog);
+  const messages = findDuplicatePairErrors(catalog);
   if (!overridden && items.BINGX_MARKET_DATA_PAIRS !== ingestedPairs(catalog).join(","))
     messages.push(
       "BINGX_MARKET_DATA_PAIRS is not MARKET_GOLD_PAIRS followed by MARKET_CRYPTO_PAIRS, with aliases removed: a symbol would be ingested twice, or not at all. " +
-        "Fix: build all three with catalogEnv (contracts/markets.ts), or set markets.bingxOverride",
+        "Fix: build all three with marketCatalogToEnvVars (contracts/markets.ts), or set markets.bingxOverride",
     );
-  return messages.map((message) => `[one-catalog] ${MARKET_VARIABLE}: ${message}`);
+  return messages.map((message) => `[one-catalog] ${MARKET_CATALOG_VARIABLE_PATH}: ${message}`);
 }
 
 /**

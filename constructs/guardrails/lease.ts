@@ -5,13 +5,13 @@ import {
   WORKER_KILL_ALLOWANCE,
   MIN_TIMING_MARGIN,
   MIN_CONSUL_SESSION_TTL,
-  longestStop,
+  computeMaxWorkerStopDuration,
   LONGEST_LOCK_DELAY,
   MAX_KILL_TIMEOUT,
 } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
-import { LEASE_PROGRAM_PATH, LEASE_SETTINGS_PATH, leasedCommand } from "../jobs/worker-lease";
-import { programText } from "../jobs/program";
+import { LEASE_PROGRAM_PATH, LEASE_SETTINGS_PATH, wrapCommandWithLease } from "../jobs/worker-lease";
+import { readRuntimeProgram } from "../jobs/program";
 import { checkEachTask, type JobRule, type UnvalidatedJob, type UnvalidatedTask } from "./rule";
 
 const FIX_HINT = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
@@ -47,7 +47,7 @@ function templateTextAt(task: UnvalidatedTask, path: string): string | undefined
 }
 
 function commandViolations({ Config = {} }: UnvalidatedTask): (string | false)[] {
-  const [command, ...args] = leasedCommand(["bun"]);
+  const [command, ...args] = wrapCommandWithLease(["bun"]);
   const given = (Config.args ?? []) as readonly string[];
   const leased =
     Config.command === command && Config.entrypoint === undefined && args.every((arg, index) => given[index] === arg);
@@ -76,7 +76,7 @@ function timingViolations(
       `has lease settings without all of ${names.join(", ")} in milliseconds: the timing constraints cannot be checked. ${FIX_HINT}`,
     ];
   const stoppedAfter = killAfter.plus(WORKER_KILL_ALLOWANCE);
-  const needed = longestStop({ stopGrace, requestTimeout }).plus(MIN_TIMING_MARGIN);
+  const needed = computeMaxWorkerStopDuration({ stopGrace, requestTimeout }).plus(MIN_TIMING_MARGIN);
   const given = task.KillTimeout ?? 0;
   return [
     stoppedAfter.isLongerThan(ttl) &&
@@ -126,7 +126,7 @@ function settingsViolations(job: UnvalidatedJob, task: UnvalidatedTask): (string
 }
 
 /** Guardrail: the worker runs only under the wrapper that holds its Consul lock (lease), with safe settings. */
-export const leasedWorker: JobRule = {
+export const workerRequiresLeaseRule: JobRule = {
   id: "leased-worker",
   rule:
     "The worker runs under this repository's lease program, started directly under an init process and stopped " +
@@ -166,7 +166,7 @@ export const leasedWorker: JobRule = {
     if (job.ID !== JOBS.worker) return [];
     return checkEachTask(job, (task) => [
       ...commandViolations(task),
-      templateTextAt(task, LEASE_PROGRAM_PATH) !== programText("worker-lease.mjs") &&
+      templateTextAt(task, LEASE_PROGRAM_PATH) !== readRuntimeProgram("worker-lease.mjs") &&
         `needs exactly one copy of this repository's lease program, at ${LEASE_PROGRAM_PATH}: only that program is verified by the model and the drill. ${FIX_HINT}`,
       task.KillSignal !== "SIGTERM" &&
         `is stopped by ${task.KillSignal}: the lease program releases the lease on SIGTERM. Fix: use SIGTERM`,
@@ -175,3 +175,6 @@ export const leasedWorker: JobRule = {
     ]);
   },
 };
+
+/** @deprecated Use {@link workerRequiresLeaseRule}. */
+export { workerRequiresLeaseRule as leasedWorker };

@@ -1,8 +1,8 @@
 /** The guardrails that apply to every job. They check the rendered JSON, not the construct that produced it. */
 import type { Secret } from "../../contracts/secrets";
 import { EGRESS_NETWORK, HOST_NETWORK, JOBS, NODE_CLASS } from "../../contracts/services";
-import { knownFields, JobFieldTypeError } from "./fields";
-import { leasedWorker } from "./lease";
+import { knownJobFieldsRule, JobFieldTypeError } from "./fields";
+import { workerRequiresLeaseRule } from "./lease";
 import {
   checkEachGroup,
   isBatch,
@@ -11,8 +11,8 @@ import {
   type UnvalidatedGroup,
   type UnvalidatedJob,
 } from "./rule";
-import { secretsFromVault } from "./secrets";
-import { readsOnlyOwnVariablesRule, singleWorker, workerOnlyEnv } from "./worker";
+import { secretsFromStoreRule } from "./secrets";
+import { readsOnlyOwnVariablesRule, singleWorkerRule, workerOnlyEnvRule } from "./worker";
 
 /** Returns whether the restart policy omits a field, which Nomad would fill in with its own default. */
 function hasIncompleteRestartPolicy({ RestartPolicy }: UnvalidatedGroup): boolean {
@@ -21,7 +21,7 @@ function hasIncompleteRestartPolicy({ RestartPolicy }: UnvalidatedGroup): boolea
 
 export const JOB_RULES: readonly JobRule[] = [
   // This rule must come first: the others rely on the field types that it checks.
-  knownFields,
+  knownJobFieldsRule,
   {
     id: "no-witness",
     rule: "Every task group carries `${node.class} != witness`",
@@ -40,9 +40,9 @@ export const JOB_RULES: readonly JobRule[] = [
           "has no constraint ${node.class} != witness, so it could be placed on the witness. Fix: add notOnWitness() to its constraints",
       ]),
   },
-  singleWorker,
-  leasedWorker,
-  workerOnlyEnv,
+  singleWorkerRule,
+  workerRequiresLeaseRule,
+  workerOnlyEnvRule,
   readsOnlyOwnVariablesRule,
   {
     id: "tailnet-ports",
@@ -85,7 +85,7 @@ export const JOB_RULES: readonly JobRule[] = [
       ]),
     ],
   },
-  secretsFromVault,
+  secretsFromStoreRule,
   {
     id: "pinned-images",
     rule: "Images are pinned by digest. An unpinned image gets a placeholder digest and cannot be deployed",
@@ -181,7 +181,7 @@ export function jobViolations(job: UnvalidatedJob, secrets?: readonly Secret[]):
   try {
     return JOB_RULES.flatMap(violationsOf);
   } catch (error) {
-    if (error instanceof JobFieldTypeError) return [`[${knownFields.id}] ${job.ID}: ${error.message}`];
+    if (error instanceof JobFieldTypeError) return [`[${knownJobFieldsRule.id}] ${job.ID}: ${error.message}`];
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 /** Guardrails for the secret store: Terraform never handles a secret value, and no policy grants excess access. */
-import { type Secret, SECRETS, secretVariable } from "../../contracts/secrets";
+import { type Secret, SECRETS, getSecretVariablePath } from "../../contracts/secrets";
 
 /** The arguments of a Terraform resource or data source that the secret store guardrails read. */
 export interface SecretResourceArguments {
@@ -43,7 +43,7 @@ function policyViolations(
   if (!workload && !name.endsWith("-reader")) return [];
   const own = catalog.filter(({ readers }) => readers.some((reader) => reader === workload?.job_id));
   return [...rules.matchAll(/\bpath\s+"([^"]+)"\s*\{([^}]*)\}/g)].flatMap(([, pattern, body]) => {
-    const allowed = own.some(({ path }) => secretVariable(path) === pattern) ? ["list", "read"] : ["list"];
+    const allowed = own.some(({ path }) => getSecretVariablePath(path) === pattern) ? ["list", "read"] : ["list"];
     const excess = [...body.matchAll(/"([\w-]+)"/g)]
       .map(([, capability]) => capability)
       .filter((capability) => capability !== "deny" && !allowed.includes(capability));
@@ -59,7 +59,7 @@ function matchesSecretPaths(pattern: string, catalog: readonly Secret[]): boolea
   const glob = new RegExp(`^${pattern.replace(/[^\w*]/g, "\\$&").replaceAll("*", ".*")}$`);
   return (
     SECRET_FOLDERS.test(pattern) ||
-    catalog.some(({ path }) => glob.test(secretVariable(path)) || glob.test(`secret-history/${path}/1`))
+    catalog.some(({ path }) => glob.test(getSecretVariablePath(path)) || glob.test(`secret-history/${path}/1`))
   );
 }
 

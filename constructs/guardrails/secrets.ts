@@ -1,6 +1,6 @@
 /** The guardrail that a job contains only references to secrets, never their values. */
 import { ENV_CONTRACT, FORBIDDEN_KEYS } from "../../contracts/env";
-import { jobsWithSecrets, type Secret, SECRET_NAME, SECRETS } from "../../contracts/secrets";
+import { jobsWithSecrets, type Secret, SECRET_LIKE_NAME_PATTERN, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import {
   checkEachGroup,
@@ -41,7 +41,7 @@ export function detectSecrets(text: string): string[] {
   return SECRET_DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
 }
 
-const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_NAME.test(key);
+const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_LIKE_NAME_PATTERN.test(key);
 
 /** Returns the names of the secret environment variables that a text assigns, as in `API_TOKEN=plain`. */
 function findAssignedSecretKeys(text: string): string[] {
@@ -120,7 +120,7 @@ function taskViolations(
  * Guardrail: a job reads secrets only from the secret store (Vault or Nomad Variables), and never contains their
  * values.
  */
-export const secretsFromVault: JobRule = {
+export const secretsFromStoreRule: JobRule = {
   id: "secrets-from-vault",
   rule:
     'Secrets appear only inside `with secret` (Vault) or `with nomadVar "secrets/…"`. ' +
@@ -188,3 +188,6 @@ export const secretsFromVault: JobRule = {
     ];
   },
 };
+
+/** @deprecated Use {@link secretsFromStoreRule}. */
+export { secretsFromStoreRule as secretsFromVault };

@@ -1,5 +1,5 @@
 /** A minimal parser of Nomad templates for the guardrails. It finds assignments and the blocks that enclose them. */
-import { secretVariable } from "../../contracts/secrets";
+import { getSecretVariablePath } from "../../contracts/secrets";
 
 const TEMPLATE_ACTION = /\{\{-?\s*([\s\S]*?)\s*-?\}\}/g;
 
@@ -29,7 +29,10 @@ const STORE_SYNTAXES: readonly StoreSyntax[] = [
   storeSyntax(/^with secret "[^"]+"$/, /\.Data\.data\.\w+|index \.Data\.data "\w+"/),
   // Only Nomad variables under `secrets/` count as a secret store. Terraform writes all other variables, so their
   // values are in its state.
-  storeSyntax(new RegExp(`^with nomadVar "${secretVariable('[^"]+')}"$`), /\.\w+\.Value|\(index \. "\w+"\)\.Value/),
+  storeSyntax(
+    new RegExp(`^with nomadVar "${getSecretVariablePath('[^"]+')}"$`),
+    /\.\w+\.Value|\(index \. "\w+"\)\.Value/,
+  ),
 ];
 
 /** Returns the offset ranges of a template that are inside a block that reads a secret. */

@@ -1,8 +1,8 @@
 /** Guardrails that keep the worker a singleton, and prevent other jobs from starting the worker's background tasks. */
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
-import { SECRETS, secretVariable } from "../../contracts/secrets";
-import { APP_SERVICE_JOB, APP_SERVICES, JOBS, listDeployedJobNames } from "../../contracts/services";
-import { variablesFor } from "../../contracts/variables";
+import { SECRETS, getSecretVariablePath } from "../../contracts/secrets";
+import { JOB_NAME_BY_APP_SERVICE, APP_SERVICES, JOBS, listDeployedJobNames } from "../../contracts/services";
+import { listReadableVariablePaths } from "../../contracts/variables";
 import {
   checkEachGroup,
   findEnvVariableNames,
@@ -88,7 +88,7 @@ function entryPointViolations(job: UnvalidatedJob): string[] {
 }
 
 /** Guardrail: the worker's job allows exactly one allocation. */
-export const singleWorker: JobRule = {
+export const singleWorkerRule: JobRule = {
   id: "single-worker",
   rule:
     "The worker is a service job with count 1, scaling 1 to 1, no canary or spread, and explicit restart and update policies. " +
@@ -127,7 +127,7 @@ const BINANCE_JOBS: readonly (string | undefined)[] = listDeployedJobNames(
 );
 
 /** Guardrail: only the worker sets the environment variables that start schedulers and market data sockets. */
-export const workerOnlyEnv: JobRule = {
+export const workerOnlyEnvRule: JobRule = {
   id: "worker-only-env",
   rule:
     "Only the worker sets `BINGX_WS_ENABLED`, scheduler intervals, or Binance's WebSocket, " +
@@ -170,11 +170,11 @@ export const readsOnlyOwnVariablesRule: JobRule = {
     "a check for another job's secrets",
   ],
   check: (job, catalog = SECRETS) => {
-    const service = APP_SERVICES.find((name) => APP_SERVICE_JOB[name] === job.ID);
+    const service = APP_SERVICES.find((name) => JOB_NAME_BY_APP_SERVICE[name] === job.ID);
     const secrets = catalog.filter(({ readers }) => readers.some((reader) => reader === job.ID));
     const own = [
-      ...(service ? variablesFor(service) : []),
-      ...new Set(secrets.map(({ path }) => secretVariable(path))),
+      ...(service ? listReadableVariablePaths(service) : []),
+      ...new Set(secrets.map(({ path }) => getSecretVariablePath(path))),
     ];
     return checkEachTask(job, (task) =>
       (task.Templates ?? []).flatMap((template) =>
@@ -194,3 +194,7 @@ export const readsOnlyOwnVariablesRule: JobRule = {
 
 /** @deprecated Use {@link readsOnlyOwnVariablesRule}. */
 export { readsOnlyOwnVariablesRule as ownVariables };
+/** @deprecated Use {@link singleWorkerRule}. */
+export { singleWorkerRule as singleWorker };
+/** @deprecated Use {@link workerOnlyEnvRule}. */
+export { workerOnlyEnvRule as workerOnlyEnv };

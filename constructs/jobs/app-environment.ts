@@ -5,17 +5,17 @@
 import { POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import {
   buildEnvContract,
-  entriesFor,
+  listServiceEnvEntries,
   type EnvSource,
   type EnvSpec,
   findUnsupportedReason,
   validateEnv,
   WORKER_ONLY_KEYS,
 } from "../../contracts/env";
-import { catalogBuildArguments, catalogEnv } from "../../contracts/markets";
-import { secretsFor, secretsOf } from "../../contracts/secrets";
-import { APP_SERVICE_JOB, DEFAULT_PORTS, serviceName, type AppService } from "../../contracts/services";
-import { MARKET_VARIABLE, tuningVariable } from "../../contracts/variables";
+import { catalogBuildArguments, marketCatalogToEnvVars } from "../../contracts/markets";
+import { listJobSecrets, buildSecretCatalog } from "../../contracts/secrets";
+import { JOB_NAME_BY_APP_SERVICE, DEFAULT_PORTS, serviceName, type AppService } from "../../contracts/services";
+import { MARKET_CATALOG_VARIABLE_PATH, getTuningVariablePath } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
 import { ProblemError } from "../../contracts/problem";
 import { TRADINGVIEW_COOKIES, usesBrowser } from "../../contracts/tradingview";
@@ -46,12 +46,13 @@ export function serviceUrl(env: Environment, service: "api" | "frontend" | "rl-s
 export function appEnvironment(env: Environment, service: AppService): EnvSpec {
   const spec: EnvSpec = {
     ...platformValues(env, service),
-    ...variableSources(MARKET_VARIABLE, marketValues(env, service)),
-    ...variableSources(tuningVariable(service), tuningValues(env, service)),
+    ...variableSources(MARKET_CATALOG_VARIABLE_PATH, marketValues(env, service)),
+    ...variableSources(getTuningVariablePath(service), getServiceTuningEnv(env, service)),
     ...secretSources(env, service),
-    ...(usesBrowser(tuningValues(env, service)) && literalSources({ TRADINGVIEW_COOKIES_PATH: `/${COOKIES_PATH}` })),
+    ...(usesBrowser(getServiceTuningEnv(env, service)) &&
+      literalSources({ TRADINGVIEW_COOKIES_PATH: `/${COOKIES_PATH}` })),
   };
-  for (const [key, value] of Object.entries(tuningValues(env, service))) {
+  for (const [key, value] of Object.entries(getServiceTuningEnv(env, service))) {
     const reason = findUnsupportedReason(key, value);
     if (reason)
       throw new ProblemError(
@@ -70,19 +71,19 @@ export function appEnvironment(env: Environment, service: AppService): EnvSpec {
 
 /** Returns the items of the Nomad variable `gvfx/market`. */
 export function marketVariableItems(env: Environment): Record<string, string> {
-  return { ...catalogEnv(env.markets, env.markets.bingxOverride), ...catalogBuildArguments(env.markets) };
+  return { ...marketCatalogToEnvVars(env.markets, env.markets.bingxOverride), ...catalogBuildArguments(env.markets) };
 }
 
 /**
  * Returns a service's settings from the environment's `tuning` section, which are stored as the items of a Nomad
  * variable.
  */
-export function tuningValues(env: Environment, service: AppService): Record<string, string> {
+export function getServiceTuningEnv(env: Environment, service: AppService): Record<string, string> {
   return env.tuning[TUNING_SECTION[service]];
 }
 
 function marketValues(env: Environment, service: AppService): Record<string, string> {
-  const read = new Set(entriesFor(service).map((e) => e.key));
+  const read = new Set(listServiceEnvEntries(service).map((e) => e.key));
   return Object.fromEntries(Object.entries(marketVariableItems(env)).filter(([key]) => read.has(key)));
 }
 
@@ -90,7 +91,7 @@ function marketValues(env: Environment, service: AppService): Record<string, str
  * Returns the environment variables that other backend jobs inherit from the API and the worker. Worker-only variables
  * are excluded.
  */
-export function inheritedSettings(env: Environment): Record<string, string> {
+export function buildInheritedBackendEnv(env: Environment): Record<string, string> {
   const all = { ...backendValues(env), ...marketValues(env, "worker"), ...env.tuning.api, ...env.tuning.worker };
   return Object.fromEntries(Object.entries(all).filter(([key]) => !WORKER_ONLY_KEYS.has(key)));
 }
@@ -134,7 +135,7 @@ export const WORKER_METRICS_PORT = 9465;
 
 function secretSources(env: Environment, service: AppService): EnvSpec {
   return Object.fromEntries(
-    secretsFor(APP_SERVICE_JOB[service], secretsOf(env))
+    listJobSecrets(JOB_NAME_BY_APP_SERVICE[service], buildSecretCatalog(env))
       .filter(({ field }) => field !== TRADINGVIEW_COOKIES)
       .map((s) => [s.field, { from: "secret" } as EnvSource]),
   );
@@ -149,3 +150,8 @@ function variableSources(path: string, values: Record<string, string>): EnvSpec 
     Object.entries(values).map(([key, value]) => [key, { from: "variable", path, value } as EnvSource]),
   );
 }
+
+/** @deprecated Use {@link getServiceTuningEnv}. */
+export { getServiceTuningEnv as tuningValues };
+/** @deprecated Use {@link buildInheritedBackendEnv}. */
+export { buildInheritedBackendEnv as inheritedSettings };

@@ -1,9 +1,9 @@
 /** Jobs for the app's replicated services: api, frontend and rl-service. */
 import { imageReference, type ImageLock, type ImageRole } from "../../contracts/images";
-import { secretPathsFor, secretsOf } from "../../contracts/secrets";
+import { secretPathsFor, buildSecretCatalog } from "../../contracts/secrets";
 import {
   allocationServiceName,
-  APP_SERVICE_JOB,
+  JOB_NAME_BY_APP_SERVICE,
   DEFAULT_PORTS,
   EGRESS_NETWORK,
   type GatewayService,
@@ -21,11 +21,11 @@ import {
   RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
-  RESTART_THEN_MOVE,
+  RESTART_THEN_RESCHEDULE,
   SHUTDOWN_DELAY,
   updatePolicy,
 } from "./policies";
-import { secretAccess } from "./secret-syntax";
+import { buildTaskVaultSettings } from "./secret-syntax";
 import { statefulHealthyDeadline } from "./stateful";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
 import { requestTimeouts } from "../../environments/request-timeouts";
@@ -106,7 +106,7 @@ interface ReplicatedService {
 }
 
 function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedService): JobSpec {
-  const job = APP_SERVICE_JOB[s.service];
+  const job = JOB_NAME_BY_APP_SERVICE[s.service];
   const variables = appEnvironment(env, s.service);
   const task: TaskSpec = {
     name: s.service,
@@ -154,7 +154,7 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
           restartAfter: s.hangsAfter ?? RESTART_UNHEALTHY_AFTER,
         },
       ],
-      restart: RESTART_THEN_MOVE,
+      restart: RESTART_THEN_RESCHEDULE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       update: { ...updatePolicy(env), ...(s.healthyDeadline && { healthyDeadline: s.healthyDeadline }) },
       canary: { count: 1, autoPromote: true },
@@ -195,7 +195,7 @@ export function appEnv(
       ...(reads ? [variableEnvTemplate(variables)] : []),
       ...(secrets.length ? [secretEnvTemplate(env, job, secrets)] : []),
     ],
-    ...(secretPathsFor(job, secretsOf(env)).length ? secretAccess(env, job) : {}),
+    ...(secretPathsFor(job, buildSecretCatalog(env)).length ? buildTaskVaultSettings(env, job) : {}),
   };
 }
 

@@ -1,17 +1,17 @@
 /** Jobs that run one of the app's programs from the backend image, with the app's settings and database. */
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { BACKEND_JOB_POOL } from "../../contracts/postgres";
+import { BACKEND_JOB_DB_POOL_SIZE } from "../../contracts/postgres";
 import type { JobName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, PeriodicGroup, SingletonGroup, TaskSpec } from "../nomad/spec";
 import { selectEgressNetwork } from "./app";
-import { inheritedSettings } from "./app-environment";
-import { literalTask } from "./literal-task";
+import { buildInheritedBackendEnv } from "./app-environment";
+import { escapeTaskInterpolation } from "./literal-task";
 import { PRIORITY } from "./policies";
 import { appDatabaseTemplate } from "./postgres";
-import { secretAccess } from "./secret-syntax";
+import { buildTaskVaultSettings } from "./secret-syntax";
 
 /** The task fields that differ between backend jobs. Every task runs Bun, and `args` and `env` are not interpolated. */
 export type BackendJobTask = Pick<
@@ -35,9 +35,9 @@ export function backendJob(
     ...task,
     image: imageReference(env.images.backend, lock.backend),
     command: "bun",
-    env: { ...inheritedSettings(env), TIMESCALE_POOL_MAX: String(BACKEND_JOB_POOL), ...task.env },
+    env: { ...buildInheritedBackendEnv(env), TIMESCALE_POOL_MAX: String(BACKEND_JOB_DB_POOL_SIZE), ...task.env },
     templates: [appDatabaseTemplate(env, id, "TIMESCALE_URL"), ...(task.templates ?? [])],
-    ...secretAccess(env, id),
+    ...buildTaskVaultSettings(env, id),
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(10),
     ...selectEgressNetwork(env),
@@ -51,6 +51,10 @@ export function backendJob(
     namespace: env.nomad.namespace,
     priority: group.kind === "periodic" ? PRIORITY.backup : PRIORITY.app,
     rationale,
-    group: { ...group, constraints: onAppNodes(env), tasks: [literalTask(first), ...others.map(literalTask)] },
+    group: {
+      ...group,
+      constraints: onAppNodes(env),
+      tasks: [escapeTaskInterpolation(first), ...others.map(escapeTaskInterpolation)],
+    },
   };
 }

@@ -1,13 +1,13 @@
 /** Adds a Bun preload script, TCP settings and TradingView's cookies file to the tasks that run the app's backend. */
-import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
-import { secretFor, secretsFor, secretsOf } from "../../contracts/secrets";
+import { MARKET_CORRECTIONS_ENV_VARIABLE } from "../../contracts/market-data-report";
+import { requireJobSecret, listJobSecrets, buildSecretCatalog } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../../environments/schema";
-import { MARKET_REPAIR_ENV_VARIABLE, APP_STATUS_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
+import { MARKET_DATA_REPAIR_ENV_VARIABLE, APP_STATUS_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import type { TaskSpec, TemplateSpec } from "../nomad/spec";
 import { COOKIES_PATH } from "./app-environment";
-import { programText } from "./program";
+import { readRuntimeProgram } from "./program";
 import { secretSyntax } from "./secret-syntax";
 import { TCP_SETTINGS } from "./tcp-settings";
 
@@ -20,7 +20,7 @@ const PRELOAD_PATH = "local/app-preload.mjs";
 const WORK_FOLDER = "/secrets/work";
 
 /** Makes a task's Bun processes preload runtime/app-preload, and sets the kernel's TCP timeouts (TCP_SETTINGS). */
-export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "sysctl">>(
+export function withBunPreload<Task extends Pick<TaskSpec, "env" | "templates" | "sysctl">>(
   task: Task,
   { marketDataCorrections, marketDataRepair }: Pick<Environment, "marketDataCorrections" | "marketDataRepair"> = {},
 ): Task {
@@ -30,17 +30,17 @@ export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "s
       ...task.env,
       BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`,
       [APP_STATUS_DIR_ENV_VARIABLE]: WORK_FOLDER,
-      ...(marketDataCorrections === false && { [CORRECTIONS_VARIABLE]: "off" }),
-      ...(marketDataRepair === false && { [MARKET_REPAIR_ENV_VARIABLE]: "off" }),
+      ...(marketDataCorrections === false && { [MARKET_CORRECTIONS_ENV_VARIABLE]: "off" }),
+      ...(marketDataRepair === false && { [MARKET_DATA_REPAIR_ENV_VARIABLE]: "off" }),
     },
-    templates: [...(task.templates ?? []), { data: programText("app-preload.mjs"), destination: PRELOAD_PATH }],
+    templates: [...(task.templates ?? []), { data: readRuntimeProgram("app-preload.mjs"), destination: PRELOAD_PATH }],
     sysctl: TCP_SETTINGS,
   };
 }
 
 /** Adds the Bun preload script (runtime/app-preload) and TradingView's cookies file to a task. */
 export function backendTask(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
-  const { templates = [], ...preloaded } = withPreload(task, env);
+  const { templates = [], ...preloaded } = withBunPreload(task, env);
   return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)] };
 }
 
@@ -50,7 +50,7 @@ export function withCookiesIfDeclared<Task extends Pick<TaskSpec, "env" | "templ
   job: JobName,
   task: Task,
 ): Task {
-  if (!secretsFor(job, secretsOf(env)).some(({ field }) => field === TRADINGVIEW_COOKIES)) return task;
+  if (!listJobSecrets(job, buildSecretCatalog(env)).some(({ field }) => field === TRADINGVIEW_COOKIES)) return task;
   return {
     ...task,
     env: { ...task.env, TRADINGVIEW_COOKIES_PATH: `/${COOKIES_PATH}` },
@@ -67,7 +67,7 @@ function cookiesTemplate(env: Environment, job: JobName): TemplateSpec {
   const value = syntax.optional(TRADINGVIEW_COOKIES);
   const body = `{{ if ${value} }}{{ ${value} }}{{ else }}[]{{ end }}`;
   return {
-    data: `${syntax.block(secretFor(job, TRADINGVIEW_COOKIES, secretsOf(env)).path, body)}\n`,
+    data: `${syntax.block(requireJobSecret(job, TRADINGVIEW_COOKIES, buildSecretCatalog(env)).path, body)}\n`,
     destination: COOKIES_PATH,
     perms: "0644",
   };
@@ -75,3 +75,5 @@ function cookiesTemplate(env: Environment, job: JobName): TemplateSpec {
 
 /** @deprecated Use {@link withCookiesIfDeclared}. */
 export { withCookiesIfDeclared as withNamedCookies };
+/** @deprecated Use {@link withBunPreload}. */
+export { withBunPreload as withPreload };

@@ -3,12 +3,12 @@
  * that copy. Its tasks work in sequence: `fetch`, `database`, `report`.
  * See docs/guides/backup.md#restore-rehearsals.
  */
-import { BACKUP_MOUNT, LOCAL_REPOSITORY, RUN_FOLDER } from "../../contracts/backup";
+import { BACKUP_MOUNT, LOCAL_REPOSITORY, BACKUP_RUN_DATA_FOLDER } from "../../contracts/backup";
 import { REHEARSAL_DUE_FILE, REHEARSED_FILE_PREFIX, VERIFIED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
 import { STREAM_SNAPSHOT_PATHS } from "../../contracts/backup-stream";
 import { CONVEX_FINGERPRINT_SQL } from "../../contracts/fingerprint-sql";
 import { imageOfRole, imageReference, type ImageLock } from "../../contracts/images";
-import { ALERT_FIELDS } from "../../contracts/secrets";
+import { ALERT_SECRET_FIELDS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
@@ -18,13 +18,13 @@ import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement"
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { loadShellScript } from "../shell-script";
-import { backupKeyTemplate, cleanupTask, REPORT_LIFECYCLE, scriptTemplate } from "./backup";
+import { backupKeyTemplate, cleanupTask, REPORT_TASK_LIFECYCLE, scriptTemplate } from "./backup";
 import { SNAPSHOT_TABLE_AWK } from "./backup-retention";
-import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
-import { convexDatabase } from "./postgres";
+import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
+import { toConvexDatabaseName } from "./postgres";
 import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "./postgres-integrity";
-import { programText } from "./program";
-import { secretAccess } from "./secret-syntax";
+import { readRuntimeProgram } from "./program";
+import { buildTaskVaultSettings } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 /** Time between runs of the job. Most runs find that no restore test (rehearsal) is due. */
@@ -69,7 +69,7 @@ export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
       constraints: [...onAppNodes(env), notOnNode(env.dataPlane.node)],
       ports: [],
       services: [],
-      restart: RESTART_BEFORE_NEXT_RUN,
+      restart: PERIODIC_JOB_RESTART_POLICY,
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
       tasks: [
         fetchTask(env, lock),
@@ -95,12 +95,12 @@ function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
     REHEARSAL_DUE_FILE,
     REHEARSED_FILE_PREFIX,
     VERIFIED_FILE_PREFIX,
-    BASE_PATH: RUN_FOLDER,
+    BASE_PATH: BACKUP_RUN_DATA_FOLDER,
     STREAM_PATH: STREAM_SNAPSHOT_PATHS.stream,
   });
   return {
     ...sharedTaskSettings(env),
-    ...secretAccess(env, JOBS.backupRehearsal),
+    ...buildTaskVaultSettings(env, JOBS.backupRehearsal),
     name: "fetch",
     hook: "prestart",
     image: imageReference(env.images.restic, lock.restic),
@@ -136,7 +136,7 @@ function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
     name: "database",
     image: imageReference(env.images.postgres, lock.postgres),
     entrypoint: ["/bin/bash", "/local/database.sh"],
-    env: { ...SCRIPT_ENV, CONVEX_DATABASE: convexDatabase(env.dataPlane.convexInstance) },
+    env: { ...SCRIPT_ENV, CONVEX_DATABASE: toConvexDatabaseName(env.dataPlane.convexInstance) },
     templates: [
       scriptTemplate("database", scriptPrelude("database") + loadShellScript("constructs/jobs/rehearsal/database.sh")),
       scriptTemplate("check-relations", CHECK_RELATIONS_SCRIPT),
@@ -156,9 +156,9 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
   };
   return {
     ...sharedTaskSettings(env),
-    ...secretAccess(env, JOBS.backupRehearsal),
+    ...buildTaskVaultSettings(env, JOBS.backupRehearsal),
     name: "report",
-    ...REPORT_LIFECYCLE,
+    ...REPORT_TASK_LIFECYCLE,
     // Reserve less CPU and memory for the `report` task than for the restore tasks. It only hashes files, and Nomad
     // adds up the reservations of all tasks.
     resources: { ...MEMORY, cpuMhz: Math.ceil(env.dataPlane.backup.rehearsalCpuMhz / 2), memory: Size.mebibytes(128) },
@@ -167,9 +167,9 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     args: ["/local/backup.mjs", "rehearsal", "/local/settings.json"],
     callsNomad: true,
     templates: [
-      { data: programText("backup.mjs"), destination: "local/backup.mjs" },
+      { data: readRuntimeProgram("backup.mjs"), destination: "local/backup.mjs" },
       { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
-      secretEnvTemplate(env, JOBS.backupRehearsal, ALERT_FIELDS),
+      secretEnvTemplate(env, JOBS.backupRehearsal, ALERT_SECRET_FIELDS),
     ],
     mount: MOUNT,
   };

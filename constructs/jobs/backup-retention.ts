@@ -2,8 +2,8 @@
  * The awk programs that decide which restic snapshots to keep. They use awk because not every restic image has jq. They
  * do not read the clock, so retention depends solely on the repository's contents.
  */
-import { BASE_TAG_PREFIXES, RECOPIED_TAG, RETENTION_TAG_PREFIXES, SNAPSHOT_TAG } from "../../contracts/backup";
-import { STREAM_SNAPSHOT_TAG, TAG_PREFIXES } from "../../contracts/backup-stream";
+import { BASE_BACKUP_TAG_PREFIXES, RECOPIED_TAG, RETENTION_TAG_PREFIXES, SNAPSHOT_TAG } from "../../contracts/backup";
+import { STREAM_SNAPSHOT_TAG, RESTIC_STREAM_TAG_PREFIXES } from "../../contracts/backup-stream";
 import { loadShellScript } from "../shell-script";
 
 /** An awk function that converts an RFC 3339 timestamp to Unix seconds. */
@@ -20,17 +20,17 @@ const AWK_EPOCH_FUNCTION = `function epoch(text,   year, month, days, zone, offs
 `;
 
 /** Maps placeholder names in the backup's shell scripts to the restic snapshot tags and tag prefixes that fill them. */
-export const TAG_PLACEHOLDERS: Readonly<Record<string, string>> = {
+export const RESTIC_TAGS_BY_PLACEHOLDER: Readonly<Record<string, string>> = {
   SNAPSHOT_TAG,
   STREAM_SNAPSHOT_TAG,
-  RUN_PREFIX: TAG_PREFIXES.run,
-  STREAM_PREFIX: TAG_PREFIXES.stream,
-  FROM_PREFIX: TAG_PREFIXES.from,
-  BASE_PREFIX: TAG_PREFIXES.base,
-  UNTIL_PREFIX: TAG_PREFIXES.until,
-  STARTED_PREFIX: BASE_TAG_PREFIXES.started,
-  SYSTEM_PREFIX: BASE_TAG_PREFIXES.system,
-  STEP_PREFIX: TAG_PREFIXES.step,
+  RUN_PREFIX: RESTIC_STREAM_TAG_PREFIXES.run,
+  STREAM_PREFIX: RESTIC_STREAM_TAG_PREFIXES.stream,
+  FROM_PREFIX: RESTIC_STREAM_TAG_PREFIXES.from,
+  BASE_PREFIX: RESTIC_STREAM_TAG_PREFIXES.base,
+  UNTIL_PREFIX: RESTIC_STREAM_TAG_PREFIXES.until,
+  STARTED_PREFIX: BASE_BACKUP_TAG_PREFIXES.started,
+  SYSTEM_PREFIX: BASE_BACKUP_TAG_PREFIXES.system,
+  STEP_PREFIX: RESTIC_STREAM_TAG_PREFIXES.step,
   ORDER_PREFIX: RETENTION_TAG_PREFIXES.order,
   CONTENT_PREFIX: RETENTION_TAG_PREFIXES.content,
   VERIFIED_LOCAL_PREFIX: RETENTION_TAG_PREFIXES.verifiedLocal,
@@ -42,7 +42,7 @@ export const TAG_PLACEHOLDERS: Readonly<Record<string, string>> = {
 export const SNAPSHOT_TABLE_AWK: string =
   AWK_EPOCH_FUNCTION +
   loadShellScript("constructs/jobs/backup/table.awk", {
-    ...TAG_PLACEHOLDERS,
+    ...RESTIC_TAGS_BY_PLACEHOLDER,
     RECOPIED_TAG,
   });
 
@@ -51,3 +51,5 @@ export const RETENTION_PROGRAM: string = AWK_EPOCH_FUNCTION + loadShellScript("c
 
 /** @deprecated Use {@link SNAPSHOT_TABLE_AWK}. */
 export { SNAPSHOT_TABLE_AWK as TABLE_PROGRAM };
+/** @deprecated Use {@link RESTIC_TAGS_BY_PLACEHOLDER}. */
+export { RESTIC_TAGS_BY_PLACEHOLDER as TAG_PLACEHOLDERS };

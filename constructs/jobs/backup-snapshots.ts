@@ -5,7 +5,7 @@ import {
   STREAMS_FOLDER,
 } from "../../contracts/backup-stream";
 import { loadShellScript } from "../shell-script";
-import { TAG_PLACEHOLDERS } from "./backup-retention";
+import { RESTIC_TAGS_BY_PLACEHOLDER } from "./backup-retention";
 
 /**
  * Shell functions of the backup job's `restic` task that store base backups and WAL streams as restic snapshots, and
@@ -21,5 +21,5 @@ export const SNAPSHOT_FUNCTIONS: string = loadShellScript("constructs/jobs/backu
   MARK_FILE: STREAM_FILES.mark,
   BASE_FILE: STREAM_FILES.base,
   ENDED_FILE: STREAM_FILES.ended,
-  ...TAG_PLACEHOLDERS,
+  ...RESTIC_TAGS_BY_PLACEHOLDER,
 });

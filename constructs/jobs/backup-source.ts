@@ -1,4 +1,4 @@
-import { programText } from "./program";
+import { readRuntimeProgram } from "./program";
 
 /** Source text of the backup program, bundled into one file. @deprecated Kept only for backward compatibility. */
-export const BACKUP_SOURCE: string = programText("backup.mjs");
+export const BACKUP_SOURCE: string = readRuntimeProgram("backup.mjs");

@@ -12,7 +12,7 @@ import { imageOfRole, imageReference, type ImageLock } from "../../contracts/ima
 import { BACKED_UP_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
-import { nodeWithoutData, type Environment } from "../../environments/schema";
+import { getBackupNode, type Environment } from "../../environments/schema";
 import type { DiskRecorderSettings } from "../../runtime/backup/disk-recorder";
 import type { MirrorSettings } from "../../runtime/backup/mirror-settings";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
@@ -21,8 +21,8 @@ import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { MARKER_BUCKET } from "./objectstore";
 import { PRIORITY, RESTART_FOR_EVER, updatePolicy } from "./policies";
 import { BACKUP_ROLE, STREAM_SLOT_PREFIX, WAL_SLOT } from "./postgres";
-import { programText } from "./program";
-import { secretAccess } from "./secret-syntax";
+import { readRuntimeProgram } from "./program";
+import { buildTaskVaultSettings } from "./secret-syntax";
 import { statefulHealthyDeadline } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
@@ -79,7 +79,7 @@ function sharedTaskSettings(env: Environment): Omit<TaskSpec, "name" | "image" |
     killTimeout: Duration.seconds(5),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,
-    ...secretAccess(env, JOBS.backupStream),
+    ...buildTaskVaultSettings(env, JOBS.backupStream),
   };
 }
 
@@ -99,7 +99,7 @@ function walReceiverTask(env: Environment, lock: ImageLock): TaskSpec {
     },
     templates: [
       secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_DB_PASSWORD"]),
-      { data: programText("wal-receiver.sh"), destination: "local/wal-receiver.sh", perms: "0755" },
+      { data: readRuntimeProgram("wal-receiver.sh"), destination: "local/wal-receiver.sh", perms: "0755" },
     ],
     // The page cache of the written WAL segments counts towards the memory limit.
     resources: { cpuMhz: 100, memory: Size.mebibytes(64), memoryMax: Size.mebibytes(256) },
@@ -121,7 +121,7 @@ function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
     dataJobs: [JOBS.postgres, JOBS.objectstore],
     disks: {
       backupFolder: BACKUP_MOUNT,
-      nodes: { data: env.dataPlane.node, backup: nodeWithoutData(env).name },
+      nodes: { data: env.dataPlane.node, backup: getBackupNode(env).name },
       cycleMs: Math.max(env.dataPlane.backup.baseEvery.milliseconds, Duration.days(1).milliseconds),
     },
   };
@@ -133,7 +133,7 @@ function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
     args: ["/local/backup.mjs", "mirror", "/local/settings.json"],
     callsNomad: true,
     templates: [
-      { data: programText("backup.mjs"), destination: "local/backup.mjs" },
+      { data: readRuntimeProgram("backup.mjs"), destination: "local/backup.mjs" },
       { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
       secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET"]),
     ],

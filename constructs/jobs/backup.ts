@@ -7,21 +7,21 @@
 import { existsSync } from "node:fs";
 import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY } from "../../contracts/backup";
 import { imageOfRole, imageReference, type ImageLock } from "../../contracts/images";
-import { ALERT_FIELDS, BACKUP_KEY_BEFORE, secretFor } from "../../contracts/secrets";
+import { ALERT_SECRET_FIELDS, PREVIOUS_BACKUP_KEYS_FIELD, requireJobSecret } from "../../contracts/secrets";
 import { BACKED_UP_BUCKETS, CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
-import { nodeWithoutData, type Environment } from "../../environments/schema";
+import { getBackupNode, type Environment } from "../../environments/schema";
 import type { ClusterSnapshotPermission } from "../../runtime/backup/run";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
 import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
-import { programText } from "./program";
-import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
+import { readRuntimeProgram } from "./program";
+import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
 import { BACKUP_ROLE } from "./postgres";
-import { secretAccess, secretSyntax } from "./secret-syntax";
+import { buildTaskVaultSettings, secretSyntax } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 /**
@@ -52,7 +52,7 @@ const VAULT_CA_PATH = "local/vault-ca.pem";
  * Lifecycle of the `report` task, which records a run's result (docs/decisions/0029-aging.md). The task starts first,
  * and writes the result when Nomad stops it. The kill timeout covers the retries of that write.
  */
-export const REPORT_LIFECYCLE = { hook: "prestart", sidecar: true, killTimeout: Duration.minutes(3) } as const;
+export const REPORT_TASK_LIFECYCLE = { hook: "prestart", sidecar: true, killTimeout: Duration.minutes(3) } as const;
 
 export function backupJob(env: Environment, lock: ImageLock): JobSpec {
   const { backup } = env.dataPlane;
@@ -75,7 +75,7 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
       avoidsNode: env.dataPlane.node,
       ports: [],
       services: [],
-      restart: RESTART_BEFORE_NEXT_RUN,
+      restart: PERIODIC_JOB_RESTART_POLICY,
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
       tasks: [
         databaseTask(env, lock),
@@ -102,7 +102,7 @@ function sharedTaskSettings(
     killTimeout: Duration.seconds(10),
     dnsServer: NODE_TAILNET_ADDRESS,
     init: true,
-    ...secretAccess(env, JOBS.backup),
+    ...buildTaskVaultSettings(env, JOBS.backup),
   };
 }
 
@@ -154,13 +154,13 @@ function collectTask(env: Environment, lock: ImageLock): TaskSpec {
 function reportTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
     ...backupProgramTask(env, lock, "report"),
-    ...REPORT_LIFECYCLE,
+    ...REPORT_TASK_LIFECYCLE,
     templates: [
       // The `report` and `collect` tasks share one copy of backup.mjs. This keeps the job specification small, because
       // Nomad stores it three times per run.
-      { data: programText("backup.mjs"), destination: "../alloc/backup.mjs" },
+      { data: readRuntimeProgram("backup.mjs"), destination: "../alloc/backup.mjs" },
       settingsTemplate(env),
-      secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS),
+      secretEnvTemplate(env, JOBS.backup, ALERT_SECRET_FIELDS),
     ],
     resources: { cpuMhz: 50, memory: Size.mebibytes(128) },
     mount: { volume: "backups", destination: BACKUP_MOUNT },
@@ -193,7 +193,7 @@ function settingsTemplate(env: Environment): TemplateSpec {
     stepMs: STEP_TIMEOUT.milliseconds,
     reserveBytes: BACKUP_DISK_RESERVE.bytes,
     dataNode: env.dataPlane.node,
-    backupNode: nodeWithoutData(env).name,
+    backupNode: getBackupNode(env).name,
     clusterSnapshots: {
       consul: normalizePermission(clusterSnapshots.consul),
       ...(env.vault && {
@@ -297,7 +297,7 @@ export function cleanupTask(env: Environment, lock: ImageLock, copies: readonly 
  * Returns the template that writes the backup key to a file, which keeps it out of restic's environment and arguments.
  */
 export function backupKeyTemplate(env: Environment): TemplateSpec {
-  const { path, field } = secretFor(JOBS.backup, "BACKUP_KEY");
+  const { path, field } = requireJobSecret(JOBS.backup, "BACKUP_KEY");
   const syntax = secretSyntax(env);
   return {
     data: `${syntax.block(path, `{{ ${syntax.required(field)} }}`)}\n`,
@@ -311,9 +311,9 @@ export function backupKeyTemplate(env: Environment): TemplateSpec {
  * rotated.
  */
 function previousKeysTemplate(env: Environment): TemplateSpec {
-  const { path } = secretFor(JOBS.backup, "BACKUP_KEY");
+  const { path } = requireJobSecret(JOBS.backup, "BACKUP_KEY");
   const syntax = secretSyntax(env);
-  const keys = syntax.optional(BACKUP_KEY_BEFORE);
+  const keys = syntax.optional(PREVIOUS_BACKUP_KEYS_FIELD);
   return {
     data: `${syntax.block(path, `{{ if ${keys} }}{{ ${keys} }}{{ end }}`)}\n`,
     destination: "secrets/backup-key-before",
@@ -324,3 +324,6 @@ function previousKeysTemplate(env: Environment): TemplateSpec {
 export function scriptTemplate(name: string, data: string): TemplateSpec {
   return { data, destination: `local/${name}.sh`, perms: "0755" };
 }
+
+/** @deprecated Use {@link REPORT_TASK_LIFECYCLE}. */
+export { REPORT_TASK_LIFECYCLE as REPORT_LIFECYCLE };

@@ -14,8 +14,8 @@ import {
   CHECK_TIMEOUT,
   RESTART_UNHEALTHY_AFTER,
   RESCHEDULE_WITHOUT_LIMIT,
-  RESTART_BEFORE_NEXT_RUN,
-  RESTART_THEN_MOVE,
+  PERIODIC_JOB_RESTART_POLICY,
+  RESTART_THEN_RESCHEDULE,
   updatePolicy,
 } from "./policies";
 
@@ -44,7 +44,7 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
           restartAfter: RESTART_UNHEALTHY_AFTER,
         },
       ],
-      restart: RESTART_THEN_MOVE,
+      restart: RESTART_THEN_RESCHEDULE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       // A temporary second instance is harmless, because both write the same rows.
       disconnect: { replace: true, reconcile: "keep_replacement" },
@@ -86,7 +86,7 @@ export function binanceBackfillJob(env: Environment, lock: ImageLock): JobSpec {
       interval: every,
       ports: [],
       services: [],
-      restart: RESTART_BEFORE_NEXT_RUN,
+      restart: PERIODIC_JOB_RESTART_POLICY,
     },
     tasks: BINANCE_BACKFILLS.map(backfill),
   });

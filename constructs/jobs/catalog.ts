@@ -3,7 +3,7 @@
  * job is generated from its record in contracts/services.ts.
  */
 import type { ImageLock } from "../../contracts/images";
-import { mapContainerServices, ESSENTIAL_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
+import { mapContainerServices, SINGLETON_DATA_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { gatewayJob } from "../gateway/job";
 import { metricsJob } from "../metrics/job";
@@ -19,7 +19,7 @@ import { guardianJob } from "./guardian";
 import { objectstoreJob } from "./objectstore";
 import { postgresJob } from "./postgres";
 import { imagePrepullJob } from "./prepull";
-import { trimJob } from "./trim";
+import { buildMarketDataTrimJob } from "./trim";
 import { workerJob } from "./worker";
 
 export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: ImageLock) => JobSpec>> = {
@@ -36,7 +36,7 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   backupStream: backupStreamJob,
   backupRehearsal: backupRehearsalJob,
   images: imagePrepullJob,
-  trim: trimJob,
+  trim: buildMarketDataTrimJob,
   binance: binanceJob,
   binanceBackfill: binanceBackfillJob,
   metrics: metricsJob,
@@ -44,4 +44,4 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
 };
 
 /** Jobs that hold data or must be singletons. If the environment sets `protect`, Terraform refuses to destroy them. */
-export const PROTECTED_JOBS: readonly JobKey[] = JOB_KEYS.filter((key) => ESSENTIAL_JOBS.includes(JOBS[key]));
+export const PROTECTED_JOBS: readonly JobKey[] = JOB_KEYS.filter((key) => SINGLETON_DATA_JOBS.includes(JOBS[key]));

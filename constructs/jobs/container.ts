@@ -1,6 +1,12 @@
 /** Builds the Nomad job of a single-container service from its record in contracts/services.ts. */
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { CONTAINER_KEYS, listDeployedJobNames, containerOf, JOBS, type ContainerKey } from "../../contracts/services";
+import {
+  CONTAINER_KEYS,
+  listDeployedJobNames,
+  getContainerSpec,
+  JOBS,
+  type ContainerKey,
+} from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
@@ -12,13 +18,13 @@ import {
   RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
-  RESTART_THEN_MOVE,
+  RESTART_THEN_RESCHEDULE,
   SHUTDOWN_DELAY,
   updatePolicy,
 } from "./policies";
 
 export function containerJob(key: ContainerKey, env: Environment, lock: ImageLock): JobSpec {
-  const container = containerOf(key);
+  const container = getContainerSpec(key);
   const job = JOBS[key];
   const name = String(job).replace(/^gvfx-/, "");
   return {
@@ -42,7 +48,7 @@ export function containerJob(key: ContainerKey, env: Environment, lock: ImageLoc
           restartAfter: RESTART_UNHEALTHY_AFTER,
         },
       ],
-      restart: RESTART_THEN_MOVE,
+      restart: RESTART_THEN_RESCHEDULE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       update: updatePolicy(env),
       canary: { count: 1, autoPromote: true },

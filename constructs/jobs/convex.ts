@@ -3,7 +3,7 @@
  */
 import { convexSettings } from "../../contracts/convex-settings";
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { secretFor } from "../../contracts/secrets";
+import { requireJobSecret } from "../../contracts/secrets";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -11,7 +11,7 @@ import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TemplateSpec } from "../nomad/spec";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { CONVEX_ROLE } from "./postgres";
-import { secretAccess, secretSyntax } from "./secret-syntax";
+import { buildTaskVaultSettings, secretSyntax } from "./secret-syntax";
 import { buildDataNodeJob } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
@@ -74,7 +74,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           secretEnvTemplate(env, JOBS.convex, ["INSTANCE_SECRET", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]),
           postgresUrlTemplate(env),
         ],
-        ...secretAccess(env, JOBS.convex),
+        ...buildTaskVaultSettings(env, JOBS.convex),
         resources: env.resources.convex,
         killSignal: "SIGINT",
         // Allows time for in-flight writes and the search index. An idle backend stops within a few seconds.
@@ -91,7 +91,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
  * password is percent-encoded.
  */
 function postgresUrlTemplate(env: Environment): TemplateSpec {
-  const { path, field } = secretFor(JOBS.convex, "CONVEX_DB_PASSWORD");
+  const { path, field } = requireJobSecret(JOBS.convex, "CONVEX_DB_PASSWORD");
   const host = `${serviceName("postgres")}.service.${env.consul.domain}:${env.ports.postgres}`;
   const syntax = secretSyntax(env);
   const url = `postgres://${CONVEX_ROLE}:{{ ${syntax.required(field)} | urlquery }}@${host}`;

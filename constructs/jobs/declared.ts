@@ -9,9 +9,9 @@ import type { Environment } from "../../environments/schema";
 import type { DeclaredJob } from "../../environments/schema/app";
 import type { JobSpec, TemplateSpec } from "../nomad/spec";
 import { backendJob, type BackendJobTask } from "./backend-job";
-import { withCookiesIfDeclared, withPreload } from "./backend-task";
-import { RESTART_BEFORE_NEXT_RUN } from "./policies";
-import { programText } from "./program";
+import { withCookiesIfDeclared, withBunPreload } from "./backend-task";
+import { PERIODIC_JOB_RESTART_POLICY } from "./policies";
+import { readRuntimeProgram } from "./program";
 import { secretEnvTemplate } from "./templates";
 
 const RUNNER_PATH = "local/job-runner.mjs";
@@ -36,9 +36,9 @@ export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {
         paused: job.paused,
         ports: [{ label: "report", to: REPORT_PORT }],
         services: [],
-        restart: { ...RESTART_BEFORE_NEXT_RUN, attempts: 0 },
+        restart: { ...PERIODIC_JOB_RESTART_POLICY, attempts: 0 },
       },
-      tasks: [withPreload(withCookiesIfDeclared(env, declaredJobId(name), runnerTask(env, name, job)), env)],
+      tasks: [withBunPreload(withCookiesIfDeclared(env, declaredJobId(name), runnerTask(env, name, job)), env)],
     }),
   );
 }
@@ -64,7 +64,7 @@ function runnerTask(env: Environment, name: string, job: DeclaredJob): BackendJo
     templates: [
       ...(secrets.length > 0 ? [secretEnvTemplate(env, id, secrets, "secrets/job.env")] : []),
       ...(env.legacy.retired ? [] : [owner]),
-      { data: programText("job-runner.mjs"), destination: RUNNER_PATH },
+      { data: readRuntimeProgram("job-runner.mjs"), destination: RUNNER_PATH },
     ],
     ...(!env.legacy.retired && { readsConsul: true }),
     ports: ["report"],

@@ -2,11 +2,11 @@
  * Shell fragments that refuse to start on an empty volume, which usually means the wrong disk, unless a permit file
  * allows initializing the volume.
  */
-import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
+import { VOLUME_INIT_PERMIT_FILE } from "../../contracts/volumes";
 import { loadShellScript } from "../shell-script";
 
 /**
- * Shell condition that the permit file (FIRST_BOOT_PERMIT), which allows initializing an empty volume, exists and has
+ * Shell condition that the permit file (VOLUME_INIT_PERMIT_FILE), which allows initializing an empty volume, exists and has
  * not expired. It expires so that an unused permit cannot initialize a volume months later. An expired permit is not
  * deleted, so a resumed deploy can see that the volume was never initialized.
  */
@@ -26,7 +26,7 @@ function refusalCommands(program: string, volume: string): string {
  * permitted. Requires bash and root.
  */
 export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/postgres/first-boot.sh", {
-  FIRST_BOOT_PERMIT,
+  VOLUME_INIT_PERMIT_FILE,
   PERMITTED: VALID_PERMIT_CONDITION,
   REFUSE_TO_START: refusalCommands("postgres", "$PGDATA"),
 }).trimEnd();
@@ -35,7 +35,7 @@ export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/postgres/f
  * POSIX sh fragment that refuses to start MinIO on an empty volume, unless a first boot is permitted. MinIO formats a
  * volume whose .minio.sys is empty, and resumes an interrupted format.
  */
-export const OBJECTSTORE_VOLUME_GUARD = `permit=/data/${FIRST_BOOT_PERMIT}
+export const OBJECTSTORE_VOLUME_GUARD = `permit=/data/${VOLUME_INIT_PERMIT_FILE}
 if ${VALID_PERMIT_CONDITION}; then mkdir -p /data/.minio.sys; fi
 if [ ! -d /data/.minio.sys ] && [ "$GVFX_INITIALIZE" != yes ]; then
   ${refusalCommands("minio", "/data")}

@@ -18,7 +18,7 @@ import { readNumericWorkerSetting } from "../../environments/worker-tuning";
 import { alertRules } from "../metrics/rules";
 import { outageSettings } from "./guardian-outages";
 import { selectMonitoredJobs, storageSettings } from "./guardian-storage";
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { serviceUrl } from "./app-environment";
 
 export type GuardianSettings = GuardianConfig;
@@ -145,7 +145,7 @@ export function guardianSettings(env: Environment, places: GuardianAddresses): G
       convex: serviceUrl(env, "convex"),
       frontend: serviceUrl(env, "frontend"),
       jobs: [JOBS.api, JOBS.worker, ...listDeclaredJobs(env).map(({ job }) => job)],
-      hasAgent: inPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading),
+      hasAgent: isStoredInPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading),
       intervalMs: READ_INTERVAL.longest.milliseconds,
     },
     ...positionSettings(env),
@@ -240,7 +240,7 @@ function prometheusRuleSettings(env: Environment): GuardianSettings["prometheusR
 }
 
 function positionSettings({ positions, tuning, legacy, nomad }: Environment): Pick<GuardianSettings, "positions"> {
-  if (positions?.compare === false || !inPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading)) return {};
+  if (positions?.compare === false || !isStoredInPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading)) return {};
   const dataMoveKey = kvPaths(nomad.namespace).dataMove;
   return { positions: { job: JOBS.api, exclude: positions?.exclude ?? [], ...(!legacy.retired && { dataMoveKey }) } };
 }

@@ -4,28 +4,28 @@
  */
 import { imageOfRole, type ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
-import { ALERT_FIELDS } from "../../contracts/secrets";
+import { ALERT_SECRET_FIELDS } from "../../contracts/secrets";
 import { CLUSTER_PORTS, GUARDIAN_PORT, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
-import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { serviceUrl } from "./app-environment";
 import { guardianSettings } from "./guardian-settings";
-import { programModules } from "./program";
+import { readRuntimeProgramFiles } from "./program";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
   RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
-  RESTART_THEN_MOVE,
+  RESTART_THEN_RESCHEDULE,
   SHUTDOWN_DELAY,
   updatePolicy,
 } from "./policies";
-import { secretAccess } from "./secret-syntax";
+import { buildTaskVaultSettings } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 /** Progress deadline of the guardian's deployment: enough for a ten-minute outage and the startup after it. */
@@ -42,7 +42,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
     api: serviceUrl(env, "api"),
     rlService: serviceUrl(env, "rl-service"),
     keys: { workerOwner, workerLease, traffic, claims, tradingHalt },
-    ledger: GUARDIAN_LEDGER,
+    ledger: GUARDIAN_LEDGER_PATH_PREFIX,
   });
   return {
     id: JOBS.guardian,
@@ -67,7 +67,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
           restartAfter: RESTART_UNHEALTHY_AFTER,
         },
       ],
-      restart: RESTART_THEN_MOVE,
+      restart: RESTART_THEN_RESCHEDULE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       // A temporary second guardian is harmless, because all of its writes use check-and-set.
       disconnect: { replace: true, reconcile: "keep_replacement" },
@@ -90,14 +90,14 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
             NODE_NAME: "${node.unique.name}",
           },
           templates: [
-            ...Object.entries(programModules("guardian")).map(([name, data]) => ({
+            ...Object.entries(readRuntimeProgramFiles("guardian")).map(([name, data]) => ({
               data,
               destination: `local/${name}`,
             })),
             { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
-            secretEnvTemplate(env, JOBS.guardian, ["API_TOKEN", ...ALERT_FIELDS]),
+            secretEnvTemplate(env, JOBS.guardian, ["API_TOKEN", ...ALERT_SECRET_FIELDS]),
           ],
-          ...secretAccess(env, JOBS.guardian),
+          ...buildTaskVaultSettings(env, JOBS.guardian),
           readsConsul: true,
           callsNomad: true,
           // Measured with Bun 1.4: 59 MiB after 60 rounds of checks. Memory is bounded, because the guardian keeps only

@@ -6,7 +6,7 @@ import type { TaskSpec } from "../nomad/spec";
  * Returns a task whose process receives `args` and `env` as written. Nomad has no escape for `${` in `env`, but does
  * not interpolate an env file, so values that contain it are passed in an env file.
  */
-export function literalTask(task: TaskSpec): TaskSpec {
+export function escapeTaskInterpolation(task: TaskSpec): TaskSpec {
   const entries = Object.entries(task.env ?? {});
   const moved = entries.filter(([, value]) => value.includes("${"));
   const data = moved.map(([key, value]) => `${key}=${quoteEnvFileValue(value)}\n`).join("");
@@ -19,3 +19,6 @@ export function literalTask(task: TaskSpec): TaskSpec {
     }),
   };
 }
+
+/** @deprecated Use {@link escapeTaskInterpolation}. */
+export { escapeTaskInterpolation as literalTask };

@@ -20,7 +20,7 @@ import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/
 import { loadShellScript } from "../shell-script";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { OBJECTSTORE_VOLUME_GUARD } from "./first-boot";
-import { secretAccess } from "./secret-syntax";
+import { buildTaskVaultSettings } from "./secret-syntax";
 import { buildDataNodeJob } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 
@@ -42,7 +42,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
       secretEnvTemplate(env, JOBS.objectstore, ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"]),
       { data: START_SCRIPT, destination: "local/start.sh", perms: "0755" },
     ],
-    ...secretAccess(env, JOBS.objectstore),
+    ...buildTaskVaultSettings(env, JOBS.objectstore),
     resources: env.resources.objectstore,
     killSignal: "SIGTERM",
     killTimeout: env.dataPlane.killTimeout,
@@ -66,7 +66,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
       { data: BUCKET_SETUP_SCRIPT, destination: "local/buckets.sh", perms: "0755" },
       ...bucketSetupTemplates(env.dataPlane.backup.objectRetention),
     ],
-    ...secretAccess(env, JOBS.objectstore),
+    ...buildTaskVaultSettings(env, JOBS.objectstore),
     // Reserve 256 MiB: the 2025-08 release of MinIO's client `mc` is OOM-killed at 128 MiB while it lists a user's
     // policies (measured).
     resources: { cpuMhz: 100, memory: Size.mebibytes(256) },

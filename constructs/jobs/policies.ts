@@ -14,7 +14,7 @@ export const SHUTDOWN_DELAY = Duration.seconds(5);
  * Restart policy for stateless services: three quick attempts, then reschedule on another node. A crash loop is caused
  * by the node as often as by the program.
  */
-export const RESTART_THEN_MOVE: RestartPolicy = {
+export const RESTART_THEN_RESCHEDULE: RestartPolicy = {
   attempts: 3,
   interval: Duration.minutes(5),
   delay: Duration.seconds(5),
@@ -34,7 +34,7 @@ export const RESTART_FOR_EVER: RestartPolicy = {
  * then leaves the work to the next run. `interval` must be longer than a run, or the attempts would reset and a task
  * that fails slowly would restart forever.
  */
-export const RESTART_BEFORE_NEXT_RUN: RestartPolicy = {
+export const PERIODIC_JOB_RESTART_POLICY: RestartPolicy = {
   attempts: 2,
   interval: Duration.days(1),
   delay: Duration.seconds(30),
@@ -97,3 +97,7 @@ export const PRIORITY = { worker: 90, dataPlane: 80, gateway: 75, app: 60, backu
 export { KEEP_RUNNING_ON_DISCONNECT as STAYS_WHERE_IT_IS };
 /** @deprecated Use {@link RESTART_UNHEALTHY_AFTER}. */
 export { RESTART_UNHEALTHY_AFTER as HANGS_AFTER };
+/** @deprecated Use {@link RESTART_THEN_RESCHEDULE}. */
+export { RESTART_THEN_RESCHEDULE as RESTART_THEN_MOVE };
+/** @deprecated Use {@link PERIODIC_JOB_RESTART_POLICY}. */
+export { PERIODIC_JOB_RESTART_POLICY as RESTART_BEFORE_NEXT_RUN };

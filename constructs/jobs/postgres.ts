@@ -2,14 +2,14 @@
 import { COLLATION_VERSION_COMMAND } from "../../contracts/backup";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import {
-  COLLATION_FILE,
+  COLLATION_VERSION_FILE,
   IMPORT_MAX_WAL_MIB,
   MAJOR_VERSION_COMMAND,
   REINDEX_GUIDE,
   STALE_COLLATIONS_QUERY,
   UPGRADE_GUIDE,
 } from "../../contracts/postgres";
-import { secretFor, secretsOf } from "../../contracts/secrets";
+import { requireJobSecret, buildSecretCatalog } from "../../contracts/secrets";
 import { DEFAULT_PORTS, JOBS, serviceName, type JobName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -18,7 +18,7 @@ import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/
 import { loadShellScript } from "../shell-script";
 import { POSTGRES_VOLUME_GUARD } from "./first-boot";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
-import { secretAccess, secretSyntax } from "./secret-syntax";
+import { buildTaskVaultSettings, secretSyntax } from "./secret-syntax";
 import { buildDataNodeJob } from "./stateful";
 import { TCP_SETTINGS } from "./tcp-settings";
 import { secretEnvTemplate } from "./templates";
@@ -54,7 +54,7 @@ export function appDatabaseUrl(env: Environment, password: string): string {
  * @param options query string for the client, such as "?sslmode=disable"
  */
 export function appDatabaseTemplate(env: Environment, job: JobName, variable: string, options = ""): TemplateSpec {
-  const { path, field } = secretFor(job, "APP_DB_PASSWORD", secretsOf(env));
+  const { path, field } = requireJobSecret(job, "APP_DB_PASSWORD", buildSecretCatalog(env));
   const syntax = secretSyntax(env);
   const url = appDatabaseUrl(env, `{{ ${syntax.required(field)} | urlquery }}`);
   return {
@@ -66,7 +66,7 @@ export function appDatabaseTemplate(env: Environment, job: JobName, variable: st
 }
 
 /** Returns the name of Convex's database, which is the instance name with each - replaced by _. */
-export function convexDatabase(instance: string): string {
+export function toConvexDatabaseName(instance: string): string {
   return instance.replace(/-/g, "_");
 }
 
@@ -119,7 +119,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       { data: startScript(secretSyntax(env).store), destination: "local/start.sh", perms: "0755" },
       { data: HBA, destination: "local/pg_hba.conf" },
     ],
-    ...secretAccess(env, JOBS.postgres),
+    ...buildTaskVaultSettings(env, JOBS.postgres),
     resources: env.resources.postgres,
     // SIGINT triggers Postgres' fast shutdown, which disconnects clients and writes a checkpoint. SIGTERM would wait
     // for every client.
@@ -139,7 +139,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       PGPORT: "${NOMAD_PORT_postgres}",
       PGUSER: "postgres",
       PGDATABASE: "postgres",
-      CONVEX_DATABASE: convexDatabase(env.dataPlane.convexInstance),
+      CONVEX_DATABASE: toConvexDatabaseName(env.dataPlane.convexInstance),
     },
     templates: [
       secretEnvTemplate(env, JOBS.postgres, [
@@ -150,7 +150,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       ]),
       { data: ROLE_SETUP_SCRIPT, destination: "local/roles.sh", perms: "0755" },
     ],
-    ...secretAccess(env, JOBS.postgres),
+    ...buildTaskVaultSettings(env, JOBS.postgres),
     resources: { cpuMhz: 100, memory: Size.mebibytes(64) },
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(5),
@@ -198,7 +198,7 @@ const startScript = (store: string): string =>
     STORE: store,
     MAJOR_VERSION_COMMAND,
     COLLATION_VERSION_COMMAND,
-    COLLATION_FILE,
+    COLLATION_VERSION_FILE,
     STALE_COLLATIONS_QUERY,
     UPGRADE_GUIDE,
     REINDEX_GUIDE,
@@ -227,3 +227,5 @@ export const ROLE_SETUP_SCRIPT = loadShellScript("constructs/jobs/postgres/roles
 
 /** @deprecated Use {@link ROLE_SETUP_SCRIPT}. */
 export { ROLE_SETUP_SCRIPT as ROLES };
+/** @deprecated Use {@link toConvexDatabaseName}. */
+export { toConvexDatabaseName as convexDatabase };

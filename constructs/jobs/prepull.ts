@@ -17,7 +17,7 @@ import type { ApiJob } from "../nomad/api";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { renderJob } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
-import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
+import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
 
 /**
  * Time between pre-pull runs, which limits how long a new image exists only on the nodes that run it. More frequent
@@ -57,7 +57,7 @@ export function imagePrepullJob(env: Environment, lock: ImageLock): JobSpec {
       constraints: onAppNodes(env),
       ports: [],
       services: [],
-      restart: RESTART_BEFORE_NEXT_RUN,
+      restart: PERIODIC_JOB_RESTART_POLICY,
       tasks: [pullTask(first), ...others.map(pullTask)],
     },
   };
@@ -67,7 +67,7 @@ export function imagePrepullJob(env: Environment, lock: ImageLock): JobSpec {
 const RELEASE_PULL_TIMEOUT = Duration.hours(5);
 
 /** Builds the job that pulls a release's images onto every app node once. */
-export function releasePullJob(env: Environment, id: string, images: readonly ImageToPull[]): ApiJob {
+export function buildReleaseImagePullJob(env: Environment, id: string, images: readonly ImageToPull[]): ApiJob {
   const job = imagePrepullJob(env, UNPINNED_IMAGES);
   const [first, ...others] = images.map((image) => ({ ...pullTask(image), imagePullTimeout: RELEASE_PULL_TIMEOUT }));
   const { Periodic: _, ...once } = renderJob({
@@ -115,3 +115,5 @@ function pullTask({ role, image }: ImageToPull): TaskSpec {
 
 /** @deprecated Use {@link imagePrepullJob}. */
 export { imagePrepullJob as imagesJob };
+/** @deprecated Use {@link buildReleaseImagePullJob}. */
+export { buildReleaseImagePullJob as releasePullJob };

@@ -23,7 +23,7 @@ function readBundle(output: string): string {
  * Returns the text of a program in runtime/: an esbuild bundle, or a shell script without its comments.
  * @param file relative to runtime/, such as "backup.mjs"
  */
-export function programText(file: string): string {
+export function readRuntimeProgram(file: string): string {
   const text = file.endsWith(".sh") ? loadShellScript(`runtime/${file}`) : readBundle(file);
   if (text.includes("{{"))
     throw new Error(
@@ -36,6 +36,11 @@ export function programText(file: string): string {
  * Returns a runtime program's bundled source text, keyed by its only file name, `<folder>.mjs`.
  * @param folder the program's folder, relative to runtime/
  */
-export function programModules(folder: string): Readonly<Record<string, string>> {
-  return { [`${folder}.mjs`]: programText(`${folder}.mjs`) };
+export function readRuntimeProgramFiles(folder: string): Readonly<Record<string, string>> {
+  return { [`${folder}.mjs`]: readRuntimeProgram(`${folder}.mjs`) };
 }
+
+/** @deprecated Use {@link readRuntimeProgram}. */
+export { readRuntimeProgram as programText };
+/** @deprecated Use {@link readRuntimeProgramFiles}. */
+export { readRuntimeProgramFiles as programModules };

@@ -1,6 +1,6 @@
 /** Checks that each job receives every secret that the catalog declares for it. */
 import { ProblemError } from "../../contracts/problem";
-import { type Secret, secretsOf } from "../../contracts/secrets";
+import { type Secret, buildSecretCatalog } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { JobSpec } from "../nomad/spec";
@@ -14,7 +14,7 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
   const undelivered = jobs.flatMap((job) => {
     const withheld = withheldSecrets(env, job);
     const blocks = secretBlocks(job);
-    return secretsOf(env)
+    return buildSecretCatalog(env)
       .filter(({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field))
       .filter((secret) => !readsSecret(blocks, secretSyntax(env), secret))
       .map(({ field }) => ({ job: job.id, field }));

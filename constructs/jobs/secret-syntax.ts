@@ -4,8 +4,8 @@ import {
   DECLARED_SECRETS_FOLDER,
   isOptionalAppSecret,
   type Secret,
-  secretsOf,
-  secretVariable,
+  buildSecretCatalog,
+  getSecretVariablePath,
 } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
@@ -31,7 +31,7 @@ export interface SecretSyntax {
 
 /** Returns the template syntax of the environment's secret store. */
 export function secretSyntax({ vault, app }: Pick<Environment, "vault" | "app">): SecretSyntax {
-  return vault ? vaultSyntax(vault.kvMount, secretsOf({ app })) : variableSyntax(secretsOf({ app }));
+  return vault ? vaultSyntax(vault.kvMount, buildSecretCatalog({ app })) : variableSyntax(buildSecretCatalog({ app }));
 }
 
 /**
@@ -59,13 +59,13 @@ export function vaultSyntax(mount: string, catalog: readonly Secret[] = []): Sec
 const variableSyntax = (catalog: readonly Secret[]): SecretSyntax => ({
   store: "Nomad Variables",
   envFile: "secrets/secrets.env",
-  open: (path) => `{{ with nomadVar "${secretVariable(path)}" }}`,
+  open: (path) => `{{ with nomadVar "${getSecretVariablePath(path)}" }}`,
   block(path, body) {
     const block = `${this.open(path)}${body}{{ end }}`;
     // If all secrets in a Nomad variable are optional, the variable may not exist, because Nomad stores no empty ones.
     // Check with nomadVarExists first, because nomadVar would block forever.
     const mayBeAbsent = !catalog.some((secret) => secret.path === path && secret.required);
-    return mayBeAbsent ? `{{ if nomadVarExists "${secretVariable(path)}" }}${block}{{ end }}` : block;
+    return mayBeAbsent ? `{{ if nomadVarExists "${getSecretVariablePath(path)}" }}${block}{{ end }}` : block;
   },
   // Use .Value, because a Nomad variable's item is a struct: it is always true in an `if`, and toJSON would quote it
   // with Go's escapes instead of JSON's.
@@ -77,6 +77,12 @@ const variableSyntax = (catalog: readonly Secret[]): SecretSyntax => ({
  * Returns the Vault role with which a task reads its job's secrets. Nomad Variables need no role, because they use the
  * task's default identity.
  */
-export function secretAccess(env: Pick<Environment, "vault" | "nomad">, job: JobName): Pick<TaskSpec, "vaultRole"> {
+export function buildTaskVaultSettings(
+  env: Pick<Environment, "vault" | "nomad">,
+  job: JobName,
+): Pick<TaskSpec, "vaultRole"> {
   return env.vault ? { vaultRole: vaultRole(env.nomad.namespace, job) } : {};
 }
+
+/** @deprecated Use {@link buildTaskVaultSettings}. */
+export { buildTaskVaultSettings as secretAccess };

@@ -1,7 +1,7 @@
 /** Nomad templates that render secrets and Nomad variables into a task's environment, using its workload identity. */
 import { createHash } from "node:crypto";
 import type { EnvSpec } from "../../contracts/env";
-import { type Secret, secretFor, secretsOf } from "../../contracts/secrets";
+import { type Secret, requireJobSecret, buildSecretCatalog } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { TemplateSpec } from "../nomad/spec";
@@ -20,10 +20,10 @@ export function secretEnvTemplate(
   destination?: string,
 ): TemplateSpec {
   const syntax = typeof store === "string" ? vaultSyntax(store) : secretSyntax(store);
-  const catalog = secretsOf(typeof store === "string" ? {} : store);
+  const catalog = buildSecretCatalog(typeof store === "string" ? {} : store);
   const byPath = new Map<string, Secret[]>();
   for (const field of [...fields].sort()) {
-    const secret = secretFor(job, field, catalog);
+    const secret = requireJobSecret(job, field, catalog);
     byPath.set(secret.path, [...(byPath.get(secret.path) ?? []), secret]);
   }
   const blocks = [...byPath].map(([path, secrets]) =>

@@ -1,22 +1,27 @@
 /** The periodic job that applies `marketDataRetention`. See docs/guides/maintenance.md#disk-space. */
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { FEED_RECORDS } from "../../contracts/markets";
+import { FEED_DEFINITIONS } from "../../contracts/markets";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { loadShellScript } from "../shell-script";
-import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
+import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
 import { APP_DATABASE, APP_ROLE, WAL_SLOT } from "./postgres";
-import { secretAccess } from "./secret-syntax";
+import { buildTaskVaultSettings } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 const INTERVAL = Duration.days(1);
 /** Market data feeds whose old rows are deleted. Candles and funding rates are kept: the worker would reload them. */
-const TRIMMED_FEEDS = [FEED_RECORDS.trades, FEED_RECORDS.orderbook, FEED_RECORDS.ticker, FEED_RECORDS.mark_index];
+const TRIMMED_FEEDS = [
+  FEED_DEFINITIONS.trades,
+  FEED_DEFINITIONS.orderbook,
+  FEED_DEFINITIONS.ticker,
+  FEED_DEFINITIONS.mark_index,
+];
 
-export function trimJob(env: Environment, lock: ImageLock): JobSpec {
+export function buildMarketDataTrimJob(env: Environment, lock: ImageLock): JobSpec {
   return {
     id: JOBS.trim,
     region: env.nomad.region,
@@ -31,7 +36,7 @@ export function trimJob(env: Environment, lock: ImageLock): JobSpec {
       constraints: onAppNodes(env),
       ports: [],
       services: [],
-      restart: RESTART_BEFORE_NEXT_RUN,
+      restart: PERIODIC_JOB_RESTART_POLICY,
       tasks: [trimTask(env, lock)],
     },
   };
@@ -59,7 +64,7 @@ function trimTask(env: Environment, lock: ImageLock): TaskSpec {
       secretEnvTemplate(env, JOBS.trim, ["APP_DB_PASSWORD"]),
       { data: loadShellScript("constructs/jobs/postgres/trim.sh"), destination: "local/trim.sh", perms: "0755" },
     ],
-    ...secretAccess(env, JOBS.trim),
+    ...buildTaskVaultSettings(env, JOBS.trim),
     resources: { cpuMhz: 50, memory: Size.mebibytes(64) },
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(5),
@@ -67,3 +72,6 @@ function trimTask(env: Environment, lock: ImageLock): TaskSpec {
     init: true,
   };
 }
+
+/** @deprecated Use {@link buildMarketDataTrimJob}. */
+export { buildMarketDataTrimJob as trimJob };

@@ -2,9 +2,9 @@
 import { Variable } from "@cdktf/provider-nomad/lib/variable";
 import { Construct } from "constructs";
 import { escapeTemplates } from "../../contracts/escaping";
-import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../contracts/variables";
+import { MARKET_CATALOG_VARIABLE_PATH, TUNABLE_SERVICES, getTuningVariablePath } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
-import { marketVariableItems, tuningValues } from "./app-environment";
+import { marketVariableItems, getServiceTuningEnv } from "./app-environment";
 
 export class AppVariables extends Construct {
   /** The variable resources, for use in `dependsOn`: a template that reads a missing variable blocks its task. */
@@ -16,17 +16,17 @@ export class AppVariables extends Construct {
     const namespace = environment.nomad.namespace;
     const market = new Variable(this, "market", {
       namespace,
-      path: MARKET_VARIABLE,
+      path: MARKET_CATALOG_VARIABLE_PATH,
       items: marketVariableItems(environment),
     });
-    const tuning = TUNED_SERVICES.flatMap((service) => {
+    const tuning = TUNABLE_SERVICES.flatMap((service) => {
       const items = Object.fromEntries(
-        Object.entries(tuningValues(environment, service)).map(([key, value]) => [key, escapeTemplates(value)]),
+        Object.entries(getServiceTuningEnv(environment, service)).map(([key, value]) => [key, escapeTemplates(value)]),
       );
       // Skip a service without tuning: Nomad rejects an empty variable, and no template would read it.
       return Object.keys(items).length === 0
         ? []
-        : [new Variable(this, `tuning-${service}`, { namespace, path: tuningVariable(service), items })];
+        : [new Variable(this, `tuning-${service}`, { namespace, path: getTuningVariablePath(service), items })];
     });
     this.resources = [market, ...tuning];
   }

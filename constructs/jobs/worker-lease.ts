@@ -11,7 +11,7 @@ import type { Environment } from "../../environments/schema";
 import { stableJson } from "../nomad/render";
 import type { TemplateSpec } from "../nomad/spec";
 import { WORKER_METRICS_PORT } from "./app-environment";
-import { programText } from "./program";
+import { readRuntimeProgram } from "./program";
 
 /** Container port of the worker wrapper's /healthz, /state and /metrics. Nomad publishes it on a dynamic port. */
 export const LEASE_PORT = port(9464);
@@ -22,7 +22,7 @@ const TOKEN_PATH = "secrets/consul-token";
 const CONSUL_CA_PATH = "local/consul-ca.pem";
 
 /** Returns the command line that runs `command` under the wrapper that holds the worker's Consul lock (lease). */
-export function leasedCommand(command: readonly [string, ...string[]]): readonly [string, ...string[]] {
+export function wrapCommandWithLease(command: readonly [string, ...string[]]): readonly [string, ...string[]] {
   return ["bun", `/${LEASE_PROGRAM_PATH}`, `/${LEASE_SETTINGS_PATH}`, "--", ...command];
 }
 
@@ -67,7 +67,7 @@ export function leaseSettings(env: Environment) {
 export function leaseTemplates(env: Environment): TemplateSpec[] {
   const caPem = consulCaPem(env);
   return [
-    { data: programText("worker-lease.mjs"), destination: LEASE_PROGRAM_PATH },
+    { data: readRuntimeProgram("worker-lease.mjs"), destination: LEASE_PROGRAM_PATH },
     { data: `${stableJson(leaseSettings(env), 2)}\n`, destination: LEASE_SETTINGS_PATH },
     // Write a readable copy of the Consul token: Nomad's secrets/consul_token is owned by root with mode 0640, and the
     // image runs as user 1000. On the node, only root can access the directory.
@@ -101,3 +101,6 @@ function consulCaPem({ lease: { fallback } }: Environment): string | undefined {
   if ("pem" in fallback.ca) return fallback.ca.pem;
   return existsSync(fallback.ca.file) ? readText(fallback.ca.file) : undefined;
 }
+
+/** @deprecated Use {@link wrapCommandWithLease}. */
+export { wrapCommandWithLease as leasedCommand };

@@ -12,7 +12,7 @@ import { appEnv, splitCommandAndArgs, selectEgressNetwork } from "./app";
 import { appEnvironment } from "./app-environment";
 import { CHECK_INTERVAL, CHECK_TIMEOUT, RESTART_UNHEALTHY_AFTER, PRIORITY, updatePolicy } from "./policies";
 import { variablesHash } from "./templates";
-import { LEASE_PORT, leasedCommand, leaseTemplates } from "./worker-lease";
+import { LEASE_PORT, wrapCommandWithLease, leaseTemplates } from "./worker-lease";
 import { backendTask } from "./backend-task";
 import { WORKER_ENTRY_POINT_ENV_VARIABLE } from "../../runtime/shared/work-report";
 
@@ -80,7 +80,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
         backendTask(env, JOBS.worker, {
           name: "worker",
           image: imageReference(env.images.backend, lock.backend),
-          ...splitCommandAndArgs(leasedCommand(["bun", "run", ENTRY_POINT])),
+          ...splitCommandAndArgs(wrapCommandWithLease(["bun", "run", ENTRY_POINT])),
           ports: ["metrics"],
           ...app,
           env: {

@@ -1,6 +1,6 @@
 /** SSH credentials for the lab's machines. The lab stack creates them, and the foundation stack uses them. */
 import type { Construct } from "constructs";
-import { FromOtherStack } from "../state/platform-stack";
+import { CrossStackLocal } from "../state/platform-stack";
 
 export interface LabLogin {
   /** Public host keys by machine. */
@@ -20,12 +20,12 @@ export function labLogin(scope: Construct, login: LabLogin): LabLogin {
     Object.fromEntries(
       Object.entries(values).map(([machine, value]) => [
         machine,
-        new FromOtherStack(scope, `${prefix}-${machine}`, value).expression as string,
+        new CrossStackLocal(scope, `${prefix}-${machine}`, value).expression as string,
       ]),
     );
   return {
     hostKeys: each("host-key", login.hostKeys),
     machines: each("machine", login.machines),
-    sshPrivateKey: new FromOtherStack(scope, "lab-ssh-key", login.sshPrivateKey).expression as string,
+    sshPrivateKey: new CrossStackLocal(scope, "lab-ssh-key", login.sshPrivateKey).expression as string,
   };
 }

@@ -9,11 +9,11 @@ import { Duration } from "../../contracts/units";
 import type { Lab } from "../../environments/schema";
 import { isolatedResolver, isolationScript } from "./isolation";
 import { containerAddress, containerName, HEALTH_CHECK_LABEL } from "./names";
-import type { Membership } from "./membership";
+import type { TailnetJoinConfig } from "./membership";
 
 /** The fields of LabTailnet that a machine needs to join the tailnet. */
 interface LabTailnetAccess {
-  readonly membership: Membership;
+  readonly membership: TailnetJoinConfig;
   readonly memberImage: string;
 }
 

@@ -15,7 +15,10 @@ export function containerAddress({ network }: Lab, tailnetAddress: string): stri
  * Dummy tailnet address of the headscale control server, which has no real one. `containerAddress` takes only its last
  * octet, which no other machine uses, to build the server's address in the Docker network.
  */
-export const CONTROL_ADDRESS = "0.0.0.5";
+export const HEADSCALE_DUMMY_ADDRESS = "0.0.0.5";
 
 /** Label of a machine's container that holds its health check, as a shell command. */
 export const HEALTH_CHECK_LABEL = "gvfx.health-check";
+
+/** @deprecated Use {@link HEADSCALE_DUMMY_ADDRESS}. */
+export { HEADSCALE_DUMMY_ADDRESS as CONTROL_ADDRESS };

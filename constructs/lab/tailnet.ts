@@ -11,12 +11,12 @@ import type { TailnetEnvironment } from "../tailnet/policy-types";
 import type { LabCa } from "./ca";
 import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
 import { EXIT_NODE_TAG, labMembers, EXTERNAL_SERVICE_TAG } from "./members";
-import { containerAddress, containerName, CONTROL_ADDRESS } from "./names";
+import { containerAddress, containerName, HEADSCALE_DUMMY_ADDRESS } from "./names";
 import type { SystemdMachineFactory } from "./nodes";
-import type { Membership } from "./membership";
+import type { TailnetJoinConfig } from "./membership";
 
 /** @deprecated Import from membership.ts. */
-export type { Membership } from "./membership";
+export type { TailnetJoinConfig as Membership } from "./membership";
 
 const CONTROL_SERVER_NAME = "control";
 const CA_PATH = "/etc/tailnet/ca.pem";
@@ -29,7 +29,7 @@ const FORWARDING_CONFIG_PATH = "/etc/haproxy-forwarding.cfg";
 const HEADSCALE_ADDRESS_RANGE = "100.126.0.0/15";
 
 /** Port of one of the operator's own services, which the platform does not use. */
-export const UNRELATED_PORT = 8096;
+export const NON_PLATFORM_SERVICE_PORT = 8096;
 
 export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
   readonly environment: TailnetEnvironment;
@@ -37,7 +37,7 @@ export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
 }
 
 export class LabTailnet extends Construct {
-  readonly membership: Membership;
+  readonly membership: TailnetJoinConfig;
   /** Image of the Tailscale sidecar container, for machines that do not run tailscaled themselves. */
   readonly memberImage: string;
 
@@ -47,14 +47,14 @@ export class LabTailnet extends Construct {
     const { control, member } = lab.tailnet!;
     this.memberImage = member;
     const keys = new Volume(this, "keys", { name: `${containerName(CONTROL_SERVER_NAME)}-keys` }).name;
-    const address = containerAddress(lab, CONTROL_ADDRESS);
+    const address = containerAddress(lab, HEADSCALE_DUMMY_ADDRESS);
     const { cert, key } = ca.issue(CONTROL_SERVER_NAME, { address, dnsNames: [] });
     const server = `https://${address}`;
 
     new LabMachine(this, CONTROL_SERVER_NAME, {
       ...network,
       name: CONTROL_SERVER_NAME,
-      address: CONTROL_ADDRESS,
+      address: HEADSCALE_DUMMY_ADDRESS,
       image: control,
       published: [],
       files: [
@@ -173,7 +173,7 @@ function personalPolicy(operator: string): object {
     tagOwners: { [EXTERNAL_SERVICE_TAG]: [operator], [EXIT_NODE_TAG]: [operator] },
     grants: [
       { src: [operator], dst: [operator], ip: ["*"] },
-      { src: ["*"], dst: ["*"], ip: [`tcp:${UNRELATED_PORT}`] },
+      { src: ["*"], dst: ["*"], ip: [`tcp:${NON_PLATFORM_SERVICE_PORT}`] },
       { src: ["*"], dst: [EXTERNAL_SERVICE_TAG, EXIT_NODE_TAG], ip: ["*"] },
     ],
     autoApprovers: { exitNode: [EXIT_NODE_TAG] },
@@ -214,7 +214,7 @@ export function operatorMachine(
   // Reach the headscale server over the Docker network, since it is not a tailnet member. HAProxy makes the TLS
   // connection on behalf of Terraform's Tailscale provider, which does not trust the lab's CA.
   const control = lab.published.filter(({ machine }) => machine === CONTROL_SERVER_NAME);
-  const api = `${containerAddress(lab, CONTROL_ADDRESS)}:443 ssl verify required ca-file ${CA_PATH}`;
+  const api = `${containerAddress(lab, HEADSCALE_DUMMY_ADDRESS)}:443 ssl verify required ca-file ${CA_PATH}`;
   const all = [...forwards, ...control.map(({ on }) => ({ to: api, on }))];
   const address = lab.tailnet!.operator;
   const published = all.map(({ on }) => ({ port: on, on }));
@@ -253,3 +253,5 @@ ${all.map(({ to, on }) => `listen on-${on}\n  bind :${on}\n  server there ${to}\
 
 /** @deprecated Use {@link createExitNodeMachine}. */
 export { createExitNodeMachine as exitMachine };
+/** @deprecated Use {@link NON_PLATFORM_SERVICE_PORT}. */
+export { NON_PLATFORM_SERVICE_PORT as UNRELATED_PORT };

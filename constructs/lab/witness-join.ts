@@ -7,7 +7,7 @@ import { Fn, type ITerraformDependable, type LocalExecProvisioner } from "cdktf"
 import { Construct } from "constructs";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import type { WitnessSource } from "../cluster/witness-machine";
+import type { WitnessMachineFactory } from "../cluster/witness-machine";
 import type { Tailnet, TailnetProps } from "../tailnet";
 import { fixedAuthKeyDescription } from "../tailnet/witness-name";
 import { TerraformData } from "../state/terraform-data";
@@ -18,10 +18,14 @@ import { containerName } from "./names";
 const AUTH_KEY_PATH = "/var/lib/tailscale/key";
 
 /**
- * Returns a `WitnessSource` that joins the lab's witness container to the tailnet. Returns undefined if
+ * Returns a `WitnessMachineFactory` that joins the lab's witness container to the tailnet. Returns undefined if
  * `witness.tailnetName` is set, which means that the witness is already on the tailnet.
  */
-export function labWitness(scope: Construct, environment: Environment, login: LabLogin): WitnessSource | undefined {
+export function labWitness(
+  scope: Construct,
+  environment: Environment,
+  login: LabLogin,
+): WitnessMachineFactory | undefined {
   const machineId = login.machines[environment.witness.name];
   if (environment.witness.tailnetName || !machineId) return undefined;
   return {

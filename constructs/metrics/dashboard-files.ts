@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SOURCE_ROOT } from "../../environments/source-root";
-import { programText } from "../jobs/program";
+import { readRuntimeProgram } from "../jobs/program";
 import { BUNDLES, bundleFile, type BundleName } from "../jobs/runtime-bundle.cjs";
 
 /** Maps the metrics page's HTML, CSS and script file names to the bundles that provide their content. */
@@ -31,7 +31,7 @@ export function dashboardFiles(): Readonly<Record<string, string>> {
   const chartFiles = Object.entries(chartLibraryFiles()).map(([name, path]) => [name, readFileSync(path, "utf8")]);
   const bundles = Object.entries(DASHBOARD_BUNDLES).map(([name, bundle]) => [
     name,
-    programText(BUNDLES[bundle].output),
+    readRuntimeProgram(BUNDLES[bundle].output),
   ]);
   return Object.fromEntries([...bundles, ...chartFiles]);
 }

@@ -2,7 +2,7 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import type { Environment } from "../../environments/schema";
 import type { Dashboard } from "../../contracts/dashboard";
-import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES, listExporterSqlQueries, ACTIVE_WORKER_QUERY } from "./queries";
+import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES_QUERY, listExporterSqlQueries, ACTIVE_WORKER_QUERY } from "./queries";
 import { CERT_EXPIRY_ALERT_THRESHOLD } from "./rules";
 
 export type * from "../../contracts/dashboard";
@@ -47,7 +47,7 @@ export function defineDashboard(env: Environment): Dashboard {
         by: "",
         when: "missing",
       },
-      { what: "Outage:", expr: OUTAGES, by: "finding", when: "lasts" },
+      { what: "Outage:", expr: OUTAGES_QUERY, by: "finding", when: "lasts" },
       {
         what: "Trading halted:",
         expr: "max by (reason) (gvfx_guardian_trading_halted == 1)",

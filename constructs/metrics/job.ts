@@ -14,7 +14,7 @@ import {
   updatePolicy,
 } from "../jobs/policies";
 import { appDatabaseTemplate } from "../jobs/postgres";
-import { secretAccess } from "../jobs/secret-syntax";
+import { buildTaskVaultSettings } from "../jobs/secret-syntax";
 import { statefulHealthyDeadline } from "../jobs/stateful";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
@@ -139,7 +139,7 @@ function exporterTask(env: Environment, lock: ImageLock): TaskSpec {
       // encrypts the connection.
       appDatabaseTemplate(env, JOBS.metrics, "DATA_SOURCE_NAME", "?sslmode=disable&default_transaction_read_only=on"),
     ],
-    ...secretAccess(env, JOBS.metrics),
+    ...buildTaskVaultSettings(env, JOBS.metrics),
     resources: { cpuMhz: 50, memory: Size.mebibytes(32), memoryMax: Size.mebibytes(64) },
   };
 }

@@ -1,12 +1,12 @@
 /** PromQL expressions shared by the metrics page and the alerts, and the SQL queries of the Postgres exporter. */
-import { ingestedPairs, FEED_NAMES, FEED_RECORDS, isUnstreamedPair } from "../../contracts/markets";
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { ingestedPairs, FEED_NAMES, FEED_DEFINITIONS, isUnstreamedPair } from "../../contracts/markets";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";
 
 /** PromQL for the fraction of gateway requests that returned a 5xx status in the last five minutes. */
 export const ERROR_RATIO = `sum(rate(haproxy_frontend_http_responses_total{code="5xx"}[5m])) / sum(rate(haproxy_frontend_http_requests_total[5m]))`;
 /** PromQL for the outages that the guardian reports, with one series per kind of outage (the `finding` label). */
-export const OUTAGES = "max by (finding) (gvfx_guardian_outage)";
+export const OUTAGES_QUERY = "max by (finding) (gvfx_guardian_outage)";
 /** PromQL that is 1 for the node whose worker is active, meaning that it holds the Consul lock (lease). */
 export const ACTIVE_WORKER_QUERY = `max by (node) (gvfx_worker_lease_phase{phase="active"})`;
 
@@ -48,7 +48,7 @@ export function listExporterSqlQueries({ markets, coverage, tuning }: Environmen
   const pairs = ingestedPairs(markets).filter((pair) => !isUnstreamedPair(pair));
   const candles = shortestInterval(coverage.intervals);
   const newest = FEED_NAMES.map((feed) => {
-    const { table, time } = FEED_RECORDS[feed];
+    const { table, time } = FEED_DEFINITIONS[feed];
     // A candle's age is measured from the end of its interval.
     const only = feed === "candles" ? ` AND interval = ${sqlLiteral(candles.interval)}` : "";
     const more = feed === "candles" ? ` + interval ${sqlLiteral(candles.length)}` : "";
@@ -63,7 +63,7 @@ export function listExporterSqlQueries({ markets, coverage, tuning }: Environmen
       labels: [],
       numbers: ["connections", "bytes"],
     },
-    ...(inPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)
+    ...(isStoredInPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)
       ? [
           {
             name: "gvfx_feed",
@@ -75,7 +75,7 @@ export function listExporterSqlQueries({ markets, coverage, tuning }: Environmen
           },
         ]
       : []),
-    ...(inPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading)
+    ...(isStoredInPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading)
       ? [
           {
             name: "gvfx_orders",

@@ -6,7 +6,7 @@ import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { RECONCILE_RUNBOOK_PATH } from "../../runtime/shared/position-comparison";
-import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES } from "./queries";
+import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES_QUERY } from "./queries";
 
 export interface AlertRule {
   readonly alert: string;
@@ -67,7 +67,7 @@ export function alertRules(env: Environment): AlertRule[] {
       // The Outage alert sends no notification, because the guardian (monitoring service) sends one when it detects the
       // outage.
       alert: "Outage",
-      expr: OUTAGES,
+      expr: OUTAGES_QUERY,
       for: Duration.seconds(0),
       severity: "critical",
       summary: "Outage: {{ $labels.finding }}",

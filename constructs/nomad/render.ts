@@ -1,6 +1,6 @@
 /** Renders a JobSpec as the JSON accepted by Nomad's API, `nomad job run -json` and the nomad_job resource. */
 import { HOST_NETWORK } from "../../contracts/services";
-import { cronEvery } from "../../contracts/schedule";
+import { convertIntervalToCron } from "../../contracts/schedule";
 import type { Duration } from "../../contracts/units";
 import type { ApiGroup, ApiJob, ApiPort, ApiService, ApiTask, ApiTemplate } from "./api";
 import {
@@ -53,7 +53,7 @@ const NEVER = "0 0 0 31 12 * 2099";
 function renderPeriodic(group: PeriodicGroup | SysbatchGroup): NonNullable<ApiJob["Periodic"]> {
   return {
     Enabled: !group.paused,
-    Specs: [group.onDemand ? NEVER : (group.cron ?? cronEvery(group.interval))],
+    Specs: [group.onDemand ? NEVER : (group.cron ?? convertIntervalToCron(group.interval))],
     SpecType: "cron",
     ProhibitOverlap: true,
     TimeZone: group.timeZone ?? "UTC",

@@ -5,7 +5,7 @@
 import { AclPolicy } from "@cdktf/provider-nomad/lib/acl-policy";
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
-import { jobsWithSecrets, type Secret, secretPathsFor, SECRETS, secretVariable } from "../../contracts/secrets";
+import { jobsWithSecrets, type Secret, secretPathsFor, SECRETS, getSecretVariablePath } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { nomadPolicyText, type NomadRules } from "../access/nomad-rules";
 
@@ -36,6 +36,8 @@ export class VariableWorkloads extends Construct {
 
 /** Returns Nomad ACL rules that let a job read its own secret variables, by exact path and without globs. */
 export function secretReaderRules(namespace: string, job: JobName, catalog: readonly Secret[] = SECRETS): NomadRules {
-  const paths = secretPathsFor(job, catalog).map((path) => [secretVariable(path), { capabilities: ["read"] }] as const);
+  const paths = secretPathsFor(job, catalog).map(
+    (path) => [getSecretVariablePath(path), { capabilities: ["read"] }] as const,
+  );
   return { namespace: { [namespace]: { variables: { path: Object.fromEntries(paths) } } } };
 }

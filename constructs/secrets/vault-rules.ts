@@ -5,7 +5,7 @@ import {
   type Secret,
   secretPathsFor,
   SECRETS,
-  secretsFor,
+  listJobSecrets,
 } from "../../contracts/secrets";
 import { JOBS, type JobName } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
@@ -42,7 +42,7 @@ export function jobRules(
   return {
     path: {
       ...Object.fromEntries(paths.map((path) => [path, { capabilities: ["read"] as const }])),
-      ...(secretsFor(job, secrets).some(isOptionalAppSecret) && {
+      ...(listJobSecrets(job, secrets).some(isOptionalAppSecret) && {
         [`${mount}/metadata/${DECLARED_SECRETS_FOLDER}`]: { capabilities: ["list"] as const },
       }),
     },

@@ -49,9 +49,12 @@ export function isStateEmpty(file: string): boolean {
  * keeps cdk.tf.json the same on every machine.
  * @param folder directory of the synthesized stack
  */
-export function setPlanRefusal(folder: string, problem: Error | undefined): void {
+export function syncMissingStateGuardFile(folder: string, problem: Error | undefined): void {
   const file = join(folder, "missing-state.tf.json");
   if (!problem) return rmSync(file, { force: true });
   const validation = { condition: "${var.state_exists}", error_message: problem.message };
   writeFileSync(file, JSON.stringify({ variable: { state_exists: { default: false, validation } } }, null, 2));
 }
+
+/** @deprecated Use {@link syncMissingStateGuardFile}. */
+export { syncMissingStateGuardFile as setPlanRefusal };

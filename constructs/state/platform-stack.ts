@@ -9,16 +9,16 @@ import {
   TerraformStack,
   Tokenization,
 } from "cdktf";
-import { withFastResolution } from "./token-resolution";
+import { withFastTokenResolution } from "./token-resolution";
 
 /**
  * A Terraform local that imports a value from another stack. Only providers may refer to another stack directly;
  * everything else must use this local's `expression`.
  */
-export class FromOtherStack extends TerraformLocal {}
+export class CrossStackLocal extends TerraformLocal {}
 
 /**
- * A stack that searches only its providers and `FromOtherStack` locals for cross-stack references. By default, cdktf
+ * A stack that searches only its providers and `CrossStackLocal` locals for cross-stack references. By default, cdktf
  * resolves every element an extra time to find them, which takes a quarter of synth time. Providers are searched
  * because they receive the CA certificate from another stack. `danglingReferences` fails the synth if a reference
  * occurs anywhere else.
@@ -28,13 +28,13 @@ export abstract class PlatformStack extends TerraformStack {
     this.ensureBackendExists();
     const resolver = new DefaultTokenResolver(new StringConcat());
     for (const element of this.node.findAll()) {
-      if (TerraformProvider.isTerraformProvider(element) || element instanceof FromOtherStack)
+      if (TerraformProvider.isTerraformProvider(element) || element instanceof CrossStackLocal)
         Tokenization.resolve(element.toTerraform(), { scope: this, resolver, preparing: true });
     }
   }
 
   override toTerraform(): ReturnType<TerraformStack["toTerraform"]> {
-    return withFastResolution(() => super.toTerraform());
+    return withFastTokenResolution(() => super.toTerraform());
   }
 
   /** Declares an output whose Terraform name is exactly `name`. */
@@ -83,9 +83,12 @@ export function danglingReferences(stacks: readonly (readonly [id: string, text:
             .map(
               (address) =>
                 `[cross-stack] ${id}: refers to ${address} of ${other}: ` +
-                `cross-stack references are detected only in providers and FromOtherStack, so this one would not resolve; ` +
+                `cross-stack references are detected only in providers and CrossStackLocal, so this one would not resolve; ` +
                 `pass it through one of them (constructs/state/platform-stack.ts)`,
             ),
     );
   });
 }
+
+/** @deprecated Use {@link CrossStackLocal}. */
+export { CrossStackLocal as FromOtherStack };

@@ -11,7 +11,7 @@ const resolveWithCdktf = Tokenization.resolve;
  * Runs synchronous `work` with `Tokenization.resolve` replaced by the faster version. cdktf has no option to set a
  * stack's resolver.
  */
-export function withFastResolution<T>(work: () => T): T {
+export function withFastTokenResolution<T>(work: () => T): T {
   const previous = Tokenization.resolve;
   Tokenization.resolve = (value: unknown, options) => {
     try {
@@ -56,3 +56,6 @@ function isLiteral(value: unknown): boolean {
 function isPlainObject(value: unknown): value is Record<string, unknown> {
   return Object.getPrototypeOf(value) === Object.prototype && !Tokenization.isResolvable(value);
 }
+
+/** @deprecated Use {@link withFastTokenResolution}. */
+export { withFastTokenResolution as withFastResolution };

@@ -27,7 +27,7 @@ const DNS_PORTS = [`tcp:${P.dns}`, `udp:${P.dns}`];
 const ALLOCATION_PORT_RANGE = `${NOMAD_DYNAMIC_PORTS.min}-${NOMAD_DYNAMIC_PORTS.max}`;
 
 /** Returns whether the witness (the third Nomad server's machine) is also a Tailscale exit node. */
-export function witnessIsExit({ egress }: Pick<TailnetEnvironment, "egress">): boolean {
+export function isWitnessExitNode({ egress }: Pick<TailnetEnvironment, "egress">): boolean {
   return egress?.exitNodes?.includes("witness") ?? false;
 }
 
@@ -169,7 +169,7 @@ function clusterGrants(environment: TailnetEnvironment, tags: TailnetTags): Acce
 function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGrant[] {
   const { tailnet, ports } = environment;
   const exits = [
-    ...(witnessIsExit(environment) ? [tags.witness] : []),
+    ...(isWitnessExitNode(environment) ? [tags.witness] : []),
     ...(tailnet.exitNodeTag ? [tailnet.exitNodeTag] : []),
   ];
   return [
@@ -293,3 +293,6 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     },
   ];
 }
+
+/** @deprecated Use {@link isWitnessExitNode}. */
+export { isWitnessExitNode as witnessIsExit };

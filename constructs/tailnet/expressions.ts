@@ -40,34 +40,35 @@ export type Locals = Partial<Record<keyof typeof MERGE_LOCAL_NAMES, unknown>>;
 /** Wraps HCL in a single-line Terraform interpolation. */
 export const expression = (text: string): string => "${" + text.replaceAll(/\s*\n\s*/g, " ").trim() + "}";
 /** Returns the HCL reference to one of the locals in {@link MERGE_LOCAL_NAMES}. */
-export const local = (name: keyof typeof MERGE_LOCAL_NAMES): string => `local.${MERGE_LOCAL_NAMES[name]}`;
+export const mergeLocalRef = (name: keyof typeof MERGE_LOCAL_NAMES): string => `local.${MERGE_LOCAL_NAMES[name]}`;
 /** Returns the HCL reference to a field of the Terraform local that holds the platform's tailnet policy entries. */
-export const platformPolicyRef = (field: string): string => `${local("ours")}.${field}`;
+export const platformPolicyRef = (field: string): string => `${mergeLocalRef("ours")}.${field}`;
 
 /**
  * Returns HCL that converts an object's keys to lower case. Tailscale ignores the case of keys, and older policies
  * capitalize them.
  */
-export const lowerKeys = (object: string): string => `{for key, value in ${object} : lower(key) => value}`;
+export const renderLowercaseKeys = (object: string): string => `{for key, value in ${object} : lower(key) => value}`;
 /** Returns HCL for a list section of the live policy, or an empty list if it is absent. */
-export const listSection = (section: string): string =>
-  `try([for entry in ${local("sections")}.${section} : entry], [])`;
+export const renderLivePolicyList = (section: string): string =>
+  `try([for entry in ${mergeLocalRef("sections")}.${section} : entry], [])`;
 /** Returns HCL for a map section of the live policy, or an empty map if it is absent. */
-export const mapSection = (section: string): string =>
-  `try({for key, value in ${local("sections")}.${section} : key => value}, {})`;
+export const renderLivePolicyMap = (section: string): string =>
+  `try({for key, value in ${mergeLocalRef("sections")}.${section} : key => value}, {})`;
 
 /** Returns HCL that evaluates `body` with `name` bound to `value`, since HCL has no `let`. */
 export const bindHclVariable = (name: string, value: string, body: string): string =>
   `[for ${name} in [${value}] : ${body}][0]`;
 
 /** Returns HCL that extracts the host from "host:ports", removing the brackets of an IPv6 address. */
-export const hostOf = (target: string): string => `trim(try(regex("^(.*):[^:]*$", ${target})[0], ${target}), "[] ")`;
+export const renderTargetHost = (target: string): string =>
+  `trim(try(regex("^(.*):[^:]*$", ${target})[0], ${target}), "[] ")`;
 
 /**
  * Returns HCL that parses entries such as "tcp:80-90", "443" or "*" into `{proto, low, high}`. Unparsable ports count
  * as all ports.
  */
-export const portRanges = (entries: string): string => `flatten([
+export const renderPortRanges = (entries: string): string => `flatten([
   for parts in [for item in ${entries} : regex("^(?:([^:]*):)?(.*)$", lower(trimspace(item)))] : [
     for proto in ["tcp", "udp"] : [
       for span in split(",", parts[1]) : {
@@ -80,7 +81,7 @@ export const portRanges = (entries: string): string => `flatten([
 ])`;
 
 /** Returns HCL that tests whether two port ranges overlap. */
-export const overlaps = (a: string, b: string): string =>
+export const renderPortRangesOverlap = (a: string, b: string): string =>
   `(${a}.proto == ${b}.proto && ${a}.low <= ${b}.high && ${b}.low <= ${a}.high)`;
 
 /** @deprecated Use {@link MERGE_LOCAL_NAMES}. */
@@ -89,3 +90,17 @@ export { MERGE_LOCAL_NAMES as LOCAL };
 export { platformPolicyRef as ours };
 /** @deprecated Use {@link bindHclVariable}. */
 export { bindHclVariable as bind };
+/** @deprecated Use {@link renderLowercaseKeys}. */
+export { renderLowercaseKeys as lowerKeys };
+/** @deprecated Use {@link renderLivePolicyList}. */
+export { renderLivePolicyList as listSection };
+/** @deprecated Use {@link renderLivePolicyMap}. */
+export { renderLivePolicyMap as mapSection };
+/** @deprecated Use {@link mergeLocalRef}. */
+export { mergeLocalRef as local };
+/** @deprecated Use {@link renderTargetHost}. */
+export { renderTargetHost as hostOf };
+/** @deprecated Use {@link renderPortRanges}. */
+export { renderPortRanges as portRanges };
+/** @deprecated Use {@link renderPortRangesOverlap}. */
+export { renderPortRangesOverlap as overlaps };

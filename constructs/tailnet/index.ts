@@ -20,9 +20,9 @@ import { DnsSplitNameservers } from "../../bindings/tailscale/dns-split-nameserv
 import { TailnetKey } from "../../bindings/tailscale/tailnet-key";
 import { Duration } from "../../contracts/units";
 import type { AppNode } from "../../environments/schema";
-import { expression, local, MERGE_LOCAL_NAMES } from "./expressions";
+import { expression, mergeLocalRef, MERGE_LOCAL_NAMES } from "./expressions";
 import { buildPlatformPolicyEntries, policyLocals } from "./merge";
-import { buildOwnerRulesWarning, operatorRuleLocals, policyPreconditions, tagsOf } from "./operator-rules";
+import { buildOwnerRulesWarning, operatorRuleLocals, policyPreconditions, renderDeviceTags } from "./operator-rules";
 import { appNodeTags, deviceName, tailnetPolicy, witnessTags } from "./policy";
 import type { TailnetEnvironment, TailnetPolicy } from "./policy-types";
 import { policyErrors } from "./policy-errors";
@@ -176,7 +176,7 @@ export class Tailnet extends Construct {
     });
 
     return new Acl(this, "policy", {
-      acl: expression(local("policy")),
+      acl: expression(mergeLocalRef("policy")),
       // Overwriting the live tailnet policy is safe, because the new policy already includes the operator's entries.
       overwriteExistingContent: true,
       // Keep the tailnet policy on destroy, because a reset would restore Tailscale's allow-all policy.
@@ -213,7 +213,7 @@ export class Tailnet extends Construct {
     });
     const device = `${devicesNamed(`data.tailscale_devices.${devices.friendlyUniqueId}`, name)}[0]`;
     const deviceId = `\${${device}.node_id}`;
-    const kept = `[for tag in ${tagsOf(device)} : tag if !contains(${JSON.stringify(rules.ownedTags)}, tag)]`;
+    const kept = `[for tag in ${renderDeviceTags(device)} : tag if !contains(${JSON.stringify(rules.ownedTags)}, tag)]`;
     const wanted = `distinct(concat(${kept}, ${JSON.stringify(node.tags)}))`;
     const client = environment.tailnet.oauthClientTag;
     const tags = new DeviceTags(this, `tags-${node.name}`, {
@@ -221,7 +221,9 @@ export class Tailnet extends Construct {
       // Keep the device's other tags, so that it keeps the access that the operator's rules grant to them.
       tags: Token.asList(expression(wanted)),
       dependsOn: [policy],
-      ...(client && { lifecycle: { precondition: [clientOwnsTags(client, node.name, tagsOf(device), wanted)] } }),
+      ...(client && {
+        lifecycle: { precondition: [clientOwnsTags(client, node.name, renderDeviceTags(device), wanted)] },
+      }),
     });
     this.deviceChanges.push(tags);
     // Key expiry is off by default only for a device that joined with a tagged key. An existing node would drop out of
@@ -250,7 +252,7 @@ function clientOwnsTags(
   present: string,
   wanted: string,
 ): { condition: string; errorMessage: string } {
-  const owners = `${local("merged")}.tagOwners`;
+  const owners = `${mergeLocalRef("merged")}.tagOwners`;
   const unowned = `[for tag in ${wanted} : tag if tag != "${client}" && !try(contains(${owners}[tag], "${client}"), false)]`;
   return {
     condition: expression(`sort(${present}) == sort(${wanted}) || length(${unowned}) == 0`),

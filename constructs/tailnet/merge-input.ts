@@ -1,6 +1,13 @@
 /** The input of `mergeLocals`, for stacks that add entries to the tailnet policy without the `Tailnet` construct. */
-import { expression, hostOf, listSection, local, MERGE_LOCAL_NAMES, platformPolicyRef } from "./expressions";
-import type { MergeSubject } from "./merge-subject";
+import {
+  expression,
+  renderTargetHost,
+  renderLivePolicyList,
+  mergeLocalRef,
+  MERGE_LOCAL_NAMES,
+  platformPolicyRef,
+} from "./expressions";
+import type { PlatformPolicyToMerge } from "./merge-subject";
 import type { RenderedPolicy } from "./policy";
 import { renderContainsAddress, renderNodeAddressesByIpSet, type DestinationMatchInputs } from "./reach";
 
@@ -34,19 +41,24 @@ const {
   ...names
 } = MERGE_LOCAL_NAMES;
 /** Names of the locals that `mergeLocals` returns. */
-export const MERGE = names;
+export const POLICY_MERGE_RESULT_LOCAL_NAMES = names;
 
 /** Values of the policy merge's Terraform locals. They refer to each other as `local.<name>`. */
-export type MergeLocals = Readonly<Record<keyof typeof MERGE, unknown>>;
+export type MergeLocals = Readonly<Record<keyof typeof POLICY_MERGE_RESULT_LOCAL_NAMES, unknown>>;
 
 /** Prefix of every tailnet's IPv6 range, used in place of the nodes' own IPv6 addresses. */
 const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
 /**
- * Converts a `MergeInput` to a `MergeSubject`, the platform's input to the tailnet policy merge. All ports of the
+ * Converts a `MergeInput` to a `PlatformPolicyToMerge`, the platform's input to the tailnet policy merge. All ports of the
  * devices with the platform's tags count as used by the platform.
  */
-export function toPlatformPolicyEntries({ policy, ownedTags, exitNodes = [], peerTags }: MergeInput): MergeSubject {
+export function toPlatformPolicyEntries({
+  policy,
+  ownedTags,
+  exitNodes = [],
+  peerTags,
+}: MergeInput): PlatformPolicyToMerge {
   return {
     ...policy,
     tags: ownedTags,
@@ -67,18 +79,18 @@ export function toPlatformPolicyEntries({ policy, ownedTags, exitNodes = [], pee
  */
 export function buildOpenPortCheckLocals({ nodeAddresses }: MergeInput): Pick<MergeLocals, "ipSets" | "wideRules"> {
   const reach: DestinationMatchInputs = {
-    sections: local("sections"),
+    sections: mergeLocalRef("sections"),
     addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]),
   };
   return {
     ipSets: expression(renderNodeAddressesByIpSet(reach)),
     wideRules: expression(`[for rule in concat(
-      [for entry in ${listSection("acls")} : { text = jsonencode(entry), hosts = [for target in try(entry.dst, entry.ports, []) : ${hostOf("target")}] }],
-      [for entry in ${local("liveGrants")} : { text = entry.text, hosts = try(jsondecode(entry.text).dst, []) }
+      [for entry in ${renderLivePolicyList("acls")} : { text = jsonencode(entry), hosts = [for target in try(entry.dst, entry.ports, []) : ${renderTargetHost("target")}] }],
+      [for entry in ${mergeLocalRef("liveGrants")} : { text = entry.text, hosts = try(jsondecode(entry.text).dst, []) }
         if !entry.ours && length(try(jsondecode(entry.text).ip, [])) > 0]
     ) : rule.text if anytrue([for target in rule.hosts :
       contains(concat(["*", "autogroup:tagged"], ${platformPolicyRef("tags")}), target)
-      || anytrue([for address in ${reach.addresses} : ${renderContainsAddress("target", "address", local("ipSets"), reach)}])
+      || anytrue([for address in ${reach.addresses} : ${renderContainsAddress("target", "address", mergeLocalRef("ipSets"), reach)}])
     ])]`),
   };
 }
@@ -87,3 +99,5 @@ export function buildOpenPortCheckLocals({ nodeAddresses }: MergeInput): Pick<Me
 export { toPlatformPolicyEntries as subjectOf };
 /** @deprecated Use {@link buildOpenPortCheckLocals}. */
 export { buildOpenPortCheckLocals as anyPortLocals };
+/** @deprecated Use {@link POLICY_MERGE_RESULT_LOCAL_NAMES}. */
+export { POLICY_MERGE_RESULT_LOCAL_NAMES as MERGE };

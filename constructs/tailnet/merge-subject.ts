@@ -6,7 +6,7 @@ import type { PortRange } from "./ports";
  * The platform's tailnet policy entries, and the tags and ports by which the merge distinguishes them from the
  * operator's entries.
  */
-export interface MergeSubject extends RenderedPolicy {
+export interface PlatformPolicyToMerge extends RenderedPolicy {
   readonly tags: readonly string[];
   readonly sharedTags: readonly string[];
   readonly marker: string;

@@ -21,14 +21,14 @@
 import {
   bindHclVariable,
   expression,
-  hostOf,
-  listSection,
-  local,
-  lowerKeys,
-  mapSection,
+  renderTargetHost,
+  renderLivePolicyList,
+  mergeLocalRef,
+  renderLowercaseKeys,
+  renderLivePolicyMap,
   platformPolicyRef,
-  overlaps,
-  portRanges,
+  renderPortRangesOverlap,
+  renderPortRanges,
   type Locals,
 } from "./expressions";
 import {
@@ -41,19 +41,19 @@ import {
 import { renderedPolicy, tailnetPolicy, tailnetTags } from "./policy";
 import type { TailnetEnvironment } from "./policy-types";
 import { platformPorts } from "./ports";
-import type { MergeSubject } from "./merge-subject";
+import type { PlatformPolicyToMerge } from "./merge-subject";
 
 /** @deprecated Import from merge-subject.ts. */
-export type { MergeSubject } from "./merge-subject";
+export type { PlatformPolicyToMerge as MergeSubject } from "./merge-subject";
 
 /** @deprecated Import from the module that defines it. */
-export { MERGE, type MergeInput, type MergeLocals } from "./merge-input";
+export { POLICY_MERGE_RESULT_LOCAL_NAMES as MERGE, type MergeInput, type MergeLocals } from "./merge-input";
 
 /**
  * Returns an environment's entries for the tailnet policy merge, with the tags and ports that identify them as the
  * platform's.
  */
-export function buildPlatformPolicyEntries(environment: TailnetEnvironment): MergeSubject {
+export function buildPlatformPolicyEntries(environment: TailnetEnvironment): PlatformPolicyToMerge {
   const { consulTag, vaultTag, oauthClientTag, controlServer, userGroup } = environment.tailnet;
   const policy = tailnetPolicy(environment);
   const { legacy, db } = tailnetTags(environment);
@@ -85,9 +85,9 @@ const classifyEntries = (section: string, isOurs: string): string =>
   bindHclVariable(
     "own",
     `[for entry in ${platformPolicyRef(section)} : jsonencode(entry)]`,
-    `[for written in ${listSection(section)} : {
+    `[for written in ${renderLivePolicyList(section)} : {
       text = jsonencode(written),
-      ours = alltrue([for entry in [${lowerKeys("written")}] : ${isOurs} if !contains(own, jsonencode(written))])
+      ours = alltrue([for entry in [${renderLowercaseKeys("written")}] : ${isOurs} if !contains(own, jsonencode(written))])
     }]`,
   );
 
@@ -114,13 +114,13 @@ const IS_OUR_GRANT = bindHclVariable(
   "try([for host in entry.dst : host], [])",
   `contains(hosts, ${platformPolicyRef("marker")}) || anytrue(flatten([for grant in [entry] : [
     try(concat(grant.src, hosts) == ${platformPolicyRef("postgresPath")}, false),
-    [for opened in ${portRanges("try([for item in grant.ip : item], [])")} : [for port in ${platformPolicyRef("ports")} : ${overlaps("opened", "port")}]]
+    [for opened in ${renderPortRanges("try([for item in grant.ip : item], [])")} : [for port in ${platformPolicyRef("ports")} : ${renderPortRangesOverlap("opened", "port")}]]
   ] if ${allHostsIn(platformPolicyRef("tags"))}]))`,
 );
 
 const IS_OUR_TEST = bindHclVariable(
   "hosts",
-  `flatten([for key in ["accept", "allow", "deny"] : try([for target in entry[key] : ${hostOf("target")}], [])])`,
+  `flatten([for key in ["accept", "allow", "deny"] : try([for target in entry[key] : ${renderTargetHost("target")}], [])])`,
   `contains(hosts, ${platformPolicyRef("marker")}) || ${allHostsIn(platformPolicyRef("tags"))} || (
     contains(concat(${platformPolicyRef("tags")}, keys(${platformPolicyRef("groups")})), try(entry.src, entry.user, ""))
     && ${allHostsIn(`concat(${platformPolicyRef("tags")}, ${platformPolicyRef("peers")})`)}
@@ -132,9 +132,9 @@ const IS_OUR_TEST = bindHclVariable(
  * test.
  */
 const OUR_TESTS = `[for test in ${platformPolicyRef("tests")} : test
-  if !contains(${platformPolicyRef("unlistedGroups")}, test.src) || try(length(${local("sections")}.groups[test.src]), 0) > 0]`;
+  if !contains(${platformPolicyRef("unlistedGroups")}, test.src) || try(length(${mergeLocalRef("sections")}.groups[test.src]), 0) > 0]`;
 
-const APPROVED_EXIT_NODES = `try([for tag in ${lowerKeys(mapSection("autoapprovers"))}["exitnode"] : tag], [])`;
+const APPROVED_EXIT_NODES = `try([for tag in ${renderLowercaseKeys(renderLivePolicyMap("autoapprovers"))}["exitnode"] : tag], [])`;
 /**
  * HCL condition: the live or the merged policy approves an exit node. Otherwise no `autoApprovers` section is added.
  */
@@ -144,39 +144,39 @@ const HAS_EXIT_NODE_APPROVERS = `length(concat(${APPROVED_EXIT_NODES}, ${platfor
  * Returns the locals that read the live policy and merge the platform's entries into it. `operatorRuleLocals` checks
  * the operator's rules.
  */
-export function policyLocals(subject: MergeSubject, { json, hujson }: LivePolicy): Locals {
+export function policyLocals(subject: PlatformPolicyToMerge, { json, hujson }: LivePolicy): Locals {
   return {
     ours: subject,
     live: expression(`jsondecode(${json})`),
-    sections: expression(lowerKeys(local("live"))),
+    sections: expression(renderLowercaseKeys(mergeLocalRef("live"))),
     liveGrants: expression(classifyEntries("grants", IS_OUR_GRANT)),
     liveTests: expression(classifyEntries("tests", IS_OUR_TEST)),
-    grants: expression(mergedSection(local("liveGrants"), platformPolicyRef("grants"))),
-    tests: expression(mergedSection(local("liveTests"), OUR_TESTS)),
+    grants: expression(mergedSection(mergeLocalRef("liveGrants"), platformPolicyRef("grants"))),
+    tests: expression(mergedSection(mergeLocalRef("liveTests"), OUR_TESTS)),
     exitNodes: expression(
       `concat([for tag in ${APPROVED_EXIT_NODES} : tag if !contains(${platformPolicyRef("tags")}, tag)], ${platformPolicyRef("exitNodes")})`,
     ),
     merged: expression(`merge(
-      {for key, value in ${local("live")} : key => value if !contains(${MERGED_SECTIONS}, lower(key))
+      {for key, value in ${mergeLocalRef("live")} : key => value if !contains(${MERGED_SECTIONS}, lower(key))
         && !(lower(key) == "autoapprovers" && ${HAS_EXIT_NODE_APPROVERS})},
       {for key, value in { autoApprovers = merge(
-        {for key, value in ${mapSection("autoapprovers")} : key => value if lower(key) != "exitnode"},
-        { exitNode = ${local("exitNodes")} }
+        {for key, value in ${renderLivePolicyMap("autoapprovers")} : key => value if lower(key) != "exitnode"},
+        { exitNode = ${mergeLocalRef("exitNodes")} }
       ) } : key => value if ${HAS_EXIT_NODE_APPROVERS}},
       {
         tagOwners = merge(
-          {for tag, owners in ${mapSection("tagowners")} : tag => owners if !contains(concat(${platformPolicyRef("tags")}, [${platformPolicyRef("marker")}]), tag)},
+          {for tag, owners in ${renderLivePolicyMap("tagowners")} : tag => owners if !contains(concat(${platformPolicyRef("tags")}, [${platformPolicyRef("marker")}]), tag)},
           ${platformPolicyRef("tagOwners")},
-          {for tag, owners in ${mapSection("tagowners")} :
+          {for tag, owners in ${renderLivePolicyMap("tagowners")} :
             tag => distinct(concat(try([for owner in owners : owner], []), ${platformPolicyRef("clientTags")})) if contains(${platformPolicyRef("sharedTags")}, tag)}
         ),
-        groups = merge({for group in ${platformPolicyRef("unlistedGroups")} : group => []}, ${mapSection("groups")}, ${platformPolicyRef("groups")}),
-        grants = [for text in ${local("grants")} : jsondecode(text)],
-        tests = [for text in ${local("tests")} : jsondecode(text)]
+        groups = merge({for group in ${platformPolicyRef("unlistedGroups")} : group => []}, ${renderLivePolicyMap("groups")}, ${platformPolicyRef("groups")}),
+        grants = [for text in ${mergeLocalRef("grants")} : jsondecode(text)],
+        tests = [for text in ${mergeLocalRef("tests")} : jsondecode(text)]
       }
     )`),
     policy: expression(
-      `jsonencode(${local("merged")}) == jsonencode(${local("live")}) ? ${hujson} : jsonencode(${local("merged")})`,
+      `jsonencode(${mergeLocalRef("merged")}) == jsonencode(${mergeLocalRef("live")}) ? ${hujson} : jsonencode(${mergeLocalRef("merged")})`,
     ),
   };
 }

@@ -5,26 +5,26 @@
 import {
   bindHclVariable,
   expression,
-  hostOf,
-  listSection,
-  local,
-  lowerKeys,
+  renderTargetHost,
+  renderLivePolicyList,
+  mergeLocalRef,
+  renderLowercaseKeys,
   platformPolicyRef,
-  overlaps,
-  portRanges,
+  renderPortRangesOverlap,
+  renderPortRanges,
   type Locals,
 } from "./expressions";
 import { tailnetPolicy, tailnetTags } from "./policy";
 import type { TailnetEnvironment } from "./policy-types";
-import { guardedNodes, interimGrants } from "./ports";
+import { buildNodePortAllowlists, buildGrantsBeforeFirstDeploy } from "./ports";
 import { renderContainsAddress, renderNodeAddressesByIpSet, type DestinationMatchInputs } from "./reach";
 
 /** Prefix of every tailnet's IPv6 range, used in place of the IPv6 address of a node that has not joined yet. */
 const TAILNET_IPV6 = "fd7a:115c:a1e0::";
 
 const reach: DestinationMatchInputs = {
-  sections: local("sections"),
-  addresses: `distinct(flatten(${local("nodes")}[*].addresses))`,
+  sections: mergeLocalRef("sections"),
+  addresses: `distinct(flatten(${mergeLocalRef("nodes")}[*].addresses))`,
 };
 
 const entryFieldValues = (...fields: readonly string[]): string =>
@@ -32,25 +32,25 @@ const entryFieldValues = (...fields: readonly string[]): string =>
 
 /** HCL that normalizes the operator's ACLs and grants to `{text, sources, targets: [{host, ports}]}`. */
 const OPERATOR_RULES = `concat(
-  [for written in ${listSection("acls")} : ${bindHclVariable(
+  [for written in ${renderLivePolicyList("acls")} : ${bindHclVariable(
     "entry",
-    lowerKeys("written"),
+    renderLowercaseKeys("written"),
     `{
       text = jsonencode(written),
       sources = ${entryFieldValues("src", "users")},
       targets = [for target in ${entryFieldValues("dst", "ports")} : {
-        host = ${hostOf("target")},
-        ports = ${portRanges(`[format("%s:%s", try(coalesce(entry.proto), "*"), reverse(split(":", target))[0])]`)}
+        host = ${renderTargetHost("target")},
+        ports = ${renderPortRanges(`[format("%s:%s", try(coalesce(entry.proto), "*"), reverse(split(":", target))[0])]`)}
       }]
     }`,
   )}],
-  [for grant in ${local("liveGrants")} : ${bindHclVariable(
+  [for grant in ${mergeLocalRef("liveGrants")} : ${bindHclVariable(
     "entry",
-    lowerKeys("jsondecode(grant.text)"),
+    renderLowercaseKeys("jsondecode(grant.text)"),
     `{
       text = grant.text,
       sources = ${entryFieldValues("src")},
-      targets = [for target in ${entryFieldValues("dst")} : { host = target, ports = ${portRanges(entryFieldValues("ip"))} }]
+      targets = [for target in ${entryFieldValues("dst")} : { host = target, ports = ${renderPortRanges(entryFieldValues("ip"))} }]
     }`,
   )} if !grant.ours]
 )`;
@@ -60,13 +60,13 @@ const OPERATOR_RULES = `concat(
  * alias to its address. Any other selector expands to itself.
  */
 const expandSelector = (name: string): string => `try(
-  [for member in ${local("merged")}.groups[${name}] : lower(member)],
-  ${local("carriers")}[${name}],
-  [trimsuffix(try(${local("sections")}.hosts[trimprefix(${name}, "host:")], lower(${name})), "/32")]
+  [for member in ${mergeLocalRef("merged")}.groups[${name}] : lower(member)],
+  ${mergeLocalRef("carriers")}[${name}],
+  [trimsuffix(try(${mergeLocalRef("sections")}.hosts[trimprefix(${name}, "host:")], lower(${name})), "/32")]
 )`;
 
 const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), target.host)
-  || anytrue([for address in node.addresses : ${renderContainsAddress("target.host", "address", local("ipSets"), reach)}])`;
+  || anytrue([for address in node.addresses : ${renderContainsAddress("target.host", "address", mergeLocalRef("ipSets"), reach)}])`;
 
 /**
  * HCL condition: every source in the operator's `rule` is one that the platform allows on `port`. A group without
@@ -76,14 +76,14 @@ const REACHES_NODE = `contains(concat(["*", "autogroup:tagged"], node.tags), tar
 const ADMITS_SOURCES = `alltrue([for source in rule.sources : contains(port.allowed, source)
   || ${bindHclVariable("names", expandSelector("source"), "length(names) > 0 && alltrue([for name in names : contains(port.allowed, name)])")}])`;
 
-const WRONGLY_OPENED_PORTS = `flatten([for node in ${local("nodes")} : [for target in rule.targets : [
-  for port in [for port in node.ports : port if anytrue([for opened in target.ports : ${overlaps("opened", "port")}])] : {
+const WRONGLY_OPENED_PORTS = `flatten([for node in ${mergeLocalRef("nodes")} : [for target in rule.targets : [
+  for port in [for port in node.ports : port if anytrue([for opened in target.ports : ${renderPortRangesOverlap("opened", "port")}])] : {
     node = node.name,
     port = port.low == port.high ? format("%s:%d", port.proto, port.low) : format("%s:%d-%d", port.proto, port.low, port.high)
   } if !${ADMITS_SOURCES}
 ] if ${REACHES_NODE}]])`;
 
-const OVERLY_PERMISSIVE_RULES = `[for found in [for rule in ${local("operatorRules")} : { text = rule.text, opened = ${WRONGLY_OPENED_PORTS} }] :
+const OVERLY_PERMISSIVE_RULES = `[for found in [for rule in ${mergeLocalRef("operatorRules")} : { text = rule.text, opened = ${WRONGLY_OPENED_PORTS} }] :
   format("%s opens %s on %s", found.text, join(" ", distinct(found.opened[*].port)), join(", ", distinct(found.opened[*].node)))
   if length(found.opened) > 0]`;
 
@@ -91,11 +91,11 @@ const OVERLY_PERMISSIVE_RULES = `[for found in [for rule in ${local("operatorRul
  * HCL for the logins of the users who own the nodes that are still untagged. They are in lower case, and without the
  * trailing "@" that headscale adds to a login without a domain.
  */
-const NODE_OWNER_LOGINS = `flatten(${local("nodes")}[*].owners)`;
+const NODE_OWNER_LOGINS = `flatten(${mergeLocalRef("nodes")}[*].owners)`;
 
 const RULES_AFFECTED_BY_TAGGING = `[for rule in concat(
-  [for rule in ${local("operatorRules")} : { text = rule.text, names = concat(rule.sources, [for target in rule.targets : target.host]) }],
-  [for written in ${listSection("ssh")} : { text = jsonencode(written), names = ${bindHclVariable("entry", lowerKeys("written"), entryFieldValues("dst"))} }]
+  [for rule in ${mergeLocalRef("operatorRules")} : { text = rule.text, names = concat(rule.sources, [for target in rule.targets : target.host]) }],
+  [for written in ${renderLivePolicyList("ssh")} : { text = jsonencode(written), names = ${bindHclVariable("entry", renderLowercaseKeys("written"), entryFieldValues("dst"))} }]
 ) : rule.text if length(${NODE_OWNER_LOGINS}) > 0 && anytrue([for selector in rule.names :
   contains(["autogroup:member", "autogroup:members", "autogroup:self", "autogroup:admin", "autogroup:owner"], selector)
   || anytrue([for name in ${expandSelector("selector")} : contains(${NODE_OWNER_LOGINS}, trimsuffix(name, "@"))])
@@ -108,32 +108,36 @@ const RULES_AFFECTED_BY_TAGGING = `[for rule in concat(
  */
 export function operatorRuleLocals(environment: TailnetEnvironment, devices: string): Locals {
   const { witness } = environment;
-  const nodes = guardedNodes(environment, tailnetPolicy(environment)).map(({ name, address, tags, ports }) => {
-    const matchesNode = address
-      ? `contains(device.addresses, "${address}")`
-      : `contains(${tagsOf("device")}, "${tailnetTags(environment).witness}")`;
-    const ofDevice = (value: string, known: readonly string[] = []): string =>
-      expression(
-        `distinct(flatten([${JSON.stringify(known)}, [for device in ${devices} : ${value} if ${matchesNode}]]))`,
-      );
-    const taggedByUs = name !== witness.name || witness.tailnetName !== undefined;
-    return {
-      name,
-      ports,
-      addresses: ofDevice("device.addresses", [...(address ? [address] : []), TAILNET_IPV6]),
-      tags: ofDevice(tagsOf("device"), tags),
-      owners: taggedByUs
-        ? ofDevice(`[for user in [device.user] : trimsuffix(lower(user), "@") if length(${tagsOf("device")}) == 0]`)
-        : [],
-    };
-  });
+  const nodes = buildNodePortAllowlists(environment, tailnetPolicy(environment)).map(
+    ({ name, address, tags, ports }) => {
+      const matchesNode = address
+        ? `contains(device.addresses, "${address}")`
+        : `contains(${renderDeviceTags("device")}, "${tailnetTags(environment).witness}")`;
+      const ofDevice = (value: string, known: readonly string[] = []): string =>
+        expression(
+          `distinct(flatten([${JSON.stringify(known)}, [for device in ${devices} : ${value} if ${matchesNode}]]))`,
+        );
+      const taggedByUs = name !== witness.name || witness.tailnetName !== undefined;
+      return {
+        name,
+        ports,
+        addresses: ofDevice("device.addresses", [...(address ? [address] : []), TAILNET_IPV6]),
+        tags: ofDevice(renderDeviceTags("device"), tags),
+        owners: taggedByUs
+          ? ofDevice(
+              `[for user in [device.user] : trimsuffix(lower(user), "@") if length(${renderDeviceTags("device")}) == 0]`,
+            )
+          : [],
+      };
+    },
+  );
   return {
     nodes,
     // Map each tag that the platform does not use to its devices' addresses. The tags that the platform uses are
     // skipped, because Tailscale's policy tests already cover them.
-    carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${tagsOf("device")}])) :
+    carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${renderDeviceTags("device")}])) :
       tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
-        if contains(${tagsOf("device")}, tag)]
+        if contains(${renderDeviceTags("device")}, tag)]
       if !contains(concat(${platformPolicyRef("tags")}, ${platformPolicyRef("sharedTags")}, ${platformPolicyRef("peers")}), tag)}`),
     ipSets: expression(renderNodeAddressesByIpSet(reach)),
     operatorRules: expression(OPERATOR_RULES),
@@ -143,7 +147,7 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
 }
 
 /** Returns HCL for a device's list of tags. The provider may report null for an untagged device. */
-export function tagsOf(device: string): string {
+export function renderDeviceTags(device: string): string {
   return `try([for tag in ${device}.tags : tag], [])`;
 }
 
@@ -155,7 +159,7 @@ const indentedLines = (rules: string): string => expression(`join("\\n", formatl
 function replacementRules(environment: TailnetEnvironment): string[] {
   const grants = [
     { src: ["autogroup:member"], dst: ["autogroup:self"], ip: ["*"] },
-    ...interimGrants(environment, tailnetPolicy(environment)),
+    ...buildGrantsBeforeFirstDeploy(environment, tailnetPolicy(environment)),
   ];
   return [
     'In place of allow-all, these "grants" keep each user\'s own devices, and SSH, Nomad and Consul on the nodes, reachable:',
@@ -172,7 +176,7 @@ function replacementRules(environment: TailnetEnvironment): string[] {
 export function policyPreconditions(environment: TailnetEnvironment): { condition: string; errorMessage: string }[] {
   return [
     {
-      condition: expression(`can(${local("sections")}.acls) || can(${local("sections")}.grants)`),
+      condition: expression(`can(${mergeLocalRef("sections")}.acls) || can(${mergeLocalRef("sections")}.grants)`),
       errorMessage: [
         'The tailnet\'s policy has neither a "grants" nor an "acls" section, which means that every device may reach every other.',
         "The platform's grants would end that, and cut every connection that other users rely on.",
@@ -181,10 +185,10 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
       ].join("\n"),
     },
     {
-      condition: expression(`length(${local("wideRules")}) == 0`),
+      condition: expression(`length(${mergeLocalRef("wideRules")}) == 0`),
       errorMessage: [
         "The tailnet's policy has rules that open the platform's ports to sources that the platform does not admit:",
-        indentedLines(local("wideRules")),
+        indentedLines(mergeLocalRef("wideRules")),
         "Rules only add access, so the platform's own grants cannot close these ports.",
         "Fix: in the admin console (Access controls), take the listed ports or the nodes out of each rule. " +
           "Rules for other ports may stay. To admit a person, list them in tailnet.operators or tailnet.userGroupMembers.",
@@ -201,11 +205,11 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
 export function buildOwnerRulesWarning(environment: TailnetEnvironment): { condition: string; error_message: string } {
   const { tailnet, nodes } = environment;
   return {
-    condition: expression(`length(${local("lapsingRules")}) == 0`),
+    condition: expression(`length(${mergeLocalRef("lapsingRules")}) == 0`),
     error_message: [
-      `Tagging removes the user identity of ${expression(`join(", ", [for node in ${local("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
+      `Tagging removes the user identity of ${expression(`join(", ", [for node in ${mergeLocalRef("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
         "These rules stay and still apply to the user's other devices, but no longer match those machines by user, as source or destination:",
-      indentedLines(local("lapsingRules")),
+      indentedLines(mergeLocalRef("lapsingRules")),
       "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their address or tag.",
       "Fix: add a grant to the tailnet policy for each other service that must stay reachable, for example:",
       `  ${JSON.stringify({ src: [tailnet.operators[0]], dst: [nodes[0].tailnetAddress], ip: ["tcp:8080"] })}`,
@@ -216,3 +220,5 @@ export function buildOwnerRulesWarning(environment: TailnetEnvironment): { condi
 
 /** @deprecated Use {@link buildOwnerRulesWarning}. */
 export { buildOwnerRulesWarning as lapsingRulesWarning };
+/** @deprecated Use {@link renderDeviceTags}. */
+export { renderDeviceTags as tagsOf };

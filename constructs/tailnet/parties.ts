@@ -1,5 +1,6 @@
 /** The tailnet's machines, with the identities by which the policy matches them. */
-import { appNodeTags, legacyHasOwnHost, legacyIsTagged, witnessTags } from "./policy";
+import { appNodeTags, witnessTags } from "./policy";
+import { isLegacyHostSeparateMachine, isLegacyHostTagged } from "./tags";
 import type { TailnetEnvironment } from "./policy-types";
 import { adoptedClients, legacyHost, unique } from "./selectors";
 
@@ -27,7 +28,7 @@ export function tailnetMachines(environment: TailnetEnvironment): TailnetMachine
   const { consul, legacy, nodes, tailnet, vault, witness } = environment;
   const server = (name: string, address: string, tag: string | undefined): TailnetMachineIdentity =>
     tag ? { name, address, known: [tag] } : { name, address, known: [], keepsIdentity: true };
-  const legacyTag = legacyIsTagged(environment) ? legacyHost(environment)[0] : undefined;
+  const legacyTag = isLegacyHostTagged(environment) ? legacyHost(environment)[0] : undefined;
   const roles: TailnetMachineIdentity[] = [
     ...nodes.map((node) => ({ name: node.name, address: node.tailnetAddress, known: appNodeTags(environment, node) })),
     ...(witness.tailnetAddress
@@ -37,7 +38,7 @@ export function tailnetMachines(environment: TailnetEnvironment): TailnetMachine
     ...(vault?.servers ?? []).map((address, index, all) =>
       server(all.length > 1 ? `vault-${index + 1}` : "vault", address, tailnet.vaultTag),
     ),
-    ...(legacyHasOwnHost(environment) && !legacy.retired
+    ...(isLegacyHostSeparateMachine(environment) && !legacy.retired
       ? [server("legacy", legacy.host.tailnetAddress, legacyTag)]
       : []),
     ...adoptedClients(environment).map((address, index) => server(`client-${index + 1}`, address, undefined)),

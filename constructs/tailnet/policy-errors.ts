@@ -11,7 +11,7 @@ import {
   portOf,
   HOST_PORT_PATTERN,
 } from "./may-reach";
-import { needsMarker } from "./policy";
+import { needsPlatformMarkerTag } from "./policy";
 import type { AccessGrant, AccessTest, TailnetPolicy } from "./policy-types";
 
 /** @deprecated Import from the module that defines it. */
@@ -64,7 +64,7 @@ function grantErrors(grant: AccessGrant, policy: TailnetPolicy): string[] {
       ),
   ];
   const ours = grant.dst.every((dst) => dst in tagOwners) || grant.dst.every((dst) => !(dst in tagOwners));
-  return ours || needsMarker(policy, [...grant.src, ...grant.dst])
+  return ours || needsPlatformMarkerTag(policy, [...grant.src, ...grant.dst])
     ? errors
     : [
         ...errors,
@@ -95,7 +95,7 @@ function testErrors({ src, proto, accept = [], deny = [] }: AccessTest, policy: 
       ),
   ];
   const ours = targets.filter((target) => hostOf(target) in tagOwners).length;
-  return ours === 0 || ours === targets.length || needsMarker(policy, [src, ...targets.map(hostOf)])
+  return ours === 0 || ours === targets.length || needsPlatformMarkerTag(policy, [src, ...targets.map(hostOf)])
     ? errors
     : [...errors, `${name} mixes the platform's tags with others: the merge could not tell whose test it is; split it`];
 }

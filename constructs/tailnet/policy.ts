@@ -4,17 +4,17 @@
  */
 import type { AppNode, Environment } from "../../environments/schema";
 import { hostOf, mayReach, listDeviceSelectors, portOf } from "./may-reach";
-import { accessGrants, witnessIsExit } from "./access-grants";
+import { accessGrants, isWitnessExitNode } from "./access-grants";
 import { accessTests } from "./access-tests";
 import { isAddress, unique } from "./selectors";
-import { derivedTags, legacyHasOwnHost, legacyIsTagged, tailnetTags } from "./tags";
+import { buildDefaultTailnetTags, isLegacyHostSeparateMachine, isLegacyHostTagged, tailnetTags } from "./tags";
 import type { AccessTest, AccessGrant, TailnetEnvironment, TailnetPolicy } from "./policy-types";
 
 /** @deprecated Import from policy-types.ts. */
 export type { TailnetEnvironment, AccessGrant, AccessTest, TailnetTags, TailnetPolicy } from "./policy-types";
 
 /** @deprecated Import from the module that defines it. */
-export { legacyHasOwnHost, legacyIsTagged, tailnetTags };
+export { isLegacyHostSeparateMachine as legacyHasOwnHost, isLegacyHostTagged as legacyIsTagged, tailnetTags };
 
 /** Returns whether the environment's network is a tailnet. Only such an environment has an access policy. */
 export function hasTailnet(environment: Environment): environment is TailnetEnvironment {
@@ -57,7 +57,7 @@ export function tailnetPolicy(environment: TailnetEnvironment): TailnetPolicy {
   const { tailnet, nodes, witness } = environment;
   const tags = tailnetTags(environment);
   const owners = [tailnet.operatorGroup, ...(tailnet.oauthClientTag ? [tailnet.oauthClientTag] : [])];
-  const inUse = Object.values(tags).filter((tag) => tag !== tags.legacy || legacyIsTagged(environment));
+  const inUse = Object.values(tags).filter((tag) => tag !== tags.legacy || isLegacyHostTagged(environment));
   const sharedTags = unique(Object.values(tailnet.tags ?? {}));
   const users =
     tailnet.userGroup.startsWith("group:") && tailnet.userGroupMembers.length > 0
@@ -68,14 +68,14 @@ export function tailnetPolicy(environment: TailnetEnvironment): TailnetPolicy {
     groups: { ...users, [tailnet.operatorGroup]: tailnet.operators },
     grants: accessGrants(environment, tags),
     tests: accessTests(environment, tags),
-    exitNodes: witnessIsExit(environment) ? [tags.witness] : [],
-    ownedTags: unique(Object.values(derivedTags(environment))).filter((tag) => !sharedTags.includes(tag)),
+    exitNodes: isWitnessExitNode(environment) ? [tags.witness] : [],
+    ownedTags: unique(Object.values(buildDefaultTailnetTags(environment))).filter((tag) => !sharedTags.includes(tag)),
     sharedTags,
     marker: `tag:${tailnet.tagPrefix}-managed`,
     devices: [
       ...nodes.map((node) => ({ name: node.name, tags: appNodeTags(environment, node), address: node.tailnetAddress })),
       { name: witness.name, tags: witnessTags(environment), address: witness.tailnetAddress },
-      ...(legacyIsTagged(environment) ? [{ name: "legacy host", tags: [tags.legacy] }] : []),
+      ...(isLegacyHostTagged(environment) ? [{ name: "legacy host", tags: [tags.legacy] }] : []),
     ],
   };
 }
@@ -93,12 +93,14 @@ const MARKER_PORT = 9;
 export function renderedPolicy(policy: TailnetPolicy): RenderedPolicy {
   const { tagOwners, groups, marker } = policy;
   const grants = policy.grants.map(({ purpose: _purpose, ...grant }) =>
-    !grant.via && needsMarker(policy, [...grant.src, ...grant.dst]) ? { ...grant, dst: [...grant.dst, marker] } : grant,
+    !grant.via && needsPlatformMarkerTag(policy, [...grant.src, ...grant.dst])
+      ? { ...grant, dst: [...grant.dst, marker] }
+      : grant,
   );
   const tests = policy.tests
     .flatMap((test) => dropOwnerDependentDenials(policy, test))
     .map((test) =>
-      needsMarker(policy, [test.src, ...[...(test.accept ?? []), ...(test.deny ?? [])].map(hostOf)])
+      needsPlatformMarkerTag(policy, [test.src, ...[...(test.accept ?? []), ...(test.deny ?? [])].map(hostOf)])
         ? { ...test, deny: [...(test.deny ?? []), `${marker}:${MARKER_PORT}`] }
         : test,
     );
@@ -110,7 +112,10 @@ export function renderedPolicy(policy: TailnetPolicy): RenderedPolicy {
  * Returns whether a tailnet policy entry names an address or a shared tag. Such an entry looks like one of the
  * operator's, so it needs the tag that marks it as the platform's (`TailnetPolicy.marker`).
  */
-export function needsMarker({ sharedTags }: Pick<TailnetPolicy, "sharedTags">, names: readonly string[]): boolean {
+export function needsPlatformMarkerTag(
+  { sharedTags }: Pick<TailnetPolicy, "sharedTags">,
+  names: readonly string[],
+): boolean {
   return names.some((name) => isAddress(name) || sharedTags.includes(name));
 }
 
@@ -135,3 +140,5 @@ function dropOwnerDependentDenials(policy: TailnetPolicy, test: AccessTest): Acc
 
 /** @deprecated Use {@link requireTailnetEnvironment}. */
 export { requireTailnetEnvironment as onTailnet };
+/** @deprecated Use {@link needsPlatformMarkerTag}. */
+export { needsPlatformMarkerTag as needsMarker };

@@ -16,7 +16,7 @@ export interface PortRange {
 }
 
 /** A node with the platform ports that the operator's rules must not open to other sources. */
-export interface GuardedNode {
+export interface NodePortAllowlist {
   readonly name: string;
   /** The node's tailnet address. Empty for the witness (the third Nomad server) until Vultr has created it. */
   readonly address: string;
@@ -56,7 +56,7 @@ export function platformPorts(environment: TailnetEnvironment, { grants }: Tailn
 }
 
 /** Returns each node with its platform ports and the sources that may reach them. */
-export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPolicy): GuardedNode[] {
+export function buildNodePortAllowlists(environment: TailnetEnvironment, policy: TailnetPolicy): NodePortAllowlist[] {
   const { nodes, witness } = environment;
   const { server, client, app, db } = tailnetTags(environment);
   const machines = tailnetMachines(environment);
@@ -84,7 +84,7 @@ export function guardedNodes(environment: TailnetEnvironment, policy: TailnetPol
   });
 }
 
-function splitIntoDisjointRanges(ranges: GuardedNode["ports"]): GuardedNode["ports"] {
+function splitIntoDisjointRanges(ranges: NodePortAllowlist["ports"]): NodePortAllowlist["ports"] {
   return PROTOCOLS.flatMap((proto) => {
     const own = ranges.filter((range) => range.proto === proto);
     const edges = unique(own.flatMap(({ low, high }) => [low, high + 1])).sort((a, b) => a - b);
@@ -101,7 +101,7 @@ function splitIntoDisjointRanges(ranges: GuardedNode["ports"]): GuardedNode["por
  * rule before the first deploy. They use only logins and addresses, since the platform's tags and groups do not exist
  * yet.
  */
-export function interimGrants(
+export function buildGrantsBeforeFirstDeploy(
   environment: TailnetEnvironment,
   { grants }: TailnetPolicy,
 ): Omit<AccessGrant, "purpose">[] {
@@ -119,3 +119,8 @@ export function interimGrants(
     .map(({ src, dst, ip }) => ({ src: untagged(src), dst: untagged(dst), ip }))
     .filter(({ src, dst }) => src.length > 0 && dst.length > 0);
 }
+
+/** @deprecated Use {@link buildNodePortAllowlists}. */
+export { buildNodePortAllowlists as guardedNodes };
+/** @deprecated Use {@link buildGrantsBeforeFirstDeploy}. */
+export { buildGrantsBeforeFirstDeploy as interimGrants };

@@ -1,9 +1,10 @@
 /** The device tags and OAuth scopes that a deploy requires. */
-import { appNodeTags, legacyIsTagged, tailnetTags, witnessTags } from "./policy";
+import { appNodeTags, tailnetTags, witnessTags } from "./policy";
+import { isLegacyHostTagged } from "./tags";
 import type { TailnetEnvironment } from "./policy-types";
 
 /** The tailnet tags that one device must have, and who applies them. */
-export interface DeviceTagging {
+export interface DeviceTagRequirement {
   readonly name: string;
   readonly address: string;
   readonly tags: readonly string[];
@@ -15,13 +16,13 @@ export interface DeviceTagging {
  * Returns the tags that each existing device must have. Machines that the policy names by address need none, and are
  * omitted.
  */
-export function requiredTags(environment: TailnetEnvironment): DeviceTagging[] {
+export function requiredTags(environment: TailnetEnvironment): DeviceTagRequirement[] {
   const { consul, legacy, nodes, tailnet, vault, witness } = environment;
-  const byOperator = (name: string, addresses: readonly string[], tag: string | undefined): DeviceTagging[] =>
+  const byOperator = (name: string, addresses: readonly string[], tag: string | undefined): DeviceTagRequirement[] =>
     tag === undefined ? [] : addresses.map((address) => ({ name, address, tags: [tag], taggedBy: "operator" }));
   const onNode = (address: string): boolean => [...nodes, witness].some((node) => node.tailnetAddress === address);
   return [
-    ...nodes.map((node): DeviceTagging => ({
+    ...nodes.map((node): DeviceTagRequirement => ({
       name: node.name,
       address: node.tailnetAddress,
       tags: appNodeTags(environment, node),
@@ -43,7 +44,7 @@ export function requiredTags(environment: TailnetEnvironment): DeviceTagging[] {
       tailnet.consulTag,
     ),
     ...byOperator("vault", vault?.servers ?? [], tailnet.vaultTag),
-    ...(legacyIsTagged(environment) && !legacy.retired
+    ...(isLegacyHostTagged(environment) && !legacy.retired
       ? byOperator("legacy", [legacy.host.tailnetAddress], tailnetTags(environment).legacy)
       : []),
   ];

@@ -7,7 +7,7 @@ import { isIPv4 } from "node:net";
 import { CLUSTER_PORTS as P } from "../../contracts/services";
 import { hasExistingConsul } from "../../environments/schema";
 import type { TailnetEnvironment } from "./policy-types";
-import { legacyIsTagged, tailnetTags } from "./tags";
+import { isLegacyHostTagged, tailnetTags } from "./tags";
 
 export const unique = <T>(values: readonly T[]): T[] => [...new Set(values)];
 export const isAddress = (selector: string): boolean => isIPv4(selector);
@@ -99,5 +99,5 @@ export function vaultServers({ tailnet, vault }: TailnetEnvironment): string[] {
 
 /** Returns the selector of a legacy host that is not one of the nodes: its tag, or else its address. */
 export function legacyHost(environment: TailnetEnvironment): string[] {
-  return [legacyIsTagged(environment) ? tailnetTags(environment).legacy : environment.legacy.host.tailnetAddress];
+  return [isLegacyHostTagged(environment) ? tailnetTags(environment).legacy : environment.legacy.host.tailnetAddress];
 }

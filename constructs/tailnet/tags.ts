@@ -4,11 +4,11 @@ import type { TailnetEnvironment, TailnetTags } from "./policy-types";
 
 /** Returns the tags by role: those set in `tailnet.tags`, and `tag:<prefix>-<role>` for the rest. */
 export function tailnetTags(environment: TailnetEnvironment): TailnetTags {
-  return { ...derivedTags(environment), ...environment.tailnet.tags };
+  return { ...buildDefaultTailnetTags(environment), ...environment.tailnet.tags };
 }
 
 /** Returns `tag:<prefix>-<role>` for each role, ignoring `tailnet.tags`. */
-export function derivedTags({ tailnet: { tagPrefix } }: TailnetEnvironment): TailnetTags {
+export function buildDefaultTailnetTags({ tailnet: { tagPrefix } }: TailnetEnvironment): TailnetTags {
   const tag = (role: string): string => `tag:${tagPrefix}-${role}`;
   return {
     server: tag("server"),
@@ -22,7 +22,7 @@ export function derivedTags({ tailnet: { tagPrefix } }: TailnetEnvironment): Tai
 }
 
 /** Returns whether the legacy processes run on a machine other than the nodes. */
-export function legacyHasOwnHost({ legacy }: Pick<Environment, "legacy">): boolean {
+export function isLegacyHostSeparateMachine({ legacy }: Pick<Environment, "legacy">): boolean {
   return legacy.host.node === undefined;
 }
 
@@ -30,6 +30,13 @@ export function legacyHasOwnHost({ legacy }: Pick<Environment, "legacy">): boole
  * Returns whether the policy identifies the legacy host by its own tag, rather than by its address or as one of the
  * nodes.
  */
-export function legacyIsTagged(environment: TailnetEnvironment): boolean {
-  return legacyHasOwnHost(environment) && environment.tailnet.legacyIdentity !== "user";
+export function isLegacyHostTagged(environment: TailnetEnvironment): boolean {
+  return isLegacyHostSeparateMachine(environment) && environment.tailnet.legacyIdentity !== "user";
 }
+
+/** @deprecated Use {@link buildDefaultTailnetTags}. */
+export { buildDefaultTailnetTags as derivedTags };
+/** @deprecated Use {@link isLegacyHostSeparateMachine}. */
+export { isLegacyHostSeparateMachine as legacyHasOwnHost };
+/** @deprecated Use {@link isLegacyHostTagged}. */
+export { isLegacyHostTagged as legacyIsTagged };

@@ -15,7 +15,7 @@ import type { Environment } from "../../environments/schema";
  */
 const MAX_HOSTNAME_PREFIX_LENGTH = 35;
 
-export class WitnessName extends Construct {
+export class WitnessHostnameGenerator extends Construct {
   /** The hostname, as a Terraform expression that is known at plan time. */
   readonly value: string;
   /**
@@ -64,3 +64,5 @@ export function witnessMachineTags(environment: string): string[] {
 
 /** @deprecated Use {@link fixedAuthKeyDescription}. */
 export { fixedAuthKeyDescription as lastingKeyDescription };
+/** @deprecated Use {@link WitnessHostnameGenerator}. */
+export { WitnessHostnameGenerator as WitnessName };

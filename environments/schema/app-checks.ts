@@ -1,20 +1,20 @@
 /** Validates the settings, secrets and jobs of the `app` section. */
 import {
   buildEnvContract,
-  entriesFor,
+  listServiceEnvEntries,
   ENV_CONTRACT,
   findUnsupportedReason,
   REFUSED_IN_PRODUCTION,
   WORKER_ONLY_KEYS,
 } from "../../contracts/env";
 import type { EnvEntry } from "../../contracts/env-entry";
-import { SECRET_NAME, SECRETS, secretsOf } from "../../contracts/secrets";
+import { SECRET_LIKE_NAME_PATTERN, SECRETS, buildSecretCatalog } from "../../contracts/secrets";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../schema";
 import type { DeclaredJob } from "./app";
 import type { ValidationFinding } from "./finding";
 import { describeUnavailableSecret } from "./job-secret-checks";
-import { findConditional, formatAsShellCommand } from "./shell-syntax";
+import { findShellAndOrOperator, formatAsShellCommand } from "./shell-syntax";
 import { checkSchedule } from "./schedule-checks";
 import { findTuningError } from "./tuning-checks";
 
@@ -35,8 +35,9 @@ const report = (path: string, message: Message): ValidationFinding[] =>
   message ? [{ path: `app.${path}`, message }] : [];
 
 export function validateAppDeclarations({ app = {} }: Pick<Environment, "app">): ValidationFinding[] {
-  const secrets = secretsOf({ app });
-  const isSecret = (key: string): boolean => SECRET_NAME.test(key) || secrets.some(({ field }) => field === key);
+  const secrets = buildSecretCatalog({ app });
+  const isSecret = (key: string): boolean =>
+    SECRET_LIKE_NAME_PATTERN.test(key) || secrets.some(({ field }) => field === key);
   const isKnown = (key: string): boolean =>
     SECRETS.some(({ field }) => field === key) || ENV_CONTRACT.some((entry) => entry.key === key);
   const isUnread = (key: string): boolean =>
@@ -73,7 +74,7 @@ function checkJob(job: DeclaredJob, contract: readonly EnvEntry[]): (readonly [f
   const command = job.command.join(" ");
   const secrets = contract.filter(({ secret, key }) => secret && !findKeyError(key)).map(({ key }) => key);
   const assigned = secrets.find((key) => command.includes(`${key}=`));
-  const conditional = findConditional(job.command);
+  const conditional = findShellAndOrOperator(job.command);
   const unknown = job.secrets?.filter((key) => !secrets.includes(key) && key !== TRADINGVIEW_COOKIES) ?? [];
   return [
     ["command", WORKER_COMMAND.test(command) && "starts the worker, of which only one may run; name a script"],
@@ -106,6 +107,6 @@ function findSettingError(key: string, value: string, contract: readonly EnvEntr
   if (WORKER_ONLY_KEYS.has(key))
     return "is for the worker only: a job with it would run the same scheduler twice; remove it";
   if (REFUSED_IN_PRODUCTION.includes(key) && value !== "false") return "is refused by the app in production; remove it";
-  const service = entriesFor("api").some((entry) => entry.key === key) ? "api" : "worker";
+  const service = listServiceEnvEntries("api").some((entry) => entry.key === key) ? "api" : "worker";
   return findTuningError(service, key, value, contract) ?? findUnsupportedReason(key, value);
 }

@@ -1,6 +1,6 @@
 /** Validates the backup settings against each other and against the rest of the environment. */
 import { STREAM_REPORT_SECONDS } from "../../contracts/backup-stream";
-import { cronEvery } from "../../contracts/schedule";
+import { convertIntervalToCron } from "../../contracts/schedule";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
@@ -112,7 +112,7 @@ function intervalFindings({ interval, keepLast, lateAfter }: Environment["dataPl
       },
     ];
   try {
-    cronEvery(interval);
+    convertIntervalToCron(interval);
   } catch (error) {
     return [{ path: `${BACKUP_FIELD_PATH}.interval`, message: (error as Error).message, example: "10m" }];
   }

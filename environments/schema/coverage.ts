@@ -1,6 +1,6 @@
 /** Schema of the market data that must be present before trading. `gvfx data coverage` checks these requirements. */
 import * as z from "zod";
-import { FEED_NAMES, FEED_RECORDS, type Feed } from "../../contracts/markets";
+import { FEED_NAMES, FEED_DEFINITIONS, type Feed } from "../../contracts/markets";
 import { duration, withExample } from "./fields";
 
 /** Returns the schema of a candle interval in the notation of the app and the exchange, such as "1m". */
@@ -10,7 +10,8 @@ const interval = (example: string) =>
     example,
   );
 
-const maxSilenceSchema = (feed: Feed) => duration(FEED_RECORDS[feed].silence).prefault(FEED_RECORDS[feed].silence);
+const maxSilenceSchema = (feed: Feed) =>
+  duration(FEED_DEFINITIONS[feed].silence).prefault(FEED_DEFINITIONS[feed].silence);
 const maxSilenceFields = Object.fromEntries(FEED_NAMES.map((feed) => [feed, maxSilenceSchema(feed)])) as Record<
   Feed,
   ReturnType<typeof maxSilenceSchema>

@@ -2,11 +2,11 @@
  * Validation rules that span several sections of an environment. Each rule lists the sections that it needs, so an
  * error in one section does not hide errors in the others.
  */
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
-import { catalogErrors } from "../../contracts/markets";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { findDuplicatePairErrors } from "../../contracts/markets";
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
-import { BACKEND_JOB_POOL } from "../../contracts/postgres";
-import { cronEvery } from "../../contracts/schedule";
+import { BACKEND_JOB_DB_POOL_SIZE } from "../../contracts/postgres";
+import { convertIntervalToCron } from "../../contracts/schedule";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
@@ -17,8 +17,8 @@ import { validateBackupSettings } from "./backup-checks";
 import { validateCoverageWindows } from "./coverage-checks";
 import { isTailnetAddress } from "./fields";
 import { validateNomadAdoption, validateExistingConsulAgents } from "./layout-checks";
-import { validateTexts, validateTuningSize } from "./text-checks";
-import { validateOnlineLearningPair, validateDatabaseSwitches, validateTuning } from "./tuning-checks";
+import { validateStringFields, validateTuningSize } from "./text-checks";
+import { validateOnlineLearningPair, validateApiAndWorkerUseSameDatabase, validateTuning } from "./tuning-checks";
 import type { ValidationFinding } from "./finding";
 
 interface CrossCheck {
@@ -43,7 +43,7 @@ function requiredPostgresConnections(
     worker: appPool,
     ...(env.binance ? { binance: BINANCE_POOL * (1 + BINANCE_BACKFILLS.length) } : {}),
     // Each run of a job in `app.jobs` uses one extra Postgres connection to hold its lock.
-    ...(env.app?.jobs ? { jobs: (BACKEND_JOB_POOL + 1) * Object.keys(env.app.jobs).length } : {}),
+    ...(env.app?.jobs ? { jobs: (BACKEND_JOB_DB_POOL_SIZE + 1) * Object.keys(env.app.jobs).length } : {}),
     ...(env.metrics ? { metrics: 1 } : {}),
     backup: backupConnections,
     reserve,
@@ -58,7 +58,7 @@ const CHECKS: readonly CrossCheck[] = [
   {
     needs: ["markets"],
     check: ({ markets }) =>
-      catalogErrors(markets).map((message) => ({
+      findDuplicatePairErrors(markets).map((message) => ({
         path: "markets",
         message,
         example: { gold: ["XAUTUSDT"], crypto: ["BTC-USDT"] },
@@ -68,8 +68,8 @@ const CHECKS: readonly CrossCheck[] = [
   { needs: ["tuning", "app"], check: validateTuning },
   { needs: ["dataMove", "tuning"], check: validateMarketDataArchive },
   { needs: ["app"], check: validateAppDeclarations },
-  { needs: ["tuning"], check: validateDatabaseSwitches },
-  { needs: [], check: validateTexts },
+  { needs: ["tuning"], check: validateApiAndWorkerUseSameDatabase },
+  { needs: [], check: validateStringFields },
   { needs: ["tuning"], check: validateTuningSize },
   {
     needs: ["nodes", "witness"],
@@ -246,7 +246,7 @@ const CHECKS: readonly CrossCheck[] = [
             "is set before legacy is retired (legacy.retired): it writes into the database that a data move fills and compares, so the move would fail; remove it until then",
         });
       try {
-        cronEvery(binance.backfillEvery);
+        convertIntervalToCron(binance.backfillEvery);
       } catch (error) {
         findings.push({ path: "binance.backfillEvery", message: (error as Error).message, example: "5m" });
       }
@@ -262,7 +262,7 @@ const CHECKS: readonly CrossCheck[] = [
             retention.hours < 24 && `${retention} is less than a day, and would delete almost all history permanently`,
             !legacy.retired &&
               "is set before legacy is retired (legacy.retired): it deletes rows that a data move compares; remove it until then",
-            !inPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData) &&
+            !isStoredInPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData) &&
               `trims only Postgres, but tuning turns ${POSTGRES_STORAGE_FLAGS.marketData} off; remove it`,
           ].flatMap((message) => (message ? [{ path: "marketDataRetention", message }] : [])),
   },

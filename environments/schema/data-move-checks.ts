@@ -1,5 +1,5 @@
 /** Validates the data move's settings against the rest of the environment. */
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
@@ -41,7 +41,7 @@ export function validateMarketDataArchive({
   dataMove,
   tuning,
 }: Pick<Environment, "dataMove" | "tuning">): ValidationFinding[] {
-  if (!dataMove.archiveMarketData || inPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)) return [];
+  if (!dataMove.archiveMarketData || isStoredInPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)) return [];
   const message = `is set, but tuning turns ${POSTGRES_STORAGE_FLAGS.marketData} off: the app reads those tables, and would lose its history; remove it`;
   return [{ path: "dataMove.archiveMarketData", message }];
 }

@@ -8,13 +8,18 @@ import { formatFieldPath, valueAtFieldPath, type FieldPath } from "./paths";
 import { DEFAULT_CANDLE_INTERVALS } from "../../contracts/candle-interval";
 
 /** Resources that an app node withholds from jobs. */
-export const DEFAULT_RESERVED = { cpuMhz: 1000, memory: "1GiB", disk: "10GiB" } as const;
+export const DEFAULT_RESERVED_RESOURCES = { cpuMhz: 1000, memory: "1GiB", disk: "10GiB" } as const;
 
-export const RELEASES = "https://releases.hashicorp.com";
+export const HASHICORP_RELEASES_URL = "https://releases.hashicorp.com";
 export const DEFAULT_VERSIONS = { nomad: "2.0.5", consul: "1.21.4" } as const;
 export const REGISTRY_CREDENTIALS_FILE = "/etc/nomad.d/registry.json";
 
-export function releaseUrl(program: string, version: string, architecture = "amd64", site = RELEASES): string {
+export function releaseUrl(
+  program: string,
+  version: string,
+  architecture = "amd64",
+  site = HASHICORP_RELEASES_URL,
+): string {
   return `${site}/${program}/${version}/${program}_${version}_linux_${architecture}.zip`;
 }
 
@@ -66,7 +71,7 @@ export function defaultsFor(file: unknown) {
     protect: true,
     requireImageDigests: true,
     versions: { nomad: program("nomad"), consul: program("consul"), tailscale: "1.90.6" },
-    nodes: [{ ssh, reserved: { ...DEFAULT_RESERVED }, volumesRoot: "/srv/gvfx" }],
+    nodes: [{ ssh, reserved: { ...DEFAULT_RESERVED_RESOURCES }, volumesRoot: "/srv/gvfx" }],
     witness: { name: "witness", ssh },
     vultr: { enabled: false, reason: "the witness exists already", plan: "vc2-1c-2gb", os: "Debian 12 x64 (bookworm)" },
     tailnet: {

@@ -5,7 +5,7 @@ import { mapContainerServices } from "../../contracts/services";
 import { dnsLabel, portNumber, tailnetAddress, withExample } from "./fields";
 
 /** The only public host name that resolves in a lab. It points to the exchange double. */
-export const OUTSIDE_NAME = "outside.test";
+export const LAB_PUBLIC_HOSTNAME = "outside.test";
 
 const image = (example: string) =>
   withExample(
@@ -112,3 +112,6 @@ export const labSchema = z.strictObject({
     }),
   ),
 });
+
+/** @deprecated Use {@link LAB_PUBLIC_HOSTNAME}. */
+export { LAB_PUBLIC_HOSTNAME as OUTSIDE_NAME };

@@ -1,5 +1,5 @@
 /** Default commands for the legacy host. They run in its checkout, on macOS and Linux, and need no service manager. */
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 
 const DAEMONIZE_SCRIPT = "scripts/daemonize-backend.sh";
 
@@ -10,7 +10,7 @@ export const LEGACY_PID_FILES = {
 };
 
 /** Joins lines into a `bash -c` command. The login shell may be zsh or fish, but backend/.env is written for bash. */
-const bashCommand = (...lines: readonly string[]): string => `bash -c ${quoted(lines.join("; "))}`;
+const bashCommand = (...lines: readonly string[]): string => `bash -c ${quoteShellWord(lines.join("; "))}`;
 
 /**
  * Shell code that ignores SIGHUP. Used instead of nohup, which fails on macOS in a session that launchd did not set up.

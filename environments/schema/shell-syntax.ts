@@ -1,6 +1,6 @@
 /** Finds shell syntax in a job's command, which runs without a shell. */
 import { posix } from "node:path";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 
 /** Operators that start another command, and that are implausible as a program's own argument. */
 const CONDITIONAL = /^(&&|\|\|)$/;
@@ -17,13 +17,13 @@ const runsShell = (command: readonly string[]): boolean =>
 export function formatAsShellCommand(command: readonly string[]): string {
   const words = command.map((word) => {
     if (OPERATOR.test(word) || /^[\w@%+=:,./-]+$/.test(word)) return word;
-    return VARIABLE.test(word) ? `"${word.replace(/["\\`]/g, "\\$&")}"` : quoted(word);
+    return VARIABLE.test(word) ? `"${word.replace(/["\\`]/g, "\\$&")}"` : quoteShellWord(word);
   });
   return `["sh", "-c", ${JSON.stringify(words.join(" "))}]`;
 }
 
 /** Returns the first `&&` or `||` in a job's command. Without a shell, the commands after it would never run. */
-export function findConditional(command: readonly string[]): string | undefined {
+export function findShellAndOrOperator(command: readonly string[]): string | undefined {
   return command.find((word) => CONDITIONAL.test(word));
 }
 

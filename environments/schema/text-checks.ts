@@ -122,7 +122,7 @@ function listTexts(value: unknown, path: FieldPath): (readonly [path: string, te
 }
 
 /** Checks every string of the given sections. */
-export function validateTexts(env: Partial<Environment>): ValidationFinding[] {
+export function validateStringFields(env: Partial<Environment>): ValidationFinding[] {
   return listTexts(env, []).flatMap(([path, text]) => {
     const [, rules = LINE] = RULES_BY_PATH.find(([pattern]) => pattern.test(path)) ?? [];
     const message = rules.map((rule) => rule(text)).find(Boolean);

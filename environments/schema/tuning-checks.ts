@@ -1,8 +1,8 @@
 /** Validates `tuning`. Rejects variables that would keep a service from starting, or would run a scheduler twice. */
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import {
   buildEnvContract,
-  entriesFor,
+  listServiceEnvEntries,
   ENV_CONTRACT,
   FORBIDDEN_KEYS,
   valueError,
@@ -61,7 +61,7 @@ export function findTuningError(
   contract: readonly EnvEntry[] = ENV_CONTRACT,
 ): string | undefined {
   if (Object.hasOwn(FORBIDDEN_KEYS, key)) return `is forbidden: ${FORBIDDEN_KEYS[key]}`;
-  const entry = entriesFor(service, contract).find((e) => e.key === key);
+  const entry = listServiceEnvEntries(service, contract).find((e) => e.key === key);
   if (!entry) {
     const others = [...new Set(ENV_CONTRACT.filter((e) => e.key === key).flatMap((e) => e.services))];
     return others.length > 0
@@ -97,17 +97,17 @@ export function validateOnlineLearningPair({
 }
 
 /** Checks that the API and the worker are configured to use the same database. */
-export function validateDatabaseSwitches({
+export function validateApiAndWorkerUseSameDatabase({
   tuning: { api, worker },
 }: Pick<Environment, "tuning">): ValidationFinding[] {
   return Object.values(POSTGRES_STORAGE_FLAGS).flatMap((key) =>
-    inPostgres(api, key) === inPostgres(worker, key)
+    isStoredInPostgres(api, key) === isStoredInPostgres(worker, key)
       ? []
       : [
           {
             path: `tuning.${api[key] === undefined ? "api" : "worker"}.${key}`,
             message:
-              `is ${inPostgres(api, key) ? "on for the API and off for the worker" : "off for the API and on for the worker"}: ` +
+              `is ${isStoredInPostgres(api, key) ? "on for the API and off for the worker" : "off for the API and on for the worker"}: ` +
               `they would use different stores; set both, or neither (then it is on)`,
             example: (api[key] ?? worker[key])!,
           },
@@ -119,7 +119,7 @@ export function validateTuning({ tuning, app }: Pick<Environment, "tuning" | "ap
   return Object.entries(SERVICE_BY_TUNING_SECTION).flatMap(([section, service]) =>
     Object.entries(tuning[section as keyof typeof SERVICE_BY_TUNING_SECTION]).flatMap(([key, value]) => {
       const message = findTuningError(service, key, value, buildEnvContract({ app }));
-      const example = entriesFor(service).find((e) => e.key === key)?.default ?? undefined;
+      const example = listServiceEnvEntries(service).find((e) => e.key === key)?.default ?? undefined;
       return message ? [{ path: `tuning.${section}.${key}`, message, example }] : [];
     }),
   );

@@ -4,7 +4,7 @@ import {
   MIN_TIMING_MARGIN,
   LONGEST_LOCK_DELAY,
   SESSION_TTL_MULTIPLE,
-  STALE_CONSUL_LEADER,
+  MAX_STALE_CONSUL_LEADER_DURATION,
 } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type TimingInequalityWithoutKind } from "./inequality";
@@ -36,13 +36,13 @@ export const SAFETY_INEQUALITIES: readonly TimingInequalityWithoutKind[] = [
   },
   {
     id: "session-expiry",
-    statement: `lease.deadAfter + ${STALE_CONSUL_LEADER} ≤ ${SESSION_TTL_MULTIPLE} × lease.ttl`,
+    statement: `lease.deadAfter + ${MAX_STALE_CONSUL_LEADER_DURATION} ≤ ${SESSION_TTL_MULTIPLE} × lease.ttl`,
     why: "a stale Consul leader may have acknowledged the renewal, while the new leader counts from its election",
     source: "Consul, agent/consul/session_ttl.go (initializeSessionTimers) and config.go (DefaultRaftMultiplier)",
     field: "lease.deadAfter",
     example: "10s",
     fix: "decrease it, or increase lease.ttl",
-    left: ({ lease }) => lease.deadAfter.plus(STALE_CONSUL_LEADER),
+    left: ({ lease }) => lease.deadAfter.plus(MAX_STALE_CONSUL_LEADER_DURATION),
     right: maxSessionExpiryDelay,
     atLeast: MIN_TIMING_MARGIN,
   },

@@ -4,7 +4,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { LONG_ROUTES, ORDINARY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
+import { LONG_ROUTES, DEFAULT_GATEWAY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
 import { readAppStatusReport, APP_STATUS_REPORT_HTTP_PATH } from "../shared/work-report";
 
 export type RequestHandler = (request: Request, server: unknown) => Response | Promise<Response>;
@@ -29,7 +29,7 @@ export function wrapApiHandler(handle: RequestHandler, folder: string): RequestH
     };
     // A request that outlasts the gateway's ordinary timeout is hung, for example on an unreachable database. Stop
     // counting it as in progress, so that it does not delay stopping the API for a restore.
-    const timer = isLong(request) ? undefined : setTimeout(finish, ORDINARY_TIMEOUT.milliseconds);
+    const timer = isLong(request) ? undefined : setTimeout(finish, DEFAULT_GATEWAY_TIMEOUT.milliseconds);
     try {
       return await handle(request, server);
     } finally {

@@ -27,7 +27,7 @@ export interface StoredFundingRate {
   source?: string | null;
 }
 
-export interface GapEvent {
+export interface MarketDataGapEvent {
   id: string;
   pair: string;
   interval: string | null;
@@ -42,7 +42,7 @@ interface RowRange {
   limit?: number;
 }
 
-export interface AppFunctions {
+export interface AppMarketDataFunctions {
   toBingxSymbol(pair: string): string;
   /** Returns the stored candles, oldest first. */
   listBingxCandles(filter: CandleSeries & RowRange): Promise<StoredCandle[]>;
@@ -72,12 +72,12 @@ export interface AppFunctions {
   getTimescaleSql(requiredBy: string): {
     unsafe(sql: string, parameters: string[]): Promise<Record<string, unknown>[]>;
   };
-  listOpenDataGapEvents(filter: { source_type: string }): Promise<GapEvent[]>;
+  listOpenDataGapEvents(filter: { source_type: string }): Promise<MarketDataGapEvent[]>;
   resolveDataGapEvent(id: string): Promise<unknown>;
 }
 
 /** The module of each function, relative to the app's backend. */
-const MODULES: Readonly<Record<keyof AppFunctions, string>> = {
+const MODULES: Readonly<Record<keyof AppMarketDataFunctions, string>> = {
   toBingxSymbol: "src/config/market_catalog",
   listBingxCandles: "src/db/repositories/bingx_market_data",
   listBingxFundingRates: "src/db/repositories/bingx_market_data",
@@ -92,10 +92,10 @@ const MODULES: Readonly<Record<keyof AppFunctions, string>> = {
 };
 
 /** Returns an export of the app, or undefined if the module or the export does not exist. */
-export type ExportLoader = (module: string, name: string) => Promise<unknown>;
+export type AppModuleExportLoader = (module: string, name: string) => Promise<unknown>;
 
 /** @param entry Path of the app's src/jobs/worker.ts. */
-export function createExportLoader(entry: string): ExportLoader {
+export function createAppModuleExportLoader(entry: string): AppModuleExportLoader {
   return (module, name) =>
     import(join(dirname(entry), "../..", module)).then(
       (exports: Record<string, unknown>) => exports[name],
@@ -104,7 +104,9 @@ export function createExportLoader(entry: string): ExportLoader {
 }
 
 /** Loads the app's functions. One that the app lacks is listed in `missing`, and throws when it is called. */
-export async function loadAppFunctions(load: ExportLoader): Promise<{ app: AppFunctions; missing: string[] }> {
+export async function loadAppFunctions(
+  load: AppModuleExportLoader,
+): Promise<{ app: AppMarketDataFunctions; missing: string[] }> {
   const app: Record<string, unknown> = {};
   const missing: string[] = [];
   for (const [name, module] of Object.entries(MODULES)) {
@@ -115,5 +117,5 @@ export async function loadAppFunctions(load: ExportLoader): Promise<{ app: AppFu
       throw new Error(`the app lacks the function ${name} in ${module}`);
     };
   }
-  return { app: app as unknown as AppFunctions, missing };
+  return { app: app as unknown as AppMarketDataFunctions, missing };
 }

@@ -1,6 +1,6 @@
 /** Compares stored candles with the exchange's, finds the missing ones, and stores the exchange's through the app. */
 import { candleCloseTime, intervalMs } from "../../contracts/candle-interval";
-import type { AppFunctions, CandleSeries, StoredCandle } from "./app-functions";
+import type { AppMarketDataFunctions, CandleSeries, StoredCandle } from "./app-functions";
 import type { ExchangeCandle } from "./exchange-client";
 import { toIso } from "./time";
 
@@ -11,7 +11,7 @@ const WRITE_TIMES_SQL = `SELECT open_time, updated_at FROM bingx_candles
   WHERE pair = $1 AND interval = $2 AND open_time BETWEEN $3 AND $4`;
 
 /** A range of candle open times in epoch milliseconds. `from` is inclusive, and `to` is exclusive. */
-export interface OpenTimeRange {
+export interface CandleOpenTimeRange {
   from: number;
   to: number;
 }
@@ -29,17 +29,17 @@ export const matchesStoredCandle = (served: ExchangeCandle, stored: StoredCandle
 export const wasWrittenFromWebSocket = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
 
 export async function readCandles(
-  app: AppFunctions,
+  app: AppMarketDataFunctions,
   series: CandleSeries,
-  { from, to }: OpenTimeRange,
+  { from, to }: CandleOpenTimeRange,
 ): Promise<StoredCandles> {
   const rows = await app.listBingxCandles({ ...series, start: toIso(from), end: toIso(to - 1) });
   return new Map(rows.map((row) => [Date.parse(row.open_time), row]));
 }
 
 /** Returns when each of the candles was last written, by open time. */
-export async function readWriteTimes(
-  app: AppFunctions,
+export async function readCandleWriteTimes(
+  app: AppMarketDataFunctions,
   { pair, interval }: CandleSeries,
   stored: StoredCandles,
 ): Promise<Map<number, number>> {
@@ -53,13 +53,20 @@ export async function readWriteTimes(
 }
 
 /** Returns the open time of a series' oldest stored candle, or undefined if none is stored. */
-export async function readOldestOpenTime(app: AppFunctions, series: CandleSeries): Promise<number | undefined> {
+export async function readOldestCandleOpenTime(
+  app: AppMarketDataFunctions,
+  series: CandleSeries,
+): Promise<number | undefined> {
   const [row] = await app.listBingxCandles({ ...series, limit: 1 });
   return row && Date.parse(row.open_time);
 }
 
 /** Stores candles, given oldest first, through the app's backfill function, so that the rows have the app's format. */
-export async function storeCandles(app: AppFunctions, series: CandleSeries, data: ExchangeCandle[]): Promise<void> {
+export async function storeCandles(
+  app: AppMarketDataFunctions,
+  series: CandleSeries,
+  data: ExchangeCandle[],
+): Promise<void> {
   if (data.length === 0) return;
   await app.backfillBingxCandleWindow({
     ...series,
@@ -71,9 +78,13 @@ export async function storeCandles(app: AppFunctions, series: CandleSeries, data
 }
 
 /** Returns the time ranges within `span` that have missing candles, given the open times of the existing ones. */
-export function findCandleGaps(openTimes: Iterable<number>, interval: string, span: OpenTimeRange): OpenTimeRange[] {
+export function findCandleGaps(
+  openTimes: Iterable<number>,
+  interval: string,
+  span: CandleOpenTimeRange,
+): CandleOpenTimeRange[] {
   const length = intervalMs(interval);
-  const gaps: OpenTimeRange[] = [];
+  const gaps: CandleOpenTimeRange[] = [];
   let next: number | undefined;
   for (const time of [...openTimes].sort((a, b) => a - b)) {
     const isGap = next === undefined ? time - span.from >= length : time - next > length / 2;

@@ -4,8 +4,8 @@
  */
 import { DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { ExchangeComparison } from "../../contracts/market-data-report";
-import type { AppFunctions, CandleSeries } from "./app-functions";
-import { formatCandle, matchesStoredCandle, readCandles, readOldestOpenTime, storeCandles } from "./candle-rows";
+import type { AppMarketDataFunctions, CandleSeries } from "./app-functions";
+import { formatCandle, matchesStoredCandle, readCandles, readOldestCandleOpenTime, storeCandles } from "./candle-rows";
 import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
 import { storeFundingRates } from "./funding-repair";
 import { sleepUnref, toIso } from "./time";
@@ -38,7 +38,7 @@ interface SampledSeries {
   returns: number;
 }
 
-export class MarketDataSampleComparer {
+export class MarketDataSpotChecker {
   private round = 0;
   /** The series that differed from the exchange in the last comparison. They are sampled again until they match. */
   private differing: CandleSeries[] = [];
@@ -50,7 +50,7 @@ export class MarketDataSampleComparer {
   constructor(
     private readonly pairs: readonly string[],
     private readonly intervals: readonly string[],
-    private readonly app: AppFunctions,
+    private readonly app: AppMarketDataFunctions,
     private readonly exchange: ExchangeClient,
     private readonly flushMs: number,
     private readonly isRepairing = true,
@@ -110,7 +110,7 @@ export class MarketDataSampleComparer {
 
   private async compareCandles(series: CandleSeries): Promise<Reading> {
     const { app, exchange } = this;
-    const oldest = await readOldestOpenTime(app, series);
+    const oldest = await readOldestCandleOpenTime(app, series);
     if (oldest === undefined) return { rows: 0, wrong: new Map() };
     const to = Date.now();
     const from = Math.max(oldest, Math.floor(to - (CANDLES_PER_SERIES + 1.5) * intervalMs(series.interval)));

@@ -6,7 +6,7 @@
  */
 import { FEED_NAMES } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
-import type { AppFunctions } from "./app-functions";
+import type { AppMarketDataFunctions } from "./app-functions";
 import { MINUTE_MS, sleepUnref } from "./time";
 
 /** Delay before retrying a poll, for example while another ingestion run holds the feed's lock. */
@@ -15,7 +15,7 @@ const RETRY_MS = 15_000;
 const TOGETHER_MS = 10_000;
 const MARGIN_MS = 250;
 
-type PollFunctions = Pick<AppFunctions, "shouldRunIngestion" | "runBingxMarketDataIngest">;
+type PollFunctions = Pick<AppMarketDataFunctions, "shouldRunIngestion" | "runBingxMarketDataIngest">;
 
 /**
  * Polls the feeds forever, but only when one is due: each attempt adds an ingestion run, and the app's scheduler reads

@@ -1,7 +1,7 @@
 /** Stores the missing funding rates. The app's own backfill requests only rates older than its oldest stored one. */
 import { DAY_MS } from "../../contracts/candle-interval";
 import { describeError } from "../shared/errors";
-import type { AppFunctions } from "./app-functions";
+import type { AppMarketDataFunctions } from "./app-functions";
 import { ExchangeError, type ExchangeClient, type ExchangeFundingRate } from "./exchange-client";
 import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "./time";
 
@@ -9,7 +9,11 @@ const LONGEST_PERIOD_MS = 8 * HOUR_MS;
 /** Time range of one request. It stays within the limit of 1,000 rates even with hourly settlements. */
 const REQUEST_SPAN_MS = 40 * DAY_MS;
 
-export async function storeFundingRates(app: AppFunctions, pair: string, rates: ExchangeFundingRate[]): Promise<void> {
+export async function storeFundingRates(
+  app: AppMarketDataFunctions,
+  pair: string,
+  rates: ExchangeFundingRate[],
+): Promise<void> {
   if (rates.length === 0) return;
   await app.upsertBingxFundingRates(
     rates.map(({ fundingRate, fundingTime }) => ({
@@ -21,7 +25,7 @@ export async function storeFundingRates(app: AppFunctions, pair: string, rates: 
   );
 }
 
-async function readFundingTimes(app: AppFunctions, pair: string, start?: string): Promise<number[]> {
+async function readFundingTimes(app: AppMarketDataFunctions, pair: string, start?: string): Promise<number[]> {
   return (await app.listBingxFundingRates({ pair, start })).map(({ funding_time }) => Date.parse(funding_time));
 }
 
@@ -34,7 +38,7 @@ const findPeriod = (times: number[], at: number): number =>
 
 /** Stores the funding rates that were settled between `after` and `before`. @returns the number of rates stored */
 async function addRates(
-  app: AppFunctions,
+  app: AppMarketDataFunctions,
   exchange: ExchangeClient,
   pair: string,
   after: number,
@@ -52,7 +56,11 @@ async function addRates(
 }
 
 /** Fills the gaps between a pair's stored funding rates. @returns the number of rates added */
-export async function fillFundingGaps(app: AppFunctions, exchange: ExchangeClient, pair: string): Promise<number> {
+export async function fillFundingGaps(
+  app: AppMarketDataFunctions,
+  exchange: ExchangeClient,
+  pair: string,
+): Promise<number> {
   const times = await readFundingTimes(app, pair);
   let added = 0;
   for (let at = times.length - 1; at > 0; at--)
@@ -63,7 +71,7 @@ export async function fillFundingGaps(app: AppFunctions, exchange: ExchangeClien
 
 /** Stores each pair's new funding rates when a settlement is due, and hourly in case the period has become shorter. */
 export async function keepFundingRatesCurrent(
-  app: AppFunctions,
+  app: AppMarketDataFunctions,
   exchange: ExchangeClient,
   pairs: readonly string[],
 ): Promise<never> {

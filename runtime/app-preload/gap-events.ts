@@ -4,7 +4,7 @@
  */
 import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan } from "../../contracts/market-data-report";
-import type { AppFunctions } from "./app-functions";
+import type { AppMarketDataFunctions } from "./app-functions";
 import { CANDLES_PER_REPAIR_BATCH, findCandleGaps, readCandles } from "./candle-rows";
 
 /**
@@ -12,8 +12,8 @@ import { CANDLES_PER_REPAIR_BATCH, findCandleGaps, readCandles } from "./candle-
  * @param isRepairing If false, no event is resolved.
  * @returns for each candle series, the time span of the events that stay open
  */
-export async function resolveFilledGapEvents(
-  app: AppFunctions,
+export async function resolveFilledCandleGapEvents(
+  app: AppMarketDataFunctions,
   pairs: readonly string[],
   intervals: readonly string[],
   isRepairing: boolean,
@@ -32,7 +32,7 @@ export async function resolveFilledGapEvents(
   return [...open.values()];
 }
 
-async function isFilled(app: AppFunctions, { pair, interval, ...gap }: CandleSpan): Promise<boolean> {
+async function isFilled(app: AppMarketDataFunctions, { pair, interval, ...gap }: CandleSpan): Promise<boolean> {
   const pageMs = CANDLES_PER_REPAIR_BATCH * intervalMs(interval);
   for (let from = gap.from; from < gap.to; from += pageMs) {
     const page = { from, to: Math.min(from + pageMs, gap.to) };

@@ -25,7 +25,7 @@ const HTTPS_PORT = 443;
 const SWEEP_INTERVAL_MS = (KEEPALIVE.idleSeconds * 1_000) / 2;
 
 /** Periodically shortens the TCP keepalive timers of this process's sockets. Does not turn keepalive on for any. */
-export function startShorteningTcpKeepalive(): void {
+export function startTcpKeepaliveTuning(): void {
   let libc: Libc | undefined;
   const timer = setInterval(() => {
     try {

@@ -6,7 +6,7 @@
 import { gunzipSync, gzipSync } from "node:zlib";
 import { candleCloseTime } from "../../contracts/candle-interval";
 import { tryParseJson } from "../shared/http";
-import type { AppFunctions, CandleSeries, ExportLoader } from "./app-functions";
+import type { AppMarketDataFunctions, CandleSeries, AppModuleExportLoader } from "./app-functions";
 import { MINUTE_MS, sleepUnref, toIso } from "./time";
 
 interface KlineFrame {
@@ -79,7 +79,12 @@ export class CandleTimestampCorrector {
    * if it stores corrected test frames one candle late, which shows that it already corrects the times elsewhere.
    * @param flushMs Time within which the app stores a WebSocket frame.
    */
-  async decide(load: ExportLoader, app: AppFunctions, pairs: readonly string[], flushMs: number): Promise<void> {
+  async decide(
+    load: AppModuleExportLoader,
+    app: AppMarketDataFunctions,
+    pairs: readonly string[],
+    flushMs: number,
+  ): Promise<void> {
     const parser = await load("src/services/bingx_market_data_ws", "parseBingxWsMessage");
     if (this.readsOpenTime(parser as FrameParser, app, pairs[0]))
       return this.settle("off", "the app's parser is fixed");
@@ -95,7 +100,7 @@ export class CandleTimestampCorrector {
     this.settle("on", "the app does not read T as the open time");
   }
 
-  private readsOpenTime(parse: FrameParser, app: AppFunctions, pair: string): boolean {
+  private readsOpenTime(parse: FrameParser, app: AppMarketDataFunctions, pair: string): boolean {
     const T = Date.UTC(2026, 0);
     try {
       const data = [{ T, o: "1", h: "1", l: "1", c: "1", v: "1" }];
@@ -107,7 +112,7 @@ export class CandleTimestampCorrector {
   }
 
   /** Returns how far the app shifted the newest test candle: its stored open time minus the open time sent, in ms. */
-  private async readTrialOffset(app: AppFunctions, pairs: readonly string[]): Promise<number | undefined> {
+  private async readTrialOffset(app: AppMarketDataFunctions, pairs: readonly string[]): Promise<number | undefined> {
     const pair = pairs.find((it) => this.tried.has(app.toBingxSymbol(it)));
     if (!pair) return undefined;
     const series: CandleSeries = { pair, interval: this.trialInterval };

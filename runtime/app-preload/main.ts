@@ -4,7 +4,7 @@
  */
 import { resolve } from "node:path";
 import { isMainThread } from "node:worker_threads";
-import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
+import { MARKET_CORRECTIONS_ENV_VARIABLE } from "../../contracts/market-data-report";
 import {
   APP_STATUS_DIR_ENV_VARIABLE,
   WORKER_ENTRY_POINT_ENV_VARIABLE,
@@ -15,7 +15,7 @@ import { wrapApiHandler, type RequestHandler } from "./api-handler";
 import { readAppPositionsAndOrders } from "./app-books";
 import { wrapFetchWithCircuitBreaker } from "./app-requests";
 import { ExchangeCircuitBreaker } from "./exchange-gate";
-import { startShorteningTcpKeepalive } from "./keepalive";
+import { startTcpKeepaliveTuning } from "./keepalive";
 import { IngestLockTracker } from "./lock-tracker";
 import { findSettingsWithMissingFiles } from "./missing-files";
 import { createPositionsReader, servePositions } from "./positions";
@@ -30,14 +30,14 @@ function install(folder: string): void {
   const record: AppStatusReport = { held: [], dropped: [], acquiring: [], problems: {} };
   const save = (change: Partial<AppStatusReport>): void => writeAppProcessStatus(folder, Object.assign(record, change));
 
-  const isCorrecting = process.env[CORRECTIONS_VARIABLE] !== "off";
+  const isCorrecting = process.env[MARKET_CORRECTIONS_ENV_VARIABLE] !== "off";
   const send = new IngestLockTracker(isWorker, save).wrap(fetch);
   const gate = new ExchangeCircuitBreaker();
   globalThis.fetch = Object.assign(
     isApi || isWorker ? wrapFetchWithCircuitBreaker(send, gate, isCorrecting) : send,
     fetch,
   );
-  startShorteningTcpKeepalive();
+  startTcpKeepaliveTuning();
   if (!isApi && !isWorker) return;
 
   const problems = findSettingsWithMissingFiles(process.env);

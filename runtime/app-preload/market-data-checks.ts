@@ -2,8 +2,8 @@
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import type { Feed } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
-import type { AppFunctions } from "./app-functions";
-import type { MarketDataSampleComparer } from "./comparison";
+import type { AppMarketDataFunctions } from "./app-functions";
+import type { MarketDataSpotChecker } from "./comparison";
 import type { MarketDataRepair } from "./market-data-repair";
 import { MINUTE_MS, sleepUnref } from "./time";
 
@@ -36,8 +36,8 @@ export class MarketDataChecks {
    * @param reviewGapEvents Resolves the app's data gap events whose candles are now stored, and returns the others.
    */
   constructor(
-    private readonly app: Pick<AppFunctions, "getIngestionConfig">,
-    private readonly comparison: Pick<MarketDataSampleComparer, "run">,
+    private readonly app: Pick<AppMarketDataFunctions, "getIngestionConfig">,
+    private readonly comparison: Pick<MarketDataSpotChecker, "run">,
     private readonly repair: Pick<MarketDataRepair, "run" | "describeProgress"> | undefined,
     private readonly pollIntervalMs: number,
     private readonly results: MarketDataCheckCallbacks,

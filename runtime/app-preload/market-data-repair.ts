@@ -1,7 +1,7 @@
 /** Repairs stored market data, in this order: recent candles, funding rates, missing candles, older history. */
 import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan, HistoryRepairProgress } from "../../contracts/market-data-report";
-import type { AppFunctions } from "./app-functions";
+import type { AppMarketDataFunctions } from "./app-functions";
 import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
 import { fillFundingGaps } from "./funding-repair";
 import { CandleSeriesRepairer } from "./series-repair";
@@ -21,7 +21,7 @@ export class MarketDataRepair {
   constructor(
     private readonly pairs: readonly string[],
     intervals: readonly string[],
-    private readonly app: AppFunctions,
+    private readonly app: AppMarketDataFunctions,
     private readonly exchange: ExchangeClient,
   ) {
     this.series = intervals

@@ -3,17 +3,17 @@
  * after its candle closed counts as final and is not fetched again, so no progress needs to be saved across restarts.
  */
 import { candleCloseTime, DAY_MS, intervalMs } from "../../contracts/candle-interval";
-import type { AppFunctions, CandleSeries } from "./app-functions";
+import type { AppMarketDataFunctions, CandleSeries } from "./app-functions";
 import {
   CANDLES_PER_REPAIR_BATCH,
   findCandleGaps,
   matchesStoredCandle,
   wasWrittenFromWebSocket,
   readCandles,
-  readOldestOpenTime,
-  readWriteTimes,
+  readOldestCandleOpenTime,
+  readCandleWriteTimes,
   storeCandles,
-  type OpenTimeRange,
+  type CandleOpenTimeRange,
 } from "./candle-rows";
 import { CANDLE_FINALIZATION_DELAY_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
 import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "./time";
@@ -27,9 +27,9 @@ const READ_PAUSE_MS = 20;
 
 /** The parts of a page of candles that cannot be repaired, because the exchange has no data for them. */
 export interface UnrepairableCandleRanges {
-  holes: OpenTimeRange[];
+  holes: CandleOpenTimeRange[];
   /** Time range and count of the stored candles that may be wrong, but that the exchange does not return. */
-  unserved?: OpenTimeRange & { rows: number };
+  unserved?: CandleOpenTimeRange & { rows: number };
 }
 
 export class CandleSeriesRepairer {
@@ -49,7 +49,7 @@ export class CandleSeriesRepairer {
 
   constructor(
     readonly series: CandleSeries,
-    private readonly app: AppFunctions,
+    private readonly app: AppMarketDataFunctions,
     private readonly exchange: ExchangeClient,
   ) {
     this.length = intervalMs(series.interval);
@@ -98,7 +98,7 @@ export class CandleSeriesRepairer {
   /** Extends the gap search and the history scan to newly backfilled candles, and restarts the gap search hourly. */
   private async trackOldest(now: number): Promise<void> {
     const previous = this.oldest;
-    this.oldest = await readOldestOpenTime(this.app, this.series);
+    this.oldest = await readOldestCandleOpenTime(this.app, this.series);
     if (previous !== undefined && this.oldest !== previous)
       for (const search of ["gaps", "history"] as const)
         this.next[search] = Math.max(this.next[search], this.findPage(previous));
@@ -126,7 +126,7 @@ export class CandleSeriesRepairer {
     const closed = [...stored.keys()].filter((time) => closeOf(time) <= closedBy);
     const gaps = findCandleGaps(stored.keys(), series.interval, closedSpan);
     if (onlyIfGap && gaps.length === 0) return;
-    const writeTimes = await readWriteTimes(app, series, stored);
+    const writeTimes = await readCandleWriteTimes(app, series, stored);
     const isFinal = (time: number): boolean =>
       !wasWrittenFromWebSocket(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
     // Recheck a candle from a REST poll only once OVERLAP_MS has passed since its close. Until then, `repairRecent`
@@ -158,7 +158,7 @@ export class CandleSeriesRepairer {
 
   /**
    * Checks that the app stored the repaired candles, and counts them. Tolerates a mismatch in the newest candles, which
-   * the app's WebSocket handler may overwrite with wrong values. MarketDataSampleComparer reports that case.
+   * the app's WebSocket handler may overwrite with wrong values. MarketDataSpotChecker reports that case.
    */
   private async verify(candles: ExchangeCandle[]): Promise<void> {
     if (candles.length === 0) return;

@@ -2,18 +2,18 @@
  * Runs the platform's market data tasks (polling, correction, comparison and repair) inside the worker's process, where
  * they run under the lease and share the database pool.
  */
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
 import { FLUSH_INTERVAL_ENV_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
-import { MARKET_REPAIR_ENV_VARIABLE } from "../shared/work-report";
-import { createExportLoader, loadAppFunctions, type AppFunctions } from "./app-functions";
+import { MARKET_DATA_REPAIR_ENV_VARIABLE } from "../shared/work-report";
+import { createAppModuleExportLoader, loadAppFunctions, type AppMarketDataFunctions } from "./app-functions";
 import { wrapWebSocketToReportOutages } from "./app-requests";
-import { MarketDataSampleComparer } from "./comparison";
+import { MarketDataSpotChecker } from "./comparison";
 import { pollFeedsWhenDue } from "./due-polls";
 import { EXCHANGE_URL, ExchangeClient } from "./exchange-client";
 import type { ExchangeCircuitBreaker } from "./exchange-gate";
 import { keepFundingRatesCurrent } from "./funding-repair";
-import { resolveFilledGapEvents } from "./gap-events";
+import { resolveFilledCandleGapEvents } from "./gap-events";
 import { CandleTimestampCorrector } from "./kline-correction";
 import type { Fetch } from "./lock-tracker";
 import { MarketDataChecks } from "./market-data-checks";
@@ -57,7 +57,7 @@ export async function runWorkerMarketDataTasks({
     .toSorted((a, b) => intervalMs(a) - intervalMs(b));
   const flushMs = Math.max(5_000, 2 * Number(env[FLUSH_INTERVAL_ENV_VARIABLE] ?? 0));
   const klines = new CandleTimestampCorrector(intervals[0]);
-  const isRepairing = env[MARKET_REPAIR_ENV_VARIABLE] !== "off";
+  const isRepairing = env[MARKET_DATA_REPAIR_ENV_VARIABLE] !== "off";
   globalThis.WebSocket = wrapWebSocketToReportOutages(isCorrecting ? klines.wrap(WebSocket) : WebSocket, gate);
   let report: MarketDataReport = {
     startedAt: Date.now(),
@@ -69,7 +69,7 @@ export async function runWorkerMarketDataTasks({
   save(report, problem);
 
   await sleepUnref(START_PAUSE_MS);
-  const load = createExportLoader(entry);
+  const load = createAppModuleExportLoader(entry);
   const { app, missing } = await loadAppFunctions(load);
   const update = (change: Partial<MarketDataReport>): void => save((report = { ...report, ...change }), problem);
   update({ missing });
@@ -87,7 +87,7 @@ export async function runWorkerMarketDataTasks({
   const exchange = createClient();
   return new MarketDataChecks(
     app,
-    new MarketDataSampleComparer(pairs, intervals, app, exchange, flushMs, isRepairing),
+    new MarketDataSpotChecker(pairs, intervals, app, exchange, flushMs, isRepairing),
     isRepairing ? new MarketDataRepair(pairs, intervals, app, exchange) : undefined,
     Number(env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * MINUTE_MS,
     {
@@ -97,8 +97,8 @@ export async function runWorkerMarketDataTasks({
     },
     // The app keeps gap events only in Postgres.
     async () =>
-      inPostgres(env as Record<string, string>, POSTGRES_STORAGE_FLAGS.trading)
-        ? resolveFilledGapEvents(app, pairs, intervals, isRepairing)
+      isStoredInPostgres(env as Record<string, string>, POSTGRES_STORAGE_FLAGS.trading)
+        ? resolveFilledCandleGapEvents(app, pairs, intervals, isRepairing)
         : [],
   ).run();
 }
@@ -107,7 +107,11 @@ export async function runWorkerMarketDataTasks({
  * Returns the app's trading pair for an exchange symbol. Returns undefined if the app lacks `toBingxSymbol`, because
  * throwing would crash the worker.
  */
-function findPair(app: AppFunctions, pairs: readonly string[], symbol: string | undefined): string | undefined {
+function findPair(
+  app: AppMarketDataFunctions,
+  pairs: readonly string[],
+  symbol: string | undefined,
+): string | undefined {
   try {
     return pairs.find((pair) => app.toBingxSymbol(pair) === symbol);
   } catch {

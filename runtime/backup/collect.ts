@@ -40,7 +40,7 @@ const DUMP_METADATA_KEYS = [
 /** Postgres dump metadata that is copied to the backup manifest only if the `database` task reports it. */
 const OPTIONAL_METADATA_KEYS = ["image", "collation"];
 
-export async function runCollectStep(
+export async function collectBackupData(
   run: BackupRunFolder,
   settings: BackupSettings,
   access: CollectTaskCredentials,

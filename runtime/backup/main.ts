@@ -13,11 +13,11 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ALERT_SECRETS } from "../shared/alert-destination";
+import { ALERT_SECRET_NAMES } from "../shared/alert-destination";
 import { describeError } from "../shared/errors";
 import { requireEnvVariable } from "../shared/environment";
 import { readNomadConnection, NomadClient } from "../shared/nomad";
-import { runCollectStep } from "./collect";
+import { collectBackupData } from "./collect";
 import { DiskUsageRecorder, type DiskRecorderSettings } from "./disk-recorder";
 import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
@@ -25,7 +25,7 @@ import { repeatForever } from "./repeat";
 import { FailedBackupRunRetrier } from "./outage-retry";
 import { reportRestoreRehearsal } from "./rehearsal-report";
 import { RestoreRehearsalStarter } from "./rehearsal-trigger";
-import { runReportStep } from "./report";
+import { reportBackupRunWhenEnded } from "./report";
 import { BackupRunFolder } from "./run";
 import type { S3Credentials } from "./s3";
 import { StreamSupervisor } from "./supervisor";
@@ -35,7 +35,7 @@ const SECRET_VARIABLES = [
   "BACKUP_STORE_KEY_ID",
   "BACKUP_STORE_SECRET",
   "CONSUL_SNAPSHOT_TOKEN",
-  ...ALERT_SECRETS,
+  ...ALERT_SECRET_NAMES,
   "NOMAD_TOKEN",
   "VAULT_TOKEN",
 ];
@@ -100,13 +100,13 @@ async function main(): Promise<number> {
     log(`${settings.environment}, program ${VERSION}`);
     const nomad = readNomadConnection();
     if (step !== "collect") {
-      const report = step === "report" ? runReportStep : reportRestoreRehearsal;
+      const report = step === "report" ? reportBackupRunWhenEnded : reportRestoreRehearsal;
       const ended = waitForStopSignal();
       run.write("reporting", "");
       await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log, ended });
       return 0;
     }
-    await runCollectStep(
+    await collectBackupData(
       run,
       settings,
       {

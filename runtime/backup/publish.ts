@@ -12,16 +12,16 @@ import type { BackupStepContext, BackupSettings } from "./run";
 const MAX_ATTEMPTS = 5;
 
 /** Credentials for writing the backup status to Nomad and for sending alerts. */
-export interface ReportTaskCredentials {
+export interface BackupReportTaskCredentials {
   nomad: NomadConnection;
   alertSecrets: AlertSecrets;
 }
 
 /** Items of a status variable: BackupStatus or RehearsalStatus in contracts/. */
-export type BackupStatusItems = Record<string, string>;
+export type BackupStatusVariableItems = Record<string, string>;
 
 interface RunOutcome {
-  items: BackupStatusItems;
+  items: BackupStatusVariableItems;
   /** The alert for a failed or incomplete run. */
   alert?: { source: string; severity: string; summary: string };
 }
@@ -33,10 +33,10 @@ interface RunOutcome {
  */
 export async function publishBackupRunOutcome<Outcome extends RunOutcome>(
   settings: Pick<BackupSettings, "environment" | "namespace" | "alerts" | "statusVariable">,
-  { nomad: connection, alertSecrets }: ReportTaskCredentials,
+  { nomad: connection, alertSecrets }: BackupReportTaskCredentials,
   { now, log, pauseMs = 2_000 }: BackupStepContext,
-  change: (items: BackupStatusItems) => Outcome,
-): Promise<{ before: BackupStatusItems; after: Outcome }> {
+  change: (items: BackupStatusVariableItems) => Outcome,
+): Promise<{ before: BackupStatusVariableItems; after: Outcome }> {
   const { environment, namespace, alerts, statusVariable } = settings;
   const nomad = new NomadClient(connection, namespace);
   const retries = { attempts: MAX_ATTEMPTS, pauseMs: (attempt: number) => attempt * pauseMs };

@@ -9,7 +9,7 @@ import {
 } from "../../contracts/backup-rehearsal";
 import { describeError } from "../shared/errors";
 import { recordRunOutcome } from "./outage-retry";
-import { publishBackupRunOutcome, type ReportTaskCredentials } from "./publish";
+import { publishBackupRunOutcome, type BackupReportTaskCredentials } from "./publish";
 import { verifyRestoredObjects } from "./rehearsal-objects";
 import type { BackupRunFolder, BackupSettings, BackupStepContext, BackupReportTaskContext } from "./run";
 import { replaceFileAtomically } from "./stream-files";
@@ -27,7 +27,7 @@ type Outcome = Verdict | { state: "empty" };
 export async function reportRestoreRehearsal(
   run: BackupRunFolder,
   settings: RestoreRehearsalSettings,
-  access: ReportTaskCredentials,
+  access: BackupReportTaskCredentials,
   context: BackupReportTaskContext,
 ): Promise<void> {
   const verified = await Promise.race([verifyOnceRecovered(run, context.log), context.ended]);
@@ -77,7 +77,7 @@ async function publishVerdict(
   verdict: Verdict,
   { repository, began }: Record<string, string>,
   settings: RestoreRehearsalSettings,
-  access: ReportTaskCredentials,
+  access: BackupReportTaskCredentials,
   context: BackupStepContext,
 ): Promise<void> {
   const at = new Date(context.now()).toISOString();

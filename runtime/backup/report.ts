@@ -6,13 +6,13 @@ import { sendHeartbeat } from "../shared/alert-destination";
 import { tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
 import { recordRunOutcome } from "./outage-retry";
-import { publishBackupRunOutcome, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
+import { publishBackupRunOutcome, type BackupStatusVariableItems, type BackupReportTaskCredentials } from "./publish";
 import type { BackupRunFolder, BackupSettings, BackupReportTaskContext } from "./run";
 import {
   latestIsoTimestamp,
   newestRecoveryPoint,
-  parseSnapshotTable,
-  findGapFreeRecoveryStart,
+  parseBackupSnapshotListing,
+  findContinuousRecoveryWindowStart,
 } from "./snapshot-table";
 
 /**
@@ -25,7 +25,7 @@ const MAX_REASON_LENGTH = 400;
 const UNRECORDED_REPOSITORY_ID = "-";
 
 interface RunOutcome {
-  items: BackupStatusItems;
+  items: BackupStatusVariableItems;
   failure: string | undefined;
   warning: string | undefined;
 }
@@ -39,12 +39,12 @@ interface ResticSummary {
 /** Computes the new backup status from the previous status and this run's step files. */
 function computeRunOutcome(
   run: BackupRunFolder,
-  previous: BackupStatusItems,
+  previous: BackupStatusVariableItems,
   { now, copies, dataNode, backupNode }: Pick<BackupSettings, "copies" | "dataNode" | "backupNode"> & { now: number },
 ): RunOutcome {
   const at = new Date(now).toISOString();
   const before = withoutFutureTimes(previous, now);
-  const table = (name: string) => parseSnapshotTable(run.read(name), now + MAX_CLOCK_SKEW_MS);
+  const table = (name: string) => parseBackupSnapshotListing(run.read(name), now + MAX_CLOCK_SKEW_MS);
   const checked = run.read("checked") === undefined ? before.checked : at;
   const line = (name: string) => run.read(name)?.trim();
   const summary: ResticSummary | undefined = tryParseJson(run.read("stored") ?? "");
@@ -114,7 +114,7 @@ function computeRunOutcome(
     dataNode,
     base: latestIsoTimestamp(snapshots.map(({ started }) => started)),
     stream,
-    recoverableFrom: stream && findGapFreeRecoveryStart(snapshots, stream),
+    recoverableFrom: stream && findContinuousRecoveryWindowStart(snapshots, stream),
     warning,
     copied,
     backlogBytes,
@@ -134,7 +134,7 @@ function joinWarnings(texts: readonly (string | undefined)[]): string | undefine
  * Corrects a backup status written before the clock stepped back. Future run and check times are set to just before
  * `now`. Future recovery points are removed, because they would look fresh while backups fail.
  */
-function withoutFutureTimes(status: BackupStatusItems, now: number): BackupStatusItems {
+function withoutFutureTimes(status: BackupStatusVariableItems, now: number): BackupStatusVariableItems {
   const items = { ...status };
   for (const name of ["lastSuccess", "lastFailure", "checked", "firstSuccess", "firstCopy"])
     if (Date.parse(items[name]) >= now) items[name] = new Date(now - 1).toISOString();
@@ -143,15 +143,21 @@ function withoutFutureTimes(status: BackupStatusItems, now: number): BackupStatu
   return items;
 }
 
-function omitUndefined(items: Record<string, string | undefined>): BackupStatusItems {
-  return Object.fromEntries(Object.entries(items).filter(([, value]) => value !== undefined)) as BackupStatusItems;
+function omitUndefined(items: Record<string, string | undefined>): BackupStatusVariableItems {
+  return Object.fromEntries(
+    Object.entries(items).filter(([, value]) => value !== undefined),
+  ) as BackupStatusVariableItems;
 }
 
 /**
  * Returns the expected restic repository id for each node that has stored a backup. Returns none after the data node
  * has changed, because a node may have been replaced. Earlier releases recorded only the backup node's id, or no id.
  */
-function expectedRepositories(before: BackupStatusItems, dataNode: string, backupNode: string): Record<string, string> {
+function expectedRepositories(
+  before: BackupStatusVariableItems,
+  dataNode: string,
+  backupNode: string,
+): Record<string, string> {
   if (!before.lastSuccess || (before.dataNode ?? dataNode) !== dataNode) return {};
   if (before.repositories) return Object.fromEntries(before.repositories.split(" ").map((entry) => entry.split("=")));
   return { [backupNode]: before.repository ?? UNRECORDED_REPOSITORY_ID };
@@ -191,10 +197,10 @@ function failureReason(run: BackupRunFolder): string {
  * Waits for the backup run to end, then updates the backup status and sends the heartbeat.
  * @throws Error if Nomad did not store the status, so that the guardian reports the run as failed
  */
-export async function runReportStep(
+export async function reportBackupRunWhenEnded(
   run: BackupRunFolder,
   settings: BackupSettings,
-  access: ReportTaskCredentials,
+  access: BackupReportTaskCredentials,
   runtime: BackupReportTaskContext,
 ): Promise<void> {
   await runtime.ended;

@@ -4,7 +4,7 @@
  */
 
 /** A row of the snapshot table: a base backup or a stream snapshot. Times are ISO 8601. */
-export interface SnapshotRow {
+export interface BackupSnapshotRow {
   kind?: string;
   run?: string;
   stream?: string;
@@ -20,7 +20,7 @@ interface RecoverableRange {
 }
 
 /** @param horizon latest valid time, in epoch ms. Later times date from before a clock reset, and are omitted. */
-export function parseSnapshotTable(table = "", horizon = Infinity): SnapshotRow[] {
+export function parseBackupSnapshotListing(table = "", horizon = Infinity): BackupSnapshotRow[] {
   const past = (time: string | undefined) => (Date.parse(time ?? "") > horizon ? undefined : time);
   return table
     .split("\n")
@@ -41,14 +41,14 @@ export function latestIsoTimestamp(times: readonly (string | undefined)[]): stri
  * Returns the time range that each base backup can restore together with its stream snapshots. Ignores a stream
  * snapshot whose base backup is missing, because it cannot be restored.
  */
-function recoverableRanges(snapshots: readonly SnapshotRow[]): RecoverableRange[] {
+function recoverableRanges(snapshots: readonly BackupSnapshotRow[]): RecoverableRange[] {
   return snapshots.flatMap(({ kind, run, stream, from }) => {
     const until = latestIsoTimestamp(snapshots.filter((other) => other.run === run).map((other) => other.until));
     return kind === "base" && from && until ? [{ stream, from, until }] : [];
   });
 }
 
-export function newestRecoveryPoint(snapshots: readonly SnapshotRow[]): string | undefined {
+export function newestRecoveryPoint(snapshots: readonly BackupSnapshotRow[]): string | undefined {
   return latestIsoTimestamp([
     ...snapshots.map(({ started }) => started),
     ...recoverableRanges(snapshots).map(({ until }) => until),
@@ -58,7 +58,10 @@ export function newestRecoveryPoint(snapshots: readonly SnapshotRow[]): string |
 /**
  * Returns the earliest time from which a backup stream can be restored without a gap up to its newest recovery point.
  */
-export function findGapFreeRecoveryStart(snapshots: readonly SnapshotRow[], stream: string): string | undefined {
+export function findContinuousRecoveryWindowStart(
+  snapshots: readonly BackupSnapshotRow[],
+  stream: string,
+): string | undefined {
   const [newest, ...older] = recoverableRanges(snapshots)
     .filter((range) => range.stream === stream)
     .sort((a, b) => Date.parse(b.from) - Date.parse(a.from));

@@ -1,5 +1,5 @@
 /** Computes the metrics page's status cards. Missing data is shown as unknown, never as healthy. */
-import type { CurrentState } from "../../contracts/dashboard";
+import type { StatusSummaryConfig } from "../../contracts/dashboard";
 import { formatDuration } from "../shared/format";
 import { formatTime } from "./format";
 
@@ -17,13 +17,13 @@ interface StatusCard {
 }
 
 type CardStatus = Omit<StatusCard, "title">;
-type QueryResults = Partial<Record<keyof CurrentState["queries"], readonly PrometheusInstantSample[]>>;
+type QueryResults = Partial<Record<keyof StatusSummaryConfig["queries"], readonly PrometheusInstantSample[]>>;
 
 const MAX_NAMED_SIDES = 4;
 
 /** Returns the status cards, from the results of `state.queries`. */
 export function buildStatusCards(
-  state: CurrentState,
+  state: StatusSummaryConfig,
   {
     halt = [],
     killSwitch = [],

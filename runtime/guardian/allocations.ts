@@ -31,7 +31,7 @@ export function isRunningAllocation({ ClientStatus, TaskStates }: AllocationWith
 }
 
 /** Returns the event that says why a task ended. */
-export function findTaskEndCauseEvent(task: TaskState | undefined): TaskEventWithMessage | undefined {
+export function findEventExplainingTaskExit(task: TaskState | undefined): TaskEventWithMessage | undefined {
   return task?.Events?.findLast(({ Type, DisplayMessage }) => !CONSEQUENCE.test(`${Type}: ${DisplayMessage}`));
 }
 
@@ -44,7 +44,8 @@ export function describeAllocationFailure(allocation: Allocation): string {
   const { ClientDescription, TaskStates } = allocation;
   const tasks = Object.values(TaskStates ?? {});
   const event =
-    findTaskEndCauseEvent(tasks.find(({ Failed }) => Failed)) ?? tasks.flatMap(({ Events }) => Events?.at(-1) ?? [])[0];
+    findEventExplainingTaskExit(tasks.find(({ Failed }) => Failed)) ??
+    tasks.flatMap(({ Events }) => Events?.at(-1) ?? [])[0];
   const text =
     [ClientDescription, event && [event.Type, event.DisplayMessage].filter(Boolean).join(": ")]
       .filter(Boolean)

@@ -7,7 +7,7 @@ import type { CutoverLedgerWriter } from "./ledger";
 import type { HealthObserver } from "./observer";
 import { checkEndpoint } from "./probes";
 import { isRollbackUnfinished, type CutoverSwitchKvState } from "./cutover-switches";
-import { evaluateTrigger, type TriggerSample, type RollbackTriggerRule } from "./verdict";
+import { evaluateRollbackTrigger, type RollbackTriggerSample, type RollbackTriggerRule } from "./verdict";
 import type { GuardianConfig } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { fingerprintFailureCause } from "./paging/conditions";
@@ -16,7 +16,7 @@ import type { PageStore } from "./paging/store";
 /** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
 const RECONNECT_GRACE_MS = 30_000;
 
-export interface CutoverSwitchValues {
+export interface WorkerOwnerAndTrafficKvState {
   owner: CutoverSwitchKvState;
   traffic: CutoverSwitchKvState;
 }
@@ -38,9 +38,9 @@ export class AutoRollback {
    * Returns whether a rollback trigger exceeds its threshold, counting only samples taken after the last data plane
    * outage. The legacy host uses the same data plane, so errors during such an outage are no reason to roll back.
    */
-  isRollbackRequired(trigger: RollbackTriggerRule, samples: readonly TriggerSample[]): boolean {
+  isRollbackRequired(trigger: RollbackTriggerRule, samples: readonly RollbackTriggerSample[]): boolean {
     const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_GRACE_MS);
-    return evaluateTrigger(trigger, since, this.runtime.now()).verdict === "fail";
+    return evaluateRollbackTrigger(trigger, since, this.runtime.now()).verdict === "fail";
   }
 
   /** Returns rollback advice for an alert about a failing rollback trigger. Empty once the legacy host is retired. */
@@ -59,8 +59,8 @@ export class AutoRollback {
    */
   async rollBackIfRequired(
     reasons: readonly string[],
-    seen: CutoverSwitchValues | undefined,
-  ): Promise<CutoverSwitchValues | undefined> {
+    seen: WorkerOwnerAndTrafficKvState | undefined,
+  ): Promise<WorkerOwnerAndTrafficKvState | undefined> {
     const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
     if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) {
       // Keep the rollback alerts open while any rollback trigger's alert is open: after a restart, `reasons` is empty

@@ -1,7 +1,7 @@
 /** Reports a backup or off-site copy that is late, and a run that failed or is incomplete. Exports the backup's age. */
 import { CLOCK_SKEW_FIX_HINT, isInFuture, parsePastTime } from "../shared/clock-skew";
 import type { BackupStatusCache } from "./backup-variables";
-import { fingerprintFailureCause, OUTAGE_PAGE, type AlertCondition } from "./paging/conditions";
+import { fingerprintFailureCause, OUTAGE_PAGE_ID, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 export interface BackupMonitorSettings {
@@ -43,7 +43,7 @@ export class BackupMonitor {
       });
     } else if (status.lastSuccess) this.pages.resolve("backup:failed", { summary: "the backup works again", facts });
     // Once no node is down, drop the warning that the last backup ran on the data node instead of the backup node.
-    const isNodeDown = this.pages.listOpenKeys(OUTAGE_PAGE).some((key) => key.startsWith("node:"));
+    const isNodeDown = this.pages.listOpenKeys(OUTAGE_PAGE_ID).some((key) => key.startsWith("node:"));
     const warnings = (status.warning?.split("; ") ?? []).flatMap((summary): AlertCondition[] => {
       const key = summary.startsWith("the run was on the data node") ? "fallback" : fingerprintFailureCause(summary);
       return key === "fallback" && !isNodeDown ? [] : [{ key, severity: "warning", summary }];

@@ -1,5 +1,5 @@
 /** The guardian's settings and credentials. */
-import type { DeclaredJobSettings } from "./declared-run-monitor";
+import type { AppBatchJobAlertSettings } from "./declared-run-monitor";
 import type { AlertSecrets, DestinationSettings } from "../shared/alert-formats";
 import type { Severity } from "./paging/conditions";
 import type { PrometheusRuleSettings } from "./prometheus-alerts";
@@ -44,7 +44,7 @@ export interface GuardianConfig {
    * failure itself.
    */
   periodicJobs: Readonly<Record<string, Severity>>;
-  declaredJobs?: DeclaredJobSettings;
+  declaredJobs?: AppBatchJobAlertSettings;
   /**
    * ID of the job that exits if its node's public IP address is not on the exchange's allowlist. Omitted if the
    * environment file has no `egress` setting.

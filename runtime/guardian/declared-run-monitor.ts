@@ -1,5 +1,5 @@
 /** Reports failed runs of the batch jobs declared in the environment's `app.jobs`, and stops runs that cannot start. */
-import { REPORTED_RUNS_VARIABLE } from "../../contracts/declared-runs";
+import { REPORTED_FAILED_RUNS_VARIABLE } from "../../contracts/declared-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
@@ -7,7 +7,7 @@ import {
   assessAppBatchJobRuns,
   type AppBatchJobRun,
   type AppBatchJobAllocation,
-  formatRunFailure,
+  formatBatchJobRunFailure,
 } from "./declared-runs";
 import { fingerprintFailureCause, type Severity } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
@@ -16,7 +16,9 @@ import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 30_000;
 
-export type DeclaredJobSettings = Readonly<Record<string, { readonly severity: Severity; readonly paused: boolean }>>;
+export type AppBatchJobAlertSettings = Readonly<
+  Record<string, { readonly severity: Severity; readonly paused: boolean }>
+>;
 type SeenRuns = NonNullable<PersistedMonitorState["runs"]>;
 type Nomad = Pick<NomadClient, "listPeriodicAllocations" | "listBlockedRuns" | "stopRun" | "readVariable">;
 
@@ -24,7 +26,7 @@ export class AppBatchJobMonitor {
   readonly check: () => Promise<void>;
 
   constructor(
-    private readonly jobs: DeclaredJobSettings,
+    private readonly jobs: AppBatchJobAlertSettings,
     private readonly nomad: Nomad,
     private readonly runtime: ClockAndLogger,
     private readonly pages: PageStore,
@@ -52,7 +54,7 @@ export class AppBatchJobMonitor {
    * them.
    */
   private async readEarlierRuns(): Promise<SeenRuns> {
-    const stored = (await this.nomad.readVariable(REPORTED_RUNS_VARIABLE))?.Items?.jobs ?? "{}";
+    const stored = (await this.nomad.readVariable(REPORTED_FAILED_RUNS_VARIABLE))?.Items?.jobs ?? "{}";
     const jobs = Object.entries<{ handled: number[]; open?: { lastRun: number } }>(JSON.parse(stored));
     return Object.fromEntries(jobs.map(([job, { handled, open }]) => [job, { handled, lastFailed: open?.lastRun }]));
   }
@@ -68,7 +70,7 @@ export class AppBatchJobMonitor {
       if (hasSucceeded && launchedAt >= (lastFailed ?? 0))
         this.pages.resolve(id, `Resolved: a run of ${job} has completed`);
       if (!failure || seen?.handled.includes(launchedAt)) continue;
-      const summary = `${formatRunFailure(job, failure)}. See: gvfx logs ${job}`;
+      const summary = `${formatBatchJobRunFailure(job, failure)}. See: gvfx logs ${job}`;
       if (failure.isDeliberate || paused) {
         this.pages.notify({
           kind: "failed-run",

@@ -1,7 +1,7 @@
 /** Derives the run outcomes of the batch jobs in `app.jobs` from Nomad. Shared by the guardian and `gvfx status`. */
 import { findRunnerFailure, RUNNER_FAILURES } from "../../contracts/declared-runs";
 import type { BlockedEvaluation, TaskEventWithMessage } from "../shared/nomad-types";
-import { findTaskEndCauseEvent } from "./allocations";
+import { findEventExplainingTaskExit } from "./allocations";
 import type { FinishedPeriodicJobRun, PeriodicJobAllocation } from "./failed-runs";
 import { findOomKills } from "./oom-kills";
 
@@ -68,11 +68,11 @@ export function findLastFinishedBatchJobRun(
   const run = assessAppBatchJobRuns(job, allocations, [], now).findLast(
     (it) => it.hasSucceeded || (it.failure && !it.failure.isDeliberate),
   );
-  const problem = run?.failure && formatRunFailure(job, run.failure);
+  const problem = run?.failure && formatBatchJobRunFailure(job, run.failure);
   return run ? [{ job, problem, isReported: false, hasOwnError: false }] : [];
 }
 
-export function formatRunFailure(job: string, { cause, node }: Failure): string {
+export function formatBatchJobRunFailure(job: string, { cause, node }: Failure): string {
   return `a run of ${job}${node ? ` on ${node}` : ""} ${cause}`;
 }
 
@@ -135,7 +135,7 @@ function describeUnstarted(allocation: AppBatchJobAllocation): Failure {
 
 function describeLastEvent({ TaskStates, DesiredDescription }: AppBatchJobAllocation): string {
   const message =
-    findTaskEndCauseEvent(TaskStates?.run)?.DisplayMessage || DesiredDescription || "Nomad reports no reason";
+    findEventExplainingTaskExit(TaskStates?.run)?.DisplayMessage || DesiredDescription || "Nomad reports no reason";
   return message.slice(0, MAX_DETAIL_LENGTH);
 }
 

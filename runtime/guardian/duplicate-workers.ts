@@ -4,14 +4,14 @@
  * switch.
  */
 import {
-  CIRCUIT_BREAKER_REASON,
-  FALLBACK_AGENT_CONFIG_ID,
+  CIRCUIT_BREAKER_KILL_SWITCH_REASON,
+  PLACEHOLDER_TRADING_AGENT_CONFIG_ID,
   type TradingAgentConfig,
   type KillSwitch,
 } from "./halt-record";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
-import type { TriggerResult } from "./verdict";
+import type { RollbackTriggerResult } from "./verdict";
 import type { PageStore } from "./paging/store";
 
 const PAGE = "two-workers";
@@ -53,7 +53,7 @@ export class DuplicateWorkerGuard {
    * Halts trading if the rollback trigger for duplicate workers detects two workers, and otherwise maintains an
    * existing halt. Called after each round of the guardian's main loop.
    */
-  async check(duplicates: TriggerResult | undefined, owner: string): Promise<void> {
+  async check(duplicates: RollbackTriggerResult | undefined, owner: string): Promise<void> {
     if (this.busy || duplicates === undefined) return;
     this.busy = true;
     try {
@@ -117,10 +117,10 @@ export class DuplicateWorkerGuard {
    */
   private async readSwitch(): Promise<KillSwitchActivator> {
     const config = await this.requestApi<TradingAgentConfig>("GET", "/agent/config");
-    if (config.id === FALLBACK_AGENT_CONFIG_ID || typeof config.kill_switch !== "boolean")
+    if (config.id === PLACEHOLDER_TRADING_AGENT_CONFIG_ID || typeof config.kill_switch !== "boolean")
       throw new Error("the app cannot read its kill switch");
     if (!config.kill_switch) return "off";
-    if (config.kill_switch_reason === CIRCUIT_BREAKER_REASON) return "breaker";
+    if (config.kill_switch_reason === CIRCUIT_BREAKER_KILL_SWITCH_REASON) return "breaker";
     return config.kill_switch_reason === KILL_SWITCH_REASON ? "guardian" : "operator";
   }
 

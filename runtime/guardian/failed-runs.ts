@@ -2,7 +2,7 @@
  * Finds the failed runs of periodic jobs in Nomad's allocations, which show a failure even if the run could not report
  * it. Shared by the guardian and `gvfx status`.
  */
-import { findTaskEndCauseEvent } from "./allocations";
+import { findEventExplainingTaskExit } from "./allocations";
 import type { TaskState } from "../shared/nomad-types";
 import { findOomKills, formatOomKill, type Allocation } from "./oom-kills";
 
@@ -55,7 +55,7 @@ function assessRun(job: string, allocation: PeriodicJobAllocation): FinishedPeri
 
   const task = Object.keys(tasks).find((name) => tasks[name].Failed) ?? "report";
   const kill = findOomKills(allocation).findLast((one) => one.task === task && !one.restarted);
-  const event = findTaskEndCauseEvent(tasks[task]);
+  const event = findEventExplainingTaskExit(tasks[task]);
   const cause = kill ? formatOomKill(kill) : `task ${task}: ${event?.DisplayMessage ?? "Nomad reports no reason"}`;
   return {
     job,

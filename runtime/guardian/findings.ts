@@ -61,7 +61,7 @@ export const isInfrastructureFinding = (id: string): boolean => /^(consul|nomad|
 export const isAppOutageFinding = (id: string): boolean => !isInfrastructureFinding(id) || id.startsWith("service:");
 
 /** Returns whether a finding prevents market data from being written or read. */
-export function blocksMarketData({ id }: OutageFinding): boolean {
+export function isMarketDataBlockedByFinding({ id }: OutageFinding): boolean {
   return ["consul", "worker", "api", "service:postgres", "service:convex"].includes(id);
 }
 

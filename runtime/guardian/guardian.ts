@@ -5,7 +5,7 @@
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
 import { resolveLiteralOrSecretUrl } from "../shared/alert-destination";
-import type { PageUpdate } from "../shared/alert-formats";
+import type { PageStateChange } from "../shared/alert-formats";
 import { describeError } from "../shared/errors";
 import { AutoRollback } from "./auto-rollback";
 import { BackupMonitor } from "./backup-monitor";
@@ -30,7 +30,7 @@ import type { AlertMessage } from "./paging/conditions";
 import { Outbox } from "./paging/outbox";
 import { isSilenceActive, type OpenPagesResponse } from "./paging/silences";
 import { PageStore } from "./paging/store";
-import { closeUnmonitoredPages } from "./unmonitored-pages";
+import { resolvePagesOfRemovedChecks } from "./unmonitored-pages";
 import { PositionMonitor } from "./position-monitor";
 import { PrometheusAlertMonitor } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
@@ -40,7 +40,7 @@ import { StorageMonitor } from "./storage-monitor";
 import { CutoverSwitchTracker } from "./switch-tracker";
 import { HALT_CHECK_INTERVAL_MS, TradingHaltEnforcer } from "./trading-halt";
 import { RollbackTriggerEvaluator } from "./trigger-evaluator";
-import { TriggerSampleCollector } from "./trigger-samples";
+import { RollbackTriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
 import { AppHealthMonitor } from "./app-work";
 
@@ -50,7 +50,7 @@ const RECORDED_KINDS = ["outage", "one-worker", "kill-switch", "trading-halt", "
 const STATE_TIMEOUT_MS = 5_000;
 
 export class Guardian {
-  private readonly samples: TriggerSampleCollector;
+  private readonly samples: RollbackTriggerSampleCollector;
   private readonly switches: CutoverSwitchTracker;
   private readonly ledger: CutoverLedgerWriter;
   private readonly outbox: Outbox;
@@ -107,7 +107,7 @@ export class Guardian {
     const { memory } = (this.state = new GuardianState(settings.outages.variable, stateClient, pages, outbox, runtime));
     this.heartbeat = new HeartbeatSender(alerts, access.alertSecrets, runtime, pages);
     this.claims = new ProcedureClaimTracker(now);
-    this.samples = new TriggerSampleCollector(settings, access, runtime, this.switches, this.claims);
+    this.samples = new RollbackTriggerSampleCollector(settings, access, runtime, this.switches, this.claims);
     const observer = (this.observer = new HealthObserver(settings, access, now, switches, this.claims));
     const { nomad } = observer;
     const { apiToken, readNode } = access;
@@ -211,7 +211,7 @@ export class Guardian {
     void this.signalHeartbeat();
   }
 
-  private send({ facts, ...message }: AlertMessage, update?: PageUpdate): void {
+  private send({ facts, ...message }: AlertMessage, update?: PageStateChange): void {
     const { environment, namespace, mode } = this.settings;
     const { kind, severity, summary } = message;
     this.runtime.log(severity === "critical" ? "error" : severity, summary);
@@ -260,7 +260,7 @@ export class Guardian {
     this.outages.evaluate();
     this.tradingHalt.announce();
     this.prometheusAlerts.report();
-    closeUnmonitoredPages(this.pages, this.settings);
+    resolvePagesOfRemovedChecks(this.pages, this.settings);
     this.pages.remind();
     await this.deliver();
     // Send a new guardian's first heartbeat now: after a redeploy, waiting for the main loop's next round could trip

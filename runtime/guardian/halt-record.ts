@@ -13,7 +13,7 @@ export interface TradingHalt {
  * The latest halt as stored in Consul. Resuming keeps the record, so that the kill switch of an ended halt is not
  * mistaken for a new halt.
  */
-export type HaltRecord = TradingHalt &
+export type TradingHaltRecord = TradingHalt &
   ({ readonly state: "halted" } | { readonly state: "resumed"; readonly resumedAt: string });
 
 export interface KillSwitch {
@@ -29,32 +29,32 @@ export interface TradingAgentConfig {
 }
 
 /** Prefix of the Consul halt record after trading resumes. The gateway treats any other non-empty value as a halt. */
-export const RESUMED_HALT_RECORD_PREFIX = '{"state":"resumed"';
+export const TRADING_RESUMED_JSON_PREFIX = '{"state":"resumed"';
 /**
  * The kill switch reason that the app's circuit breaker sets, overwriting any other. After its cooldown, the breaker
  * turns off a switch with this reason.
  */
-export const CIRCUIT_BREAKER_REASON = "account_risk_circuit_breaker";
+export const CIRCUIT_BREAKER_KILL_SWITCH_REASON = "account_risk_circuit_breaker";
 /**
  * ID of the placeholder configuration that the app returns when its store fails. It always shows the kill switch as
  * off.
  */
-export const FALLBACK_AGENT_CONFIG_ID = "local-fallback";
+export const PLACEHOLDER_TRADING_AGENT_CONFIG_ID = "local-fallback";
 /** API path that sets the kill switch. The app has a single kill switch, and ignores the agent ID in the path. */
 export const KILL_SWITCH_API_PATH = "/agents/gold-rl-agent/kill-switch";
 export const KILL_SWITCH_REASON_PREFIX = "gvfx-halt ";
 
 /** Serializes a halt record as the value of its Consul key. */
-export function formatHaltRecord({ state, ...rest }: HaltRecord): string {
+export function formatHaltRecord({ state, ...rest }: TradingHaltRecord): string {
   return JSON.stringify({ state, ...rest });
 }
 
 /** Parses the value of the halt's Consul key. Returns undefined if trading was never halted. */
-export function parseHaltRecord(value: string | undefined = ""): HaltRecord | undefined {
+export function parseHaltRecord(value: string | undefined = ""): TradingHaltRecord | undefined {
   const text = value.trim();
   if (text === "") return undefined;
   const { since = "", reason = text, resumedAt = "" } = parseStringFields(text);
-  return text.startsWith(RESUMED_HALT_RECORD_PREFIX)
+  return text.startsWith(TRADING_RESUMED_JSON_PREFIX)
     ? { state: "resumed", since, reason, resumedAt }
     : { state: "halted", since, reason };
 }
@@ -87,7 +87,7 @@ export function parseKillSwitchReason(text: string | null | undefined): TradingH
  * can clear the switch but leaves the reason.
  */
 export function findActiveHalt(
-  record: HaltRecord | undefined,
+  record: TradingHaltRecord | undefined,
   switchReasons: readonly (string | null | undefined)[],
 ): TradingHalt | undefined {
   if (record?.state === "halted") return { since: record.since, reason: record.reason };
@@ -96,5 +96,5 @@ export function findActiveHalt(
 
 /** Returns whether the kill switch is on and the app will not turn it off automatically. */
 export function isKillSwitchLatched({ enabled, reason }: KillSwitch): boolean {
-  return enabled && reason !== CIRCUIT_BREAKER_REASON;
+  return enabled && reason !== CIRCUIT_BREAKER_KILL_SWITCH_REASON;
 }

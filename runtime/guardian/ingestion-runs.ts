@@ -2,7 +2,7 @@
  * Pure functions that assess the worker from ingestion runs, the retry queue and data source status, as the app's API
  * returns them.
  */
-import { CLEARED_LOCK_ERROR_SUMMARY } from "../shared/ingest-locks";
+import { MANUAL_UNLOCK_RUN_ERROR_SUMMARY } from "../shared/ingest-locks";
 
 export interface IngestionRun {
   id: string;
@@ -27,7 +27,7 @@ export interface RetryQueueItem {
  * Error summaries of runs that were failed only to release their lock: by a data import (scripts/data/convex/runs.ts),
  * by the app's script, or by the app's lock timeout. They are not write failures.
  */
-const RELEASE_SUMMARIES = ["closed by data import", CLEARED_LOCK_ERROR_SUMMARY, "timeout"];
+const RELEASE_SUMMARIES = ["closed by data import", MANUAL_UNLOCK_RUN_ERROR_SUMMARY, "timeout"];
 
 const sourceFeedKey = (run: IngestionRun): string => `${run.source_type}/${run.source_id ?? "-"}/${run.feed ?? "-"}`;
 
@@ -53,7 +53,7 @@ function groupRunsBySource(runs: readonly IngestionRun[]): Map<string, Ingestion
  * The last failure is excluded while a later run is in progress: a stopped worker leaves one failed run per feed, and
  * its successor's first run may still succeed. If that run also fails, both count.
  */
-export function findFailedRunIds(
+export function findFailedIngestionRunIds(
   runs: readonly IngestionRun[],
   { now, windowMs, timeoutMs }: { now: number; windowMs: number; timeoutMs: number },
 ): string[] {

@@ -7,7 +7,7 @@ import type { MarketDataReport } from "../../contracts/market-data-report";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import {
   markIngestionRunAbandoned,
-  CLEARED_LOCK_ERROR_SUMMARY,
+  MANUAL_UNLOCK_RUN_ERROR_SUMMARY,
   listRecentIngestionRuns,
   type IngestLock,
 } from "../shared/ingest-locks";
@@ -60,8 +60,8 @@ export class IngestLockReaper {
     // The app's fix_locks.ts marks hung ingestion runs as failed, which starts a five-minute backoff. Mark them as
     // abandoned instead, to end that backoff.
     for (const run of runs)
-      if (run.status === "failed" && run.error_summary === CLEARED_LOCK_ERROR_SUMMARY)
-        await markIngestionRunAbandoned(convex, run, CLEARED_LOCK_ERROR_SUMMARY);
+      if (run.status === "failed" && run.error_summary === MANUAL_UNLOCK_RUN_ERROR_SUMMARY)
+        await markIngestionRunAbandoned(convex, run, MANUAL_UNLOCK_RUN_ERROR_SUMMARY);
     return released;
   }
 

@@ -4,12 +4,12 @@
  *
  * Usage: bun guardian.mjs SETTINGS.json
  *
- * Secrets come from environment variables: API_TOKEN, those listed in `ALERT_SECRETS`, and the workload identity tokens
+ * Secrets come from environment variables: API_TOKEN, those listed in `ALERT_SECRET_NAMES`, and the workload identity tokens
  * NOMAD_TOKEN and CONSUL_HTTP_TOKEN.
  */
 import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { ALERT_SECRETS } from "../shared/alert-destination";
+import { ALERT_SECRET_NAMES } from "../shared/alert-destination";
 import { describeError } from "../shared/errors";
 import { requireEnvVariable } from "../shared/environment";
 import { readNomadConnection } from "../shared/nomad";
@@ -24,7 +24,7 @@ import type { GuardianConfig } from "./config";
  */
 const SHUTDOWN_FLUSH_TIMEOUT_MS = 5_000;
 
-const secrets = ["API_TOKEN", ...ALERT_SECRETS, "NOMAD_TOKEN", "CONSUL_HTTP_TOKEN"]
+const secrets = ["API_TOKEN", ...ALERT_SECRET_NAMES, "NOMAD_TOKEN", "CONSUL_HTTP_TOKEN"]
   .map((name) => process.env[name] ?? "")
   .filter((secret) => secret.length > 0);
 

@@ -2,7 +2,7 @@
 import type { ComparedPosition } from "../shared/position-comparison";
 import type { TradingHalt } from "./halt-record";
 import type { OpenPage } from "./paging/conditions";
-import type { TriggerResult } from "./verdict";
+import type { RollbackTriggerResult } from "./verdict";
 import type { TradingAgentRun } from "./agent-runs";
 
 /** Help texts of the backup metrics. Timestamps are in seconds since the Unix epoch. */
@@ -39,7 +39,7 @@ export interface PositionMetrics {
 }
 
 export interface MetricsSnapshot {
-  triggers: Readonly<Record<string, TriggerResult & { threshold: number }>>;
+  triggers: Readonly<Record<string, RollbackTriggerResult & { threshold: number }>>;
   overall: string;
   gauges: Readonly<Record<string, number>>;
   counters: Readonly<Record<string, number>>;

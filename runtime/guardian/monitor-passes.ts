@@ -29,7 +29,7 @@ const MAX_SPAN_INTERVALS = 1.75;
  */
 const MIN_RETENTION_INTERVALS = 1.25;
 
-export interface DataSourceStatus {
+export interface MarketDataSourceStatus {
   pair?: string;
   source_type?: string;
   last_seen_at?: string | null;
@@ -37,7 +37,7 @@ export interface DataSourceStatus {
 }
 
 export class DuplicateWorkerDetector {
-  private previous: DataSourceStatus | undefined;
+  private previous: MarketDataSourceStatus | undefined;
   /**
    * Timestamps of the data source monitor's last four passes, each according to the clock of the worker that ran it.
    */
@@ -53,7 +53,7 @@ export class DuplicateWorkerDetector {
    * `last_seen_at`. A pass rewrites only the former, whereas an order, the only other writer, changes both.
    * @param rows Response of GET /data-sources/status.
    */
-  observe(rows: readonly (DataSourceStatus | null)[], now: number): void {
+  observe(rows: readonly (MarketDataSourceStatus | null)[], now: number): void {
     const row = rows.find((each) => each?.source_type === "trades");
     if (!row) return;
     const { previous } = this;

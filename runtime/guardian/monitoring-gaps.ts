@@ -9,7 +9,7 @@ import { describeError } from "../shared/errors";
 import { tryParseJson } from "../shared/http";
 import { formatDuration } from "../shared/format";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { OUTAGE_PAGE } from "./paging/conditions";
+import { OUTAGE_PAGE_ID } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /**
@@ -133,13 +133,13 @@ export class MonitoringGapMonitor {
    */
   private judgeGap(before: GuardianCheckpoint, after: GuardianCheckpoint, waitedMs: number): boolean {
     const { gapMs, rebooted } = measureGap(before, after);
-    const isPatched = before.node === after.node && this.pages.hasSilence(`${OUTAGE_PAGE}:node:${after.node}`);
+    const isPatched = before.node === after.node && this.pages.hasSilence(`${OUTAGE_PAGE_ID}:node:${after.node}`);
     if (rebooted && isPatched) return true;
     if (!rebooted) {
       const plannedMs = Math.max(0, (before.downtimeUntil ?? before.at) - before.at);
       if (gapMs - plannedMs <= MAX_ORDINARY_GAP_MS) return true;
       if (before.node !== after.node && gapMs <= MAX_FAILOVER_GAP_MS) {
-        if (this.pages.listOpenKeys(OUTAGE_PAGE).includes(`node:${before.node}`)) return true;
+        if (this.pages.listOpenKeys(OUTAGE_PAGE_ID).includes(`node:${before.node}`)) return true;
         if (waitedMs < FAILOVER_PAGE_WAIT_MS) return false;
       }
     }

@@ -5,7 +5,7 @@
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { OutageDetectionSettings } from "./config";
 import {
-  blocksMarketData,
+  isMarketDataBlockedByFinding,
   isInfrastructureFinding,
   judgeNomadWorkerHealth,
   listOutageFindings,
@@ -15,7 +15,12 @@ import type { OutageFinding } from "./findings";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { NodeBootInfo } from "./monitoring-gaps";
 import type { HealthCheckResults, HealthObserver } from "./observer";
-import { OUTAGE_PAGE, type AlertCondition, type AlertMessage, type PageRecord } from "./paging/conditions";
+import {
+  OUTAGE_PAGE_ID,
+  type AlertCondition,
+  type AlertMessage,
+  type AlertMessageWithHistory,
+} from "./paging/conditions";
 import type { PlannedDisruption } from "./paging/inhibition";
 import type { PageStore } from "./paging/store";
 import type { PersistedMonitorState } from "./state";
@@ -85,7 +90,10 @@ export class OutageMonitor {
     this.findings = listOutageFindings(seen, this.settings, { ...expected, silentMs });
     // While market data is not expected or cannot arrive, keep restarting the no-data timer, so that the worker later
     // gets the full time limit to reconnect. Once the no-data alert has fired, only new data resolves it.
-    if ((downtime || seen.owner !== "nomad" || this.findings.some(blocksMarketData)) && !this.isOpen("data"))
+    if (
+      (downtime || seen.owner !== "nomad" || this.findings.some(isMarketDataBlockedByFinding)) &&
+      !this.isOpen("data")
+    )
       this.dataExpectedSince = now;
     pages.setPlannedStates([
       ...(downtime ? (["planned-downtime"] as const) : []),
@@ -97,7 +105,7 @@ export class OutageMonitor {
     // gateway is unknown without it.
     this.reportOutage(complete && seen.owner !== undefined);
     this.reportKillSwitch(seen.killSwitch, complete && !seen.errors["kill-switch"]);
-    const isPending = [OUTAGE_PAGE, KILL_SWITCH_PAGE].some((id) => pages.hasPending(id));
+    const isPending = [OUTAGE_PAGE_ID, KILL_SWITCH_PAGE].some((id) => pages.hasPending(id));
     this.caughtUp ||= complete && !isPending && (downtime || !this.awaitsData(seen));
 
     const trading = judgeNomadWorkerHealth(seen, this.findings);
@@ -108,7 +116,7 @@ export class OutageMonitor {
   /** Returns the IDs of the outage findings that have been alerted on, and are not resolved. */
   listOpenFindings(): string[] {
     const { pages } = this.context;
-    return [...pages.listOpenKeys(OUTAGE_PAGE), ...pages.listOpenKeys(KILL_SWITCH_PAGE).map(() => "kill-switch")];
+    return [...pages.listOpenKeys(OUTAGE_PAGE_ID), ...pages.listOpenKeys(KILL_SWITCH_PAGE).map(() => "kill-switch")];
   }
 
   private isOpen(finding: string): boolean {
@@ -124,23 +132,23 @@ export class OutageMonitor {
       summary: text,
       delayMs: confirmed ? 0 : this.delayMs,
     }));
-    pages.report(OUTAGE_PAGE, conditions, {
+    pages.report(OUTAGE_PAGE_ID, conditions, {
       kind: "outage",
       hasCommonCause: true,
       resolveAfterMs,
       format: (open, page) => this.formatPage(open, page),
       describeRecovery: (_, page) => (complete ? this.formatResolution(page) : undefined),
     });
-    const open = pages.listOpenKeys(OUTAGE_PAGE);
+    const open = pages.listOpenKeys(OUTAGE_PAGE_ID);
     if (open.length === 0 || open.some(isAppOutageFinding)) return void (this.hasStopped = open.length > 0);
     if (!this.hasStopped || this.findings.length === 0 || this.findings.some(({ id }) => isAppOutageFinding(id)))
       return;
     this.hasStopped = false;
     const summary = `The app has recovered, but the cause remains. ${this.findings.map(({ text }) => text).join(". ")}.`;
-    pages.comment(OUTAGE_PAGE, { severity: "warning", summary, facts: listIds(open) });
+    pages.comment(OUTAGE_PAGE_ID, { severity: "warning", summary, facts: listIds(open) });
   }
 
-  private formatPage(conditions: readonly AlertCondition[], page: PageRecord): Partial<AlertMessage> {
+  private formatPage(conditions: readonly AlertCondition[], page: AlertMessageWithHistory): Partial<AlertMessage> {
     const ids = conditions.map(({ key = "" }) => key);
     // Omit the open positions if only the frontend is down, because trading does not depend on it.
     const positions = ids.join() === "frontend" ? [] : [this.context.describePositions() ?? []].flat();
@@ -152,7 +160,7 @@ export class OutageMonitor {
     };
   }
 
-  private formatResolution({ kind, since, history }: PageRecord): Partial<AlertMessage> {
+  private formatResolution({ kind, since, history }: AlertMessageWithHistory): Partial<AlertMessage> {
     const resolved = `Resolved after ${Math.round((this.now() - since) / 1_000)} s: ${history.join(", ")}.`;
     return { summary: kind === "one-worker" ? "A worker runs again." : resolved, facts: listIds(history) };
   }
@@ -185,7 +193,7 @@ export class OutageMonitor {
       this.reboots.set(id, { since: this.reboots.get(id)?.since ?? now, seenAt: now });
     return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedDisruption[] => {
       if (Math.abs(now - seenAt) > NODE_RECOVERY_MS) this.reboots.delete(id);
-      if (!this.context.pages.hasSilence(`${OUTAGE_PAGE}:${id}`)) return [];
+      if (!this.context.pages.hasSilence(`${OUTAGE_PAGE_ID}:${id}`)) return [];
       if (id === `node:${this.context.findDataNode()}`) return ["silenced-data-node"];
       return Math.abs(now - since) <= NODE_RECOVERY_MS ? ["silenced-node"] : [];
     });
@@ -198,7 +206,9 @@ export class OutageMonitor {
   private awaitsData({ owner, dataAdvanced }: HealthCheckResults): boolean {
     const streams = owner === "nomad" && this.settings.maxSilenceMs !== undefined;
     return (
-      streams && !dataAdvanced && !this.findings.some((finding) => finding.id === "data" || blocksMarketData(finding))
+      streams &&
+      !dataAdvanced &&
+      !this.findings.some((finding) => finding.id === "data" || isMarketDataBlockedByFinding(finding))
     );
   }
 

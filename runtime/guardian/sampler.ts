@@ -4,15 +4,15 @@
  */
 import { sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http";
 import { describeError } from "../shared/errors";
-import { DuplicateWorkerDetector, type DataSourceStatus } from "./monitor-passes";
+import { DuplicateWorkerDetector, type MarketDataSourceStatus } from "./monitor-passes";
 import {
-  findFailedRunIds,
+  findFailedIngestionRunIds,
   hasFreshMarketData,
   findUnresolvedRetryQueueItemIds,
   type RetryQueueItem,
   type IngestionRun,
 } from "./ingestion-runs";
-import type { TriggerSample } from "./verdict";
+import type { RollbackTriggerSample } from "./verdict";
 
 export interface SamplerSettings {
   /** Base URL of the API, through the gateway. */
@@ -53,7 +53,7 @@ const DNS_RESOLVER_ERROR_CODES = new Set([
 export async function convertProbeToSample(
   answer: Promise<HttpResponse>,
   now: () => number,
-): Promise<{ sample: TriggerSample; text: string | undefined }> {
+): Promise<{ sample: RollbackTriggerSample; text: string | undefined }> {
   try {
     const { status, text } = await answer;
     const at = now();
@@ -87,7 +87,7 @@ export class RollbackTriggerSampler {
   }
 
   /** Probes two endpoints of the app's API: /health, and /data-sources/status, which reads from the database. */
-  async probeApi(): Promise<{ samples: TriggerSample[]; fresh: boolean }> {
+  async probeApi(): Promise<{ samples: RollbackTriggerSample[]; fresh: boolean }> {
     const { api, probeTimeoutMs, readTimeoutMs } = this.settings;
     const [health, status] = await Promise.all([
       convertProbeToSample(sendHttpRequest(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
@@ -96,13 +96,13 @@ export class RollbackTriggerSampler {
         this.now,
       ),
     ]);
-    const rows = tryParseJson<(DataSourceStatus | null)[]>(status.text ?? "");
+    const rows = tryParseJson<(MarketDataSourceStatus | null)[]>(status.text ?? "");
     this.statusUnreadable = !Array.isArray(rows);
     if (Array.isArray(rows)) this.passes.observe(rows, this.now());
     return { samples: [health.sample, status.sample], fresh: hasFreshMarketData(rows, this.now()) };
   }
 
-  async probeRlService(): Promise<TriggerSample> {
+  async probeRlService(): Promise<RollbackTriggerSample> {
     return (
       await convertProbeToSample(
         sendHttpRequest(`${this.settings.rlService}/health`, { timeoutMs: this.settings.probeTimeoutMs }),
@@ -119,7 +119,7 @@ export class RollbackTriggerSampler {
   async readIngestion(
     windowsMs: { duplicates: number; failures: number },
     fresh: boolean,
-  ): Promise<{ duplicates: TriggerSample; failures: TriggerSample }> {
+  ): Promise<{ duplicates: RollbackTriggerSample; failures: RollbackTriggerSample }> {
     const [runs, retries] = await Promise.all([
       this.readRuns(Math.max(windowsMs.duplicates, windowsMs.failures)),
       this.readRetries(),
@@ -156,8 +156,11 @@ export class RollbackTriggerSampler {
                 windowMs: windowsMs.failures,
                 lookBackMs: this.settings.lookBackMs,
               }).length +
-              findFailedRunIds(rows, { now: at, windowMs: windowsMs.failures, timeoutMs: this.settings.runTimeoutMs })
-                .length,
+              findFailedIngestionRunIds(rows, {
+                now: at,
+                windowMs: windowsMs.failures,
+                timeoutMs: this.settings.runTimeoutMs,
+              }).length,
           },
     };
   }

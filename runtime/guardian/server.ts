@@ -5,7 +5,7 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { Guardian } from "./guardian";
 import { formatMetrics } from "./metrics";
-import { OPEN_PAGES_PATH } from "./paging/conditions";
+import { OPEN_PAGES_HTTP_PATH } from "./paging/conditions";
 
 /** Size limit for one request from Prometheus. */
 const MAX_REQUEST_BYTES = 2 ** 20;
@@ -26,7 +26,7 @@ async function answer(request: IncomingMessage, guardian: Guardian): Promise<Rep
   }
   if (method === "POST" && path === "/alerts/test" && /^(::ffff:)?127\.0\.0\.1$/.test(socket.remoteAddress ?? ""))
     return json(await guardian.testAlerts());
-  if (path === OPEN_PAGES_PATH) return json(guardian.reportOpenPages());
+  if (path === OPEN_PAGES_HTTP_PATH) return json(guardian.reportOpenPages());
   if (path === "/healthz") {
     const { ok, detail } = guardian.checkHealth();
     return json({ status: ok ? "ok" : "stalled", detail }, ok ? 200 : 503);

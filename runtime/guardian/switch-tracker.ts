@@ -1,11 +1,11 @@
 /** Tracks the last known values of the cutover switches (worker owner and traffic). */
-import type { CutoverSwitchValues } from "./auto-rollback";
+import type { WorkerOwnerAndTrafficKvState } from "./auto-rollback";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { CutoverSwitches } from "./cutover-switches";
 import { describeError } from "../shared/errors";
 
 export class CutoverSwitchTracker {
-  last: CutoverSwitchValues | undefined;
+  last: WorkerOwnerAndTrafficKvState | undefined;
   /** Whether Consul responded in the current round of the main loop. */
   isConsulReachable = false;
 

@@ -3,7 +3,7 @@
  * missing, keeps the kill switch on, and notifies the operator of each halt and resume. Never ends a halt.
  */
 import {
-  FALLBACK_AGENT_CONFIG_ID,
+  PLACEHOLDER_TRADING_AGENT_CONFIG_ID,
   findActiveHalt,
   formatHaltRecord,
   formatKillSwitchReason,
@@ -12,7 +12,7 @@ import {
   isKillSwitchLatched,
   type TradingAgentConfig,
   type TradingHalt,
-  type HaltRecord,
+  type TradingHaltRecord,
   type KillSwitch,
 } from "./halt-record";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
@@ -32,7 +32,7 @@ const API_TIMEOUT_MS = 5_000;
 
 export class TradingHaltEnforcer {
   /** The halt record as last read from Consul. */
-  private record: HaltRecord | undefined;
+  private record: TradingHaltRecord | undefined;
   /** The active halt, if any. */
   halt: TradingHalt | undefined;
   /** Whether the halt record has been read from Consul at least once. */
@@ -132,7 +132,7 @@ export class TradingHaltEnforcer {
 
   private async readKillSwitch(): Promise<KillSwitch> {
     const config = await this.requestApi<TradingAgentConfig>("GET", "/agent/config");
-    if (config.id === FALLBACK_AGENT_CONFIG_ID || typeof config.kill_switch !== "boolean")
+    if (config.id === PLACEHOLDER_TRADING_AGENT_CONFIG_ID || typeof config.kill_switch !== "boolean")
       throw new Error("the app cannot read its kill switch");
     return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
   }

@@ -9,9 +9,9 @@ import type { PageStore } from "./paging/store";
 import type { CutoverSwitchTracker } from "./switch-tracker";
 import {
   combineVerdicts,
-  evaluateTrigger,
-  type TriggerResult,
-  type TriggerSample,
+  evaluateRollbackTrigger,
+  type RollbackTriggerResult,
+  type RollbackTriggerSample,
   type TriggerVerdict,
 } from "./verdict";
 
@@ -21,12 +21,12 @@ export class RollbackTriggerEvaluator {
    * normal.
    */
   private readonly passed = new Set<RollbackTriggerName>();
-  readonly judgements: Partial<Record<RollbackTriggerName, TriggerResult>> = {};
+  readonly judgements: Partial<Record<RollbackTriggerName, RollbackTriggerResult>> = {};
 
   constructor(
     private readonly settings: GuardianConfig,
     private readonly runtime: ClockAndLogger,
-    private readonly samples: Readonly<Record<RollbackTriggerName, readonly TriggerSample[]>>,
+    private readonly samples: Readonly<Record<RollbackTriggerName, readonly RollbackTriggerSample[]>>,
     private readonly switches: CutoverSwitchTracker,
     private readonly rollback: AutoRollback,
     private readonly ledger: Pick<CutoverLedgerWriter, "append">,
@@ -37,7 +37,7 @@ export class RollbackTriggerEvaluator {
   evaluate(): void {
     for (const name of ROLLBACK_TRIGGER_NAMES) {
       const before = this.judgements[name]?.verdict;
-      const judgement = evaluateTrigger(this.settings.triggers[name], this.samples[name], this.runtime.now());
+      const judgement = evaluateRollbackTrigger(this.settings.triggers[name], this.samples[name], this.runtime.now());
       this.judgements[name] = judgement;
       const facts = {
         trigger: name,
@@ -57,7 +57,7 @@ export class RollbackTriggerEvaluator {
     }
   }
 
-  private reportVerdict(name: RollbackTriggerName, result: TriggerResult): void {
+  private reportVerdict(name: RollbackTriggerName, result: RollbackTriggerResult): void {
     const { verdict, reason } = result;
     const [id, summary] = [`verdict:${name}`, `${name} is ${verdict}: ${reason}.`];
     const open = this.pages.listOpenKeys(id);
@@ -122,7 +122,7 @@ export class RollbackTriggerEvaluator {
   }
 
   collectMetrics(): MetricsSnapshot["triggers"] {
-    const none: TriggerResult = {
+    const none: RollbackTriggerResult = {
       verdict: "inconclusive",
       value: null,
       answered: 0,

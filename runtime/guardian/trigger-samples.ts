@@ -4,11 +4,11 @@ import type { GuardianConfig, GuardianCredentials, RollbackTriggerName } from ".
 import type { ClockAndLogger } from "./clock-and-logger";
 import { RollbackTriggerSampler } from "./sampler";
 import type { CutoverSwitchTracker } from "./switch-tracker";
-import { samplesInWindow, type TriggerSample } from "./verdict";
+import { samplesInWindow, type RollbackTriggerSample } from "./verdict";
 
-export class TriggerSampleCollector {
+export class RollbackTriggerSampleCollector {
   private readonly sources: RollbackTriggerSampler;
-  readonly byTrigger: Record<RollbackTriggerName, TriggerSample[]> = {
+  readonly byTrigger: Record<RollbackTriggerName, RollbackTriggerSample[]> = {
     duplicateIngestionRuns: [],
     unresolvedConvexWriteFailures: [],
     apiErrorRatio: [],
@@ -54,7 +54,7 @@ export class TriggerSampleCollector {
    * unreachable becomes missing data: the fault may be this node's network, and an isolated guardian must not roll back
    * healthy services.
    */
-  private attributeSample(sample: TriggerSample): TriggerSample | undefined {
+  private attributeSample(sample: RollbackTriggerSample): RollbackTriggerSample | undefined {
     if (!this.switches.last) return { at: sample.at, missing: "it is not known yet where traffic goes" };
     if (this.switches.last.traffic.value !== "nomad" || this.claims.isInDowntime()) return undefined;
     return "error" in sample && sample.error && !this.switches.isConsulReachable
@@ -65,7 +65,7 @@ export class TriggerSampleCollector {
       : sample;
   }
 
-  private addSamples(name: RollbackTriggerName, taken: (TriggerSample | undefined)[]): void {
+  private addSamples(name: RollbackTriggerName, taken: (RollbackTriggerSample | undefined)[]): void {
     this.byTrigger[name].push(...taken.filter((sample) => sample !== undefined));
     this.byTrigger[name] = samplesInWindow(
       this.byTrigger[name],

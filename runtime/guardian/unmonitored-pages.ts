@@ -17,7 +17,7 @@ function isMonitored(id: string, settings: GuardianConfig): boolean {
   return settings.backup.copies || !["late:copy", "storage:s3"].includes(id);
 }
 
-export function closeUnmonitoredPages(pages: PageStore, settings: GuardianConfig): void {
+export function resolvePagesOfRemovedChecks(pages: PageStore, settings: GuardianConfig): void {
   for (const id of pages.listIds("").filter((it) => !isMonitored(it, settings)))
     pages.resolve(id, `No longer checked: ${id}, because the environment has changed. The fault may remain.`);
 }

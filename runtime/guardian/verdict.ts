@@ -19,11 +19,11 @@ export interface RollbackTriggerRule {
 }
 
 /** One measurement attempt: a probe's success or failure, a count, or the reason why no data was obtained. */
-export type TriggerSample = { readonly at: number } & (
+export type RollbackTriggerSample = { readonly at: number } & (
   { readonly error: boolean } | { readonly count: number } | { readonly missing: string }
 );
 
-export interface TriggerResult {
+export interface RollbackTriggerResult {
   verdict: TriggerVerdict;
   /** The measured ratio or count, or null if there were too few samples with data. */
   value: number | null;
@@ -36,7 +36,11 @@ export interface TriggerResult {
 }
 
 /** Returns the samples within the window that ends at `now`. */
-export function samplesInWindow(samples: readonly TriggerSample[], windowMs: number, now: number): TriggerSample[] {
+export function samplesInWindow(
+  samples: readonly RollbackTriggerSample[],
+  windowMs: number,
+  now: number,
+): RollbackTriggerSample[] {
   return samples.filter((sample) => sample.at > now - windowMs && sample.at <= now);
 }
 
@@ -45,11 +49,11 @@ export function samplesInWindow(samples: readonly TriggerSample[], windowMs: num
  * @param samples In chronological order.
  * @param now Milliseconds since the epoch.
  */
-export function evaluateTrigger(
+export function evaluateRollbackTrigger(
   trigger: RollbackTriggerRule,
-  samples: readonly TriggerSample[],
+  samples: readonly RollbackTriggerSample[],
   now: number,
-): TriggerResult {
+): RollbackTriggerResult {
   const inWindow = samplesInWindow(samples, trigger.windowMs, now);
   const answers = inWindow.filter((sample) => !("missing" in sample));
   const counts = { answered: answers.length, attempted: inWindow.length };
@@ -87,7 +91,7 @@ export function evaluateTrigger(
  * Returns the error ratio of probe samples. For count samples, returns the newest count, because each one covers the
  * entire window.
  */
-function computeTriggerValue(answers: readonly TriggerSample[]): number {
+function computeTriggerValue(answers: readonly RollbackTriggerSample[]): number {
   const newest = answers[answers.length - 1];
   if ("count" in newest) return newest.count;
   return answers.filter((sample) => "error" in sample && sample.error).length / answers.length;

@@ -22,7 +22,7 @@ interface ErrorBody {
   parameters?: { migrate_to_chat_id?: number; retry_after?: number };
 }
 
-export const ALERT_SECRETS = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
+export const ALERT_SECRET_NAMES = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
 const TIMEOUT_MS = 10_000;
 /** Matches the body of a ping that Healthchecks ignored, although it responded with status 200. */
 const IGNORED_PING = /^OK \((not found|rate limited)\)/;
@@ -145,7 +145,7 @@ function redactSecrets(text: string, url: URL, secrets: AlertSecrets): string {
   ];
   const decoded = parts.map((part) => new URLSearchParams(`part=${part}`).get("part") ?? "");
   const login = url.password ? Buffer.from(`${decoded.at(-2)}:${decoded.at(-1)}`).toString("base64") : "";
-  return [...parts, ...decoded, login, ...ALERT_SECRETS.map((name) => secrets[name]?.trim() ?? "")]
+  return [...parts, ...decoded, login, ...ALERT_SECRET_NAMES.map((name) => secrets[name]?.trim() ?? "")]
     .flatMap((secret) => (secret.length >= MIN_SECRET_LENGTH ? [secret, encodeURIComponent(secret)] : []))
     .sort((a, b) => b.length - a.length)
     .reduce((rest, secret) => rest.replaceAll(secret, "[redacted]"), text);

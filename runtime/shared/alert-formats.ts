@@ -12,13 +12,13 @@ export interface DestinationSettings {
 }
 
 /** The open incidents (pages) that a notification concerns, and how they changed. Absent from one-time notices. */
-export interface PageUpdate {
+export interface PageStateChange {
   change: "new" | "worse" | "update" | "reminder" | "resolved";
   /** The affected incidents (pages). `revision` is 1 when one first fires, and increases with each escalation. */
   pages: readonly { id: string; revision: number }[];
 }
 
-export interface Alert extends Partial<PageUpdate> {
+export interface Alert extends Partial<PageStateChange> {
   source: string;
   environment: string;
   namespace?: string;

@@ -17,9 +17,9 @@ export interface IngestLock {
 }
 
 /** `trigger` values of the worker's ingestion runs. Every other process on Nomad records its runs as "manual". */
-export const WORKER_INGESTION_TRIGGERS: readonly string[] = ["schedule", "retry"];
+export const WORKER_INGESTION_TRIGGER_TYPES: readonly string[] = ["schedule", "retry"];
 /** Error summary of the runs that the app's scripts/fix_locks.ts marks as failed. */
-export const CLEARED_LOCK_ERROR_SUMMARY = "manually cleared hung lock";
+export const MANUAL_UNLOCK_RUN_ERROR_SUMMARY = "manually cleared hung lock";
 
 const TIMEOUT_MS = 5_000;
 /**

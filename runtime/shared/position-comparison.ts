@@ -1,7 +1,7 @@
 /** Compares the app's positions with the exchange's, and describes the result. Shared by the guardian and the CLI. */
 import { resolvePair } from "../../contracts/markets";
 import {
-  UNSETTLED_AFTER_MS,
+  ORDER_UNSETTLED_AFTER_MS,
   type AppTradingState,
   type ExchangeAccount,
   type PendingOrder,
@@ -69,7 +69,7 @@ export function comparePositions(
       .filter((position) => position.app || position.exchange),
     // List unsettled orders even for excluded symbols, because the app placed them, not the operator.
     unsettled: (books?.[1].orders ?? [])
-      .filter(({ ageMs }) => ageMs >= UNSETTLED_AFTER_MS)
+      .filter(({ ageMs }) => ageMs >= ORDER_UNSETTLED_AFTER_MS)
       .map((order) => ({ ...order, symbol: toExchangeSymbol(order.symbol) })),
     errors: { ...("error" in app && { app: app.error }), ...("error" in exchange && { exchange: exchange.error }) },
     ...("error" in exchange && exchange.rejected && { rejected: exchange.rejected }),
@@ -95,7 +95,7 @@ function compareSide(
   }
   const [before, app, exchange] = [...books, account].map(sizeOf);
   const sizeInFlight = ({ orders }: AppTradingState): number => {
-    const recent = orders.filter(({ ageMs }) => ageMs < UNSETTLED_AFTER_MS);
+    const recent = orders.filter(({ ageMs }) => ageMs < ORDER_UNSETTLED_AFTER_MS);
     return sum(recent, true) + offset(recent);
   };
   // The app records an order before sending it, so the positions may differ by up to the size of in-flight orders.

@@ -15,7 +15,7 @@ export const APP_STATUS_DIR_ENV_VARIABLE = "GVFX_WORK_FOLDER";
  */
 export const WORKER_ENTRY_POINT_ENV_VARIABLE = "GVFX_WORKER_ENTRY";
 /** Environment variable that turns the repair of stored market data off when it is "off". */
-export const MARKET_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
+export const MARKET_DATA_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
 /** How long the file that lists a dead process's ingest locks is kept. By then, the app has expired those locks. */
 const DEAD_RECORD_RETENTION_MS = 3_600_000;
 

@@ -53,7 +53,7 @@ function findContainerProblem(): string | undefined {
     : `other processes are already running in this container: ${formatProcesses(foreignProcesses)}. ${CONTAINER_FIX_MESSAGE}`;
 }
 
-export function createContainerContainment(log: LeaseLogger): WorkerProcessContainment {
+export function createProcessContainmentInContainer(log: LeaseLogger): WorkerProcessContainment {
   /**
    * Cached result of checking that the container has no other processes. The check runs only once, because the worker's
    * own processes would fail it later.

@@ -46,7 +46,7 @@ const SHELL = "/bin/sh";
  */
 const GATE_SCRIPT = `read -r word && [ "$word" = ${GATE_OPEN_WORD} ] || exit ${EXIT_GATE_NOT_OPENED}; { "$@" </dev/null 2>&9 9>&-; } 9>&2 2>/dev/null; exit $?`;
 
-export function createHostContainment(log: LeaseLogger): WorkerProcessContainment {
+export function createProcessContainmentOnHost(log: LeaseLogger): WorkerProcessContainment {
   let cachedProbe: { problem?: string; unshare?: readonly string[] } | undefined;
   let run: NamespacedWorker | undefined;
   const probe = () => (cachedProbe ??= probeHost());

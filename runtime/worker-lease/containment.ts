@@ -2,9 +2,9 @@
  * Containment tracks every process that the worker starts, so that all of them can be killed and confirmed dead, even
  * if they are detached, orphaned or forking continuously.
  */
-import { createContainerContainment } from "./containment-container";
+import { createProcessContainmentInContainer } from "./containment-container";
 import { createProcessGroupContainment } from "./containment-group";
-import { createHostContainment } from "./containment-host";
+import { createProcessContainmentOnHost } from "./containment-host";
 import type { LeaseLogger } from "./log";
 import type { WorkerProcessContainment } from "./containment-types";
 
@@ -18,8 +18,8 @@ export function createContainment(
   { log }: { log: LeaseLogger },
 ): WorkerProcessContainment {
   return {
-    container: createContainerContainment,
-    host: createHostContainment,
+    container: createProcessContainmentInContainer,
+    host: createProcessContainmentOnHost,
     "process-group": createProcessGroupContainment,
   }[kind](log);
 }

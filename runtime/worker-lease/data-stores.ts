@@ -10,7 +10,11 @@ import type { ProtocolEventWithoutTimestamp, LeaseClient } from "./consul";
 import { sendHttpRequest } from "../shared/http";
 import type { LeaseLogger } from "./log";
 import { describeError } from "../shared/errors";
-import { markIngestionRunAbandoned, listRecentIngestionRuns, WORKER_INGESTION_TRIGGERS } from "../shared/ingest-locks";
+import {
+  markIngestionRunAbandoned,
+  listRecentIngestionRuns,
+  WORKER_INGESTION_TRIGGER_TYPES,
+} from "../shared/ingest-locks";
 
 const STORE_TIMEOUT_MS = 1_000;
 /** Values that the app interprets as false in an environment flag. */
@@ -136,7 +140,7 @@ async function closeAbandonedRuns(convex: string, now: number): Promise<number> 
   const abandoned = data.filter(
     (run) =>
       run.status === "running" &&
-      WORKER_INGESTION_TRIGGERS.includes(run.trigger) &&
+      WORKER_INGESTION_TRIGGER_TYPES.includes(run.trigger) &&
       !mayBeNew(Date.parse(run.started_at)),
   );
   await Promise.all(abandoned.map((run) => markIngestionRunAbandoned(convex, run, CLOSED_RUN_SUMMARY)));

@@ -5,7 +5,7 @@
  */
 import { fstatSync, readSync, writeSync } from "node:fs";
 import { parentPort, Worker } from "node:worker_threads";
-import { FENCE_ARMED_MESSAGE, FENCE_ENV_VARIABLE, bunPreloadOption } from "./fence";
+import { FENCE_ARMED_MESSAGE, KILL_TIMER_FENCE_FD_ENV_VARIABLE, bunPreloadOption } from "./fence";
 
 /** glibc's library names; musl also accepts the first. Before glibc 2.34, the timer functions were in librt. */
 const [LIBC, LIBRT] = ["libc.so.6", "librt.so.1"];
@@ -42,15 +42,15 @@ interface BunFfi {
 /**
  * Starts the fence's thread from the worker's main thread, and resolves once the kill timer is set.
  * @param program path of the lease program's bundle
- * @param descriptor number of the deadline channel's file descriptor, from FENCE_ENV_VARIABLE
+ * @param descriptor number of the deadline channel's file descriptor, from KILL_TIMER_FENCE_FD_ENV_VARIABLE
  */
 export async function armKillTimerFence(program: string, descriptor: string) {
   const fd = Number(descriptor);
   // Do not set the kill timer in a process that lacks the socket for deadlines. Such a process is normally a child of
-  // the worker that inherited FENCE_ENV_VARIABLE (in some Bun versions), and the lease program kills it anyway. If the
+  // the worker that inherited KILL_TIMER_FENCE_FD_ENV_VARIABLE (in some Bun versions), and the lease program kills it anyway. If the
   // worker itself lacks the socket, it never confirms its kill timer, so the lease program kills it.
   if (!isSocket(fd)) return;
-  delete process.env[FENCE_ENV_VARIABLE];
+  delete process.env[KILL_TIMER_FENCE_FD_ENV_VARIABLE];
   const options = (process.env.BUN_OPTIONS ?? "").replace(bunPreloadOption(program), "").trim();
   if (options) process.env.BUN_OPTIONS = options;
   else delete process.env.BUN_OPTIONS;

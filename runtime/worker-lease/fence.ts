@@ -15,7 +15,7 @@ import type { LeaseLogger } from "./log";
 /** The worker's file descriptor for receiving deadlines: the first after stdin, stdout and stderr. */
 const DEADLINE_CHANNEL_FD = 3;
 /** Environment variable that makes this program's bundle set the worker's kill timer instead of managing the lease. */
-export const FENCE_ENV_VARIABLE = "WORKER_LEASE_FENCE";
+export const KILL_TIMER_FENCE_FD_ENV_VARIABLE = "WORKER_LEASE_FENCE";
 /** Sent by the worker's process once its kill timer is set. */
 export const FENCE_ARMED_MESSAGE = "armed";
 /** Time that the worker has to set its kill timer (fence) before it is killed. Bun normally needs less than 0.2 s. */
@@ -74,7 +74,7 @@ export class KillTimerFence {
     return {
       ...environment,
       BUN_OPTIONS: [bunPreloadOption(this.program), environment.BUN_OPTIONS].filter(Boolean).join(" "),
-      [FENCE_ENV_VARIABLE]: String(DEADLINE_CHANNEL_FD),
+      [KILL_TIMER_FENCE_FD_ENV_VARIABLE]: String(DEADLINE_CHANNEL_FD),
     };
   }
 

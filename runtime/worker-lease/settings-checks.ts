@@ -158,18 +158,18 @@ const CHECKS: Readonly<Record<string, SettingCheck>> = {
  * Time allowed from the kill deadline until all worker processes are confirmed dead: one 100 ms tick of the lease loop,
  * plus slack for a busy machine.
  */
-export const KILL_MARGIN_MS = 1_000;
+export const WORKER_KILL_CONFIRMATION_MARGIN_MS = 1_000;
 
 const TIMING_INEQUALITIES: readonly { rule: string; why: string; holds: (timing: LeaseTimingSettings) => boolean }[] = [
   {
-    rule: `killAfterMs + ${KILL_MARGIN_MS} <= ttlMs`,
+    rule: `killAfterMs + ${WORKER_KILL_CONFIRMATION_MARGIN_MS} <= ttlMs`,
     why: "Consul may expire the session after the TTL, and by then every worker process must be dead",
-    holds: (t) => t.killAfterMs + KILL_MARGIN_MS <= t.ttlMs,
+    holds: (t) => t.killAfterMs + WORKER_KILL_CONFIRMATION_MARGIN_MS <= t.ttlMs,
   },
   {
-    rule: `killAfterMs + ${KILL_MARGIN_MS} <= lockDelayMs`,
+    rule: `killAfterMs + ${WORKER_KILL_CONFIRMATION_MARGIN_MS} <= lockDelayMs`,
     why: "when a session is invalidated early, the next worker may start after the lock-delay alone",
-    holds: (t) => t.killAfterMs + KILL_MARGIN_MS <= t.lockDelayMs,
+    holds: (t) => t.killAfterMs + WORKER_KILL_CONFIRMATION_MARGIN_MS <= t.lockDelayMs,
   },
   {
     rule: "terminateAfterMs < killAfterMs",

@@ -4,7 +4,7 @@
  */
 import { fileURLToPath } from "node:url";
 import { isMainThread } from "node:worker_threads";
-import { FENCE_ENV_VARIABLE } from "./fence";
+import { KILL_TIMER_FENCE_FD_ENV_VARIABLE } from "./fence";
 import { armKillTimerFence } from "./fence-worker";
 import { runLeaseProgram } from "./main";
 
@@ -13,7 +13,7 @@ export { watchDeadlines } from "./fence-worker";
 // Bun also preloads the bundle into the worker's own threads, where it must do nothing.
 if (isMainThread) {
   const program = fileURLToPath(import.meta.url);
-  const fence = process.env[FENCE_ENV_VARIABLE];
+  const fence = process.env[KILL_TIMER_FENCE_FD_ENV_VARIABLE];
   if (fence) await armKillTimerFence(program, fence);
   else await runLeaseProgram(program);
 }

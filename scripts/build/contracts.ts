@@ -7,7 +7,7 @@ import { join } from "node:path";
 import * as z from "zod";
 import { ENV_CONTRACT } from "../../contracts/env";
 import type { EnvEntry } from "../../contracts/env-entry";
-import { APP_SERVICE_JOB, type AppService } from "../../contracts/services";
+import { JOB_NAME_BY_APP_SERVICE, type AppService } from "../../contracts/services";
 import { readText } from "../../contracts/text-file";
 import { SOURCE_ROOT } from "../../environments/source-root";
 import { createFlagConsumedByNpmError } from "../command/mistyped";
@@ -18,7 +18,7 @@ const CATALOG = "contracts/env-catalog.ts";
 const entrySchema = z.object({
   key: z.string().regex(/^\w+$/),
   kind: z.enum(["string", "url", "int", "number", "boolean", "csv", "enum"]),
-  services: z.array(z.enum(Object.keys(APP_SERVICE_JOB) as AppService[])),
+  services: z.array(z.enum(Object.keys(JOB_NAME_BY_APP_SERVICE) as AppService[])),
   required: z.boolean(),
   default: z.string().nullable(),
   secret: z.boolean(),

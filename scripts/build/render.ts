@@ -10,7 +10,7 @@ import type { ApiJob } from "../../constructs/nomad/api";
 import { renderJob, stableJson } from "../../constructs/nomad/render";
 import type { Environment } from "../../environments/schema";
 import { DEFAULT_ENVIRONMENT } from "../../environments/output";
-import { imageLock } from "../../environments/files";
+import { readEnvironmentImageLock } from "../../environments/files";
 import { createCommandActionFactory } from "../systems/command-context";
 import { imageLockPath } from "../systems/image-lock";
 import type { CommandIo } from "../command/io";
@@ -42,7 +42,7 @@ export function renderCommand(environment: () => Environment, io: CommandIo = {}
       )(({ env, write, say }, { out: chosen, hcl }: { readonly out?: string; readonly hcl?: boolean }) => {
         const out = chosen ?? JOB_FOLDER;
         mkdirSync(out, { recursive: true });
-        const lock = imageLock(env);
+        const lock = readEnvironmentImageLock(env);
         for (const job of renderJobs(env, lock)) {
           const file = join(out, `${job.ID}.nomad.json`);
           writeFileSync(file, `${stableJson(job, 2)}\n`);

@@ -43,7 +43,7 @@ export function parseList(text: string): string[] {
  * Returns a parser for a comma-separated subset of `names`. Its result is in the order of `names`.
  * @param what singular noun for one name, used in the error message
  */
-export function createSubsetParser<Name extends string>(
+export function createChoiceListParser<Name extends string>(
   what: string,
   names: readonly Name[],
 ): (text: string) => Name[] {

@@ -43,7 +43,7 @@ export function runGuardedWrite<T>(change: () => Promise<T>): Promise<T> {
 }
 
 /** Returns a signal that aborts when `signal` does, or when the procedure's claim (lock in Consul) is revoked. */
-export function abortAlsoOnClaimRevoked(signal: AbortSignal | undefined): AbortSignal | undefined {
+export function combineWithClaimRevokedSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
   const revoked = currentWriteGuard()?.revoked;
   return revoked && signal ? AbortSignal.any([signal, revoked]) : (revoked ?? signal);
 }

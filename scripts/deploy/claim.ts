@@ -1,7 +1,7 @@
 /** Holds the Consul lock (claim) that blocks conflicting gvfx commands while Terraform applies a stack. */
-import { acquireDeployClaim, openConsulOnlyClaimClient, type ClaimingCommandContext } from "../procedure/open-claims";
-import { blocksDeploy, type HeldClaim } from "../procedure/claims";
-import { restartCausesDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
+import { acquireDeployClaim, openConsulOnlyClaimClient, type ClaimAcquisitionContext } from "../procedure/open-claims";
+import { doesRestoreClaimBlockDeploy, type HeldClaim } from "../procedure/claims";
+import { restartCausesDowntime, MAX_RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
 import { currentWriteGuard } from "../command/write-guard";
@@ -15,7 +15,7 @@ export type LockedApplyRunner = (
   apply: (onLine: (line: string) => void) => Promise<void>,
 ) => Promise<void>;
 
-export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApplyRunner {
+export function createLockedApplyRunner(task: ClaimAcquisitionContext): LockedApplyRunner {
   return (stack, apply) =>
     withLocks({ claim: () => acquireDeployClaim(task, [stack]) }, ({ claim }) => {
       const fence = currentWriteGuard();
@@ -27,7 +27,7 @@ export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApp
             "the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile",
           );
       });
-      return apply(claim ? createDowntimeTracker(claim) : () => undefined);
+      return apply(claim ? createPlannedDowntimeAnnouncer(claim) : () => undefined);
     });
 }
 
@@ -36,7 +36,9 @@ export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApp
  * planned downtime in the deploy's Consul lock. The rest of the rollout, which can take much longer, does not count as
  * downtime.
  */
-export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "endDowntime">): (line: string) => void {
+export function createPlannedDowntimeAnnouncer(
+  held: Pick<HeldClaim, "beginDowntime" | "endDowntime">,
+): (line: string) => void {
   const restarting = new Set<string>();
   return (line) => {
     const [, job = "", event] =
@@ -44,7 +46,7 @@ export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "e
     if (!restartCausesDowntime(job)) return;
     if (!event.endsWith("complete")) {
       restarting.add(job);
-      void held.beginDowntime(`deploy ${job}`, RESTART_DOWNTIME);
+      void held.beginDowntime(`deploy ${job}`, MAX_RESTART_DOWNTIME);
     } else if (restarting.delete(job) && restarting.size === 0) void held.endDowntime();
   };
 }
@@ -56,7 +58,7 @@ export function createDowntimeTracker(held: Pick<HeldClaim, "beginDowntime" | "e
 export async function requireNoRestoreInProgress(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {
     const claims = openConsulOnlyClaimClient(connection);
-    const restore = (await claims.all()).find((claim) => blocksDeploy(claim, stacks));
+    const restore = (await claims.all()).find((claim) => doesRestoreClaimBlockDeploy(claim, stacks));
     return restore && claims.refusal(restore);
   };
   const refusal = await findRefusal().catch(() => undefined);

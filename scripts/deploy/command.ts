@@ -22,8 +22,8 @@ import type { Connection } from "../systems/connection";
 import { approveNodeSshLogins } from "../systems/machines";
 import { openRegistry } from "../systems/registry-access";
 import { SshFailure } from "../systems/ssh";
-import { refuseVaultConflicts } from "../systems/vault-ownership";
-import { describeClusterAdoptionOrThrow } from "./adopt/review";
+import { requireNoVaultMountConflicts } from "../systems/vault-ownership";
+import { describeNomadAdoptionPlan } from "./adopt/review";
 import {
   needsFirstDeploy,
   runFirstDeploy,
@@ -32,7 +32,7 @@ import {
 } from "./first-deploy/procedure";
 import {
   permitVolumeInitialization,
-  createFirstBootClients,
+  createVolumeInitializationClients,
   type VolumeInitializationClients,
 } from "./first-deploy/volumes";
 import { requireNoRestoreInProgress, createLockedApplyRunner } from "./claim";
@@ -112,7 +112,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
               "there is no terminal to ask for confirmation, so nothing was deployed.\nFix: add --yes, or --plan FILE with a reviewed plan",
             );
           const deployer = terraform(env);
-          const { volumes = (to: Connection) => createFirstBootClients(to, deployer) } = io;
+          const { volumes = (to: Connection) => createVolumeInitializationClients(to, deployer) } = io;
           const options: DeployStacksOptions = {
             synthesize: synthesizeCached,
             lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
@@ -155,9 +155,9 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
 }
 
 async function reviewFoundation(connection: Connection, signal: AbortSignal): Promise<string | undefined> {
-  await refuseVaultConflicts(connection);
+  await requireNoVaultMountConflicts(connection);
   await approveNodeSshLogins(connection.env, connection.variables, signal);
-  return describeClusterAdoptionOrThrow(connection, signal).catch((error: unknown) => {
+  return describeNomadAdoptionPlan(connection, signal).catch((error: unknown) => {
     // Tolerate an SSH failure once the foundation stack is fully deployed (only then does Nomad's CA file exist), so
     // that a CI pipeline without SSH access can deploy.
     if (error instanceof SshFailure && existsSync(connection.env.nomad.caFile))

@@ -4,12 +4,12 @@ import { readPlan } from "./diff/plan";
 import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
 import { connect } from "../systems/connect";
 import { NomadOperatorClient } from "../systems/nomad/operator";
-import { connectAsDeployer } from "../systems/terraform/nomad";
+import { connectToNomadWithDeployToken } from "../systems/terraform/nomad";
 import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terraform";
 import { saveStandaloneTradingCli } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
-import { stopReplacedSystemJobs, waitForPurgedJobs } from "./replaced-jobs";
+import { stopSystemJobsBeforeReplacement, waitForPurgedJobs } from "./replaced-jobs";
 import { listEnvironmentWarnings } from "../../environments/warnings";
 
 interface DeployOptions {
@@ -87,7 +87,7 @@ async function confirmAndApply(
 ): Promise<DeployOutcome> {
   if (!(await confirm(plan))) return "declined";
   const jobs = listPlannedJobs(stack, plan);
-  const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
+  const nomad = jobs.length > 0 ? connectToNomadWithDeployToken(env, stack) : undefined;
   if (jobs.length > 0 && !nomad && env.backend.kind === "hcp")
     warn("Failing tasks are not shown during this deploy: that needs NOMAD_TOKEN and Nomad's CA file on this machine.");
   await underClaim(stack, async (track) => {
@@ -95,7 +95,10 @@ async function confirmAndApply(
     if (signal?.aborted) throw new Error(`interrupted before ${stack} was applied`);
     if (nomad) {
       const operator = new NomadOperatorClient(nomad.endpoint);
-      await stopReplacedSystemJobs(nomad, operator, listPlannedJobs(stack, plan, ["replace"]), { say, signal });
+      await stopSystemJobsBeforeReplacement(nomad, operator, listPlannedJobs(stack, plan, ["replace"]), {
+        say,
+        signal,
+      });
       await waitForPurgedJobs(nomad, operator, listPlannedJobs(stack, plan, ["create"]), { say, signal });
     }
     const following = nomad && followDeployments(nomad, connect(env), jobs, { say, warn });

@@ -3,10 +3,10 @@ import { z } from "zod";
 import { loadShellScript } from "../../constructs/shell-script";
 import { COLLATION_VERSION_COMMAND } from "../../contracts/backup";
 import { nodePlatform } from "../../contracts/images";
-import { COLLATION_FILE, MAJOR_VERSION_COMMAND, UPGRADE_GUIDE } from "../../contracts/postgres";
+import { COLLATION_VERSION_FILE, MAJOR_VERSION_COMMAND, UPGRADE_GUIDE } from "../../contracts/postgres";
 import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { errorMessage } from "../command/format";
@@ -102,15 +102,17 @@ function buildVersionsScript(env: Environment, image: string): string {
   const { credentials } = env.images.registry;
   const config = credentials.delivery === "credential-helper" ? { credsStore: credentials.helper } : {};
   return loadShellScript("scripts/deploy/postgres-image.sh", {
-    IMAGE: quoted(image),
+    IMAGE: quoteShellWord(image),
     FIND_SERVER: buildPostgresContainerIdCommand(env),
     PRINT_DOCKER_CONFIG:
       credentials.delivery === "node-file"
-        ? `cat ${quoted(credentials.path)}`
-        : `echo ${quoted(JSON.stringify(config))}`,
+        ? `cat ${quoteShellWord(credentials.path)}`
+        : `echo ${quoteShellWord(JSON.stringify(config))}`,
     PULL_SECONDS: PULL_TIMEOUT.seconds,
-    DATA_VERSIONS: quoted(`cd "$PGDATA"; cat PG_VERSION; grep -s . ${COLLATION_FILE} || ${COLLATION_VERSION_COMMAND}`),
-    IMAGE_VERSIONS: quoted(`${MAJOR_VERSION_COMMAND}; ${COLLATION_VERSION_COMMAND}`),
+    DATA_VERSIONS: quoteShellWord(
+      `cd "$PGDATA"; cat PG_VERSION; grep -s . ${COLLATION_VERSION_FILE} || ${COLLATION_VERSION_COMMAND}`,
+    ),
+    IMAGE_VERSIONS: quoteShellWord(`${MAJOR_VERSION_COMMAND}; ${COLLATION_VERSION_COMMAND}`),
   });
 }
 

@@ -38,7 +38,7 @@ async function waitForExit(
  * that reason.
  * @throws Error if a task is still running after the timeout
  */
-export async function stopReplacedSystemJobs(
+export async function stopSystemJobsBeforeReplacement(
   nomad: AllocationReader,
   operator: Pick<NomadOperatorClient, "job" | "deregister">,
   jobs: readonly string[],

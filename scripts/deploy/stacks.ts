@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findMissingState, missingStateError } from "../../constructs/state/missing-state";
 import { STATEFUL_JOBS } from "../../contracts/volumes";
-import { imageLock } from "../../environments/files";
+import { readEnvironmentImageLock } from "../../environments/files";
 import type { Environment } from "../../environments/schema";
 import { isYes } from "../command/terminal";
 import { describePlan } from "./diff/describe";
@@ -80,7 +80,7 @@ export async function deployStacks(
     // Stop after the foundation stack's first deploy: the later stacks need secrets that do not exist yet.
     if (stack === "foundation") break;
   }
-  const advisory = describeMinioImageAdvisory(imageLock(env), gvfxInvocation(env.name));
+  const advisory = describeMinioImageAdvisory(readEnvironmentImageLock(env), gvfxInvocation(env.name));
   if (advisory) options.write(advisory);
   if (steps.length > 0) options.write(["Next:", ...steps.map((step) => `  ${step}`)].join("\n"));
   return true;

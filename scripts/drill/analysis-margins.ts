@@ -1,14 +1,14 @@
 /** Compares measured times with the bounds that the lease's and Nomad's timing settings guarantee. */
-import { HEARTBEAT_TTL_SPREAD, NOMAD_ELECTION, SESSION_TTL_MULTIPLE } from "../../contracts/singleton";
+import { MAX_HEARTBEAT_TTL_MULTIPLE, NOMAD_ELECTION_ALLOWANCE, SESSION_TTL_MULTIPLE } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import {
   TIMING_GUARANTEE_IDS,
-  WORKER_FROZEN_AFTER_MS,
+  WORKER_FREEZE_THRESHOLD_MS,
   HEARTBEAT_TICK_MS,
   type TimingGuaranteeId,
   type DrillCaseRun,
   type DrillReport,
-  type LeasePhase,
+  type LeaseStateTransition,
   type WorkerRunningInterval,
 } from "./result";
 
@@ -19,7 +19,7 @@ import {
  * `detection`: from the loss of a node until the replacement worker was in standby.
  * `detection-leader`: the same, when the lost node was Nomad's leader.
  */
-export type TimingMarginId = TimingGuaranteeId | "dead-after" | "take-over" | "detection" | "detection-leader";
+export type FailoverTimeMetricId = TimingGuaranteeId | "dead-after" | "take-over" | "detection" | "detection-leader";
 
 export interface MeasuredTimeWithLimit {
   /** The longest measured time, in milliseconds. */
@@ -30,14 +30,16 @@ export interface MeasuredTimeWithLimit {
 }
 
 /** Returns the worst measured value and the limit of each failover time. Times that no run measured are omitted. */
-export function computeTimingMargins(report: DrillReport): Partial<Record<TimingMarginId, MeasuredTimeWithLimit>> {
+export function computeTimingMargins(
+  report: DrillReport,
+): Partial<Record<FailoverTimeMetricId, MeasuredTimeWithLimit>> {
   const runs = report.runs.filter(({ error }) => error === null);
   const value = (name: string): number => parseDurationMs(report.settings.values[name]);
   const expiryMs = SESSION_TTL_MULTIPLE * value("lease.ttl");
   const lost = runs.filter(({ expectations }) => expectations.some(({ bound }) => bound?.id === "node-lost"));
   const ofLeader = (run: DrillCaseRun): boolean => run.caseId.includes("leader");
-  const all: [TimingMarginId, number, readonly number[]][] = [
-    ...TIMING_GUARANTEE_IDS.map((id): [TimingMarginId, number, readonly number[]] => {
+  const all: [FailoverTimeMetricId, number, readonly number[]][] = [
+    ...TIMING_GUARANTEE_IDS.map((id): [FailoverTimeMetricId, number, readonly number[]] => {
       const found = runs.flatMap(({ expectations }) =>
         expectations.flatMap(({ bound }) => (bound?.id === id ? [bound] : [])),
       );
@@ -53,12 +55,12 @@ export function computeTimingMargins(report: DrillReport): Partial<Record<Timing
     ],
     [
       "detection",
-      HEARTBEAT_TTL_SPREAD * value("nomad.minHeartbeatTtl") + value("nomad.heartbeatGrace"),
+      MAX_HEARTBEAT_TTL_MULTIPLE * value("nomad.minHeartbeatTtl") + value("nomad.heartbeatGrace"),
       lost.filter((run) => !ofLeader(run)).flatMap(measureReplacementStartDelays),
     ],
     [
       "detection-leader",
-      NOMAD_ELECTION.milliseconds + value("nomad.failoverHeartbeatTtl"),
+      NOMAD_ELECTION_ALLOWANCE.milliseconds + value("nomad.failoverHeartbeatTtl"),
       lost.filter(ofLeader).flatMap(measureReplacementStartDelays),
     ],
   ];
@@ -86,7 +88,7 @@ const NO_RENEWAL_PATTERN = /^no renewal for (\d+) ms/;
 const LEASE_RELEASE_WINDOW_MS = 2_000;
 
 /** Returns when the last successful lease renewal was sent, derived from the reason that the lease wrapper logged. */
-function lastRenewalTime({ at, reason }: LeasePhase): number | undefined {
+function lastRenewalTime({ at, reason }: LeaseStateTransition): number | undefined {
   const silent = NO_RENEWAL_PATTERN.exec(reason ?? "")?.[1];
   return silent === undefined ? undefined : at - Number(silent);
 }
@@ -101,7 +103,7 @@ export function measureShutdownTimes({ phases, stretches }: DrillCaseRun): numbe
       const renewed = lastRenewalTime(phase);
       if (renewed === undefined || (index > 0 && lastRenewalTime(own[index - 1]) !== undefined)) return [];
       const ran = findLeasedIntervalAt(stretches, phase.node, renewed);
-      if (!ran || ran.to < phase.at - WORKER_FROZEN_AFTER_MS) return [];
+      if (!ran || ran.to < phase.at - WORKER_FREEZE_THRESHOLD_MS) return [];
       const dead = own.slice(index).find((later) => later.phase === "releasing");
       return [Math.max(dead?.at ?? 0, ran.to + (dead ? 0 : HEARTBEAT_TICK_MS)) - renewed];
     }),
@@ -147,7 +149,7 @@ export function measureReplacementStartDelays({ phases, events }: DrillCaseRun):
 }
 
 /** Groups lease phases by allocation, each group in time order. */
-function groupPhasesByAllocation(phases: readonly LeasePhase[]): LeasePhase[][] {
+function groupPhasesByAllocation(phases: readonly LeaseStateTransition[]): LeaseStateTransition[][] {
   const names = [...new Set(phases.map(({ allocation }) => allocation))];
   return names.map((name) => phases.filter(({ allocation }) => allocation === name).sort((a, b) => a.at - b.at));
 }

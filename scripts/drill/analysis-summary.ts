@@ -126,13 +126,13 @@ type VerdictInput = Pick<DrillReport, "runs" | "notRun" | "settings">;
 export function computeDrillVerdict(report: VerdictInput): DrillVerdict {
   const { runs, notRun } = report;
   if (runs.some((run) => run.error === null && !hasRunPassed(run))) return "failed";
-  return runs.length > 0 && notRun.length === 0 && countMissingRuns(report) === 0 && runs.every(hasRunPassed)
+  return runs.length > 0 && notRun.length === 0 && countUnstartedDrillRuns(report) === 0 && runs.every(hasRunPassed)
     ? "held"
     : "incomplete";
 }
 
 /** Counts the repetitions that were requested but never started, as in an interrupted drill. */
-export function countMissingRuns({
+export function countUnstartedDrillRuns({
   runs,
   settings: { cases, repetitions },
 }: Pick<VerdictInput, "runs" | "settings">): number {

@@ -3,7 +3,7 @@
  * <wall ms> <instance>`.
  */
 import { groupBy } from "../command/collections";
-import { WORKER_FROZEN_AFTER_MS, type WorkerJobVariant, type WorkerRunningInterval } from "./result";
+import { WORKER_FREEZE_THRESHOLD_MS, type WorkerJobVariant, type WorkerRunningInterval } from "./result";
 
 export interface WorkerHeartbeatTick {
   readonly seq: number;
@@ -46,7 +46,7 @@ export function groupTicksIntoIntervals(
   policy: WorkerJobVariant,
   node: string,
   ticks: readonly WorkerHeartbeatTick[],
-  frozenAfterMs = WORKER_FROZEN_AFTER_MS,
+  frozenAfterMs = WORKER_FREEZE_THRESHOLD_MS,
 ): WorkerRunningInterval[] {
   const stretches: WorkerRunningInterval[] = [];
   for (const [instance, group] of groupBy(ticks, (tick) => tick.instance)) {

@@ -14,8 +14,8 @@ import {
   type WorkerOverlap,
 } from "./analysis-intervals";
 import {
-  WORKER_FROZEN_AFTER_MS,
-  MAX_WORKER_STALL_MS,
+  WORKER_FREEZE_THRESHOLD_MS,
+  MAX_TOLERATED_WORKER_STALL_MS,
   HEARTBEAT_TICK_MS,
   type DrillCaseRun,
   type ExchangeConnection,
@@ -40,14 +40,15 @@ export function measureWorkerUptime(policy: WorkerJobVariant, run: RunObservatio
   const last = gaps.at(-1);
   const began = firstDisruptionTime(run);
   // A short gap at the end of the run is not an outage: a busy machine may just have stalled the worker.
-  const endsDown = last && last.to >= run.to && intervalLength(last) > MAX_WORKER_STALL_MS;
+  const endsDown = last && last.to >= run.to && intervalLength(last) > MAX_TOLERATED_WORKER_STALL_MS;
   return {
     overlapMs: roundToTenth(totalIntervalLength(findOverlaps(own))),
     overlapAtMostMs: roundToTenth(totalIntervalLength(findOverlaps(upperBoundIntervals(policy, run)))),
     connectionOverlapMs: roundToTenth(totalIntervalLength(findOverlaps(activeConnectionIntervals(policy, run)))),
     longestGapMs: roundToTenth(longestLength(gaps)),
     starts: instancesStartedInRun(policy, run).length,
-    undisturbed: new Set(own.map(({ instance }) => instance)).size === 1 && longestLength(gaps) <= MAX_WORKER_STALL_MS,
+    undisturbed:
+      new Set(own.map(({ instance }) => instance)).size === 1 && longestLength(gaps) <= MAX_TOLERATED_WORKER_STALL_MS,
     downForMs: endsDown ? null : last && last.to > began ? roundToTenth(last.to - began) : 0,
   };
 }
@@ -59,11 +60,11 @@ export function findWorkerOverlaps(policy: WorkerJobVariant, run: RunObservation
 
 /**
  * Returns the intervals of a drill run in which no worker ran. The run begins and ends between two heartbeat ticks, so
- * a gap at either end counts only if it is longer than `WORKER_FROZEN_AFTER_MS`.
+ * a gap at either end counts only if it is longer than `WORKER_FREEZE_THRESHOLD_MS`.
  */
 export function findWorkerGaps(policy: WorkerJobVariant, run: RunObservations): TimeInterval[] {
   return findGaps(runningIntervals(policy, run), run).filter(
-    (gap) => intervalLength(gap) > WORKER_FROZEN_AFTER_MS || (gap.from > run.from && gap.to < run.to),
+    (gap) => intervalLength(gap) > WORKER_FREEZE_THRESHOLD_MS || (gap.from > run.from && gap.to < run.to),
   );
 }
 
@@ -142,9 +143,9 @@ function instancesStartedInRun(policy: WorkerJobVariant, { stretches, from, to }
   for (const stretch of stretches)
     if (stretch.policy === policy)
       first.set(stretch.instance, Math.min(stretch.from, first.get(stretch.instance) ?? Infinity));
-  // A worker that was already running writes a tick within WORKER_FROZEN_AFTER_MS of the run's start, so it does not
+  // A worker that was already running writes a tick within WORKER_FREEZE_THRESHOLD_MS of the run's start, so it does not
   // count as started.
-  return [...first].filter(([, at]) => at > from + WORKER_FROZEN_AFTER_MS && at < to).map(([instance]) => instance);
+  return [...first].filter(([, at]) => at > from + WORKER_FREEZE_THRESHOLD_MS && at < to).map(([instance]) => instance);
 }
 
 function longestLength(intervals: readonly TimeInterval[]): number {

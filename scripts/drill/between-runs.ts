@@ -4,9 +4,9 @@
  */
 import { measureWorkerUptime } from "./analysis";
 import type { TimeInterval } from "./analysis-intervals";
-import type { HeartbeatTickStore } from "./tick-record";
+import type { WorkerHeartbeatStore } from "./tick-record";
 
-export class InterRunOverlapTracker {
+export class WorkerOverlapBetweenRunsTracker {
   /**
    * Intervals between drill runs that have not been checked for worker overlap yet. The interval before an aborted run
    * is checked with the next run.
@@ -34,7 +34,7 @@ export class InterRunOverlapTracker {
    * Checks the pending intervals between runs for worker overlap, and clears them.
    * @returns an upper bound on the milliseconds in which two of the platform's workers ran at once
    */
-  measureOverlap(record: Pick<HeartbeatTickStore, "stretches">): number {
+  measureOverlap(record: Pick<WorkerHeartbeatStore, "stretches">): number {
     const windows = this.windows;
     this.windows = [];
     return windows.reduce(

@@ -6,7 +6,7 @@ import { hasFakeWallClock, withFakeWallClock } from "./job-variants";
 import type { NomadOperatorClient } from "../systems/nomad/operator";
 import type { WorkerJobVariant } from "./result";
 import type { RunningWorker } from "./drill-lab";
-import { LEASELESS_WORKER_JOB } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 import type { DrillWorkerJobController } from "./worker-jobs";
 
 export interface CaseSetupContext {
@@ -101,13 +101,13 @@ async function colocatePlainWorker(given: CasePreconditions, stage: CaseSetupCon
   if (await isPlainWorkerReady(node, movableClock, stage)) return;
   stage.say(`the plain worker is placed on ${node}`);
   await stage.jobs.placePlain(node);
-  const registered = await stage.operator.job(LEASELESS_WORKER_JOB);
+  const registered = await stage.operator.job(WORKER_WITHOUT_LEASE_JOB_ID);
   if (movableClock && registered) await stage.operator.register(withFakeWallClock(registered));
   await waitUntil(
     PLACEMENT_TIMEOUT,
     stage,
     async () => isPlainWorkerReady(node, movableClock, stage),
-    () => `the plain worker does not run on ${node} alone; see: npm run gvfx -- why ${LEASELESS_WORKER_JOB}`,
+    () => `the plain worker does not run on ${node} alone; see: npm run gvfx -- why ${WORKER_WITHOUT_LEASE_JOB_ID}`,
   );
 }
 
@@ -119,8 +119,8 @@ async function isPlainWorkerReady(
   const seen = running("plain");
   if (seen.length !== 1 || seen[0].node !== node) return false;
   const [registered, current] = await Promise.all([
-    operator.job(LEASELESS_WORKER_JOB),
-    jobs.current(LEASELESS_WORKER_JOB),
+    operator.job(WORKER_WITHOUT_LEASE_JOB_ID),
+    jobs.current(WORKER_WITHOUT_LEASE_JOB_ID),
   ]);
   const fresh =
     current.length === 1 && current[0].node === node && current[0].tasks.every(({ restarts }) => restarts === 0);

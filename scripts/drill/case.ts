@@ -13,7 +13,7 @@ const LASTING_FAULTS = [
   "crash-consul",
   "crash-nomad",
 ] as const;
-export type FaultLastingUntilHealed = (typeof LASTING_FAULTS)[number];
+export type FaultRequiringRevert = (typeof LASTING_FAULTS)[number];
 
 /**
  * Where a fault is injected.
@@ -46,7 +46,7 @@ type FaultDuration = Duration | "until replaced";
 
 export type CaseStep =
   | {
-      readonly fault: FaultLastingUntilHealed;
+      readonly fault: FaultRequiringRevert;
       readonly at: FaultTarget;
       readonly for: FaultDuration;
       /**

@@ -5,7 +5,7 @@ import { Duration } from "../../contracts/units";
 import type { OperatorActionDependencies } from "./action-dependencies";
 import { FAKETIME_CLOCK_FILE } from "./job-variants";
 import type { TimelineEventRecorder } from "./drill-lab";
-import { LEASELESS_WORKER_JOB } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 
 const HOUR_SECONDS = 3_600;
 /**
@@ -50,7 +50,7 @@ export async function injectClockJumps(at: ClockJumpDependencies, mark: Timeline
  * process appears in a container that the lease wrapper supervises.
  */
 async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, seconds: number): Promise<void> {
-  const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(LEASELESS_WORKER_JOB))];
+  const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(WORKER_WITHOUT_LEASE_JOB_ID))];
   await Promise.all(
     tasks.map(({ allocation, node }) =>
       engine.text([

@@ -5,12 +5,12 @@ import type {
   ExchangeConnection,
   DuplicateWorkCounts,
   DrillEventKind,
-  LeasePhase,
+  LeaseStateTransition,
   WorkerJobVariant,
   WorkerRunningInterval,
 } from "./result";
 
-/** A worker that wrote a heartbeat tick recently enough to count as running (`MAX_TICK_AGE_MS`). */
+/** A worker that wrote a heartbeat tick recently enough to count as running (`MAX_WORKER_HEARTBEAT_AGE_MS`). */
 export interface RunningWorker {
   readonly policy: WorkerJobVariant;
   readonly instance: string;
@@ -24,7 +24,7 @@ export type TimelineEventRecorder = (kind: DrillEventKind, what: string) => void
 export interface DrillCaseEvidence {
   readonly stretches: readonly WorkerRunningInterval[];
   readonly connections: readonly ExchangeConnection[];
-  readonly phases: readonly LeasePhase[];
+  readonly phases: readonly LeaseStateTransition[];
   readonly duplicates: DuplicateWorkCounts;
   /** Times at which orders from the platform's workers reached the exchange's test double. */
   readonly workerOrders: readonly number[];
@@ -40,7 +40,7 @@ export interface DrillCaseEvidence {
   readonly lastWorkerRuns: number;
 }
 
-export interface DrillCaseObservation {
+export interface ActiveDrillCaseRecording {
   /** When the recording of the drill case began. */
   readonly from: number;
   /**
@@ -83,7 +83,7 @@ export interface DrillLab {
    */
   readonly arrange: (given: CasePreconditions) => Promise<void>;
   /** Begins to record the stream of test orders and the workers' heartbeat ticks. */
-  readonly observe: () => Promise<DrillCaseObservation>;
+  readonly observe: () => Promise<ActiveDrillCaseRecording>;
   /** Injects a fault or performs an operator action. */
   readonly perform: (
     step: Exclude<CaseStep, { readonly wait: Duration }>,

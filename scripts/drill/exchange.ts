@@ -4,7 +4,7 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { parseJsonBody, request, UnexpectedResponse } from "../systems/http";
 import type { ExchangeConnection, DuplicateWorkCounts, WorkerRunningInterval } from "./result";
-import { LEASELESS_WORKER_JOB, findWorkerVariantByJobId } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID, findWorkerVariantByJobId } from "./tick-record";
 
 const connectionsSchema = z.object({
   record: z.array(
@@ -62,13 +62,14 @@ export function selectWorkerConnections(record: z.output<typeof connectionsSchem
 }
 
 const isLeasedWorkerOrder = (id: string | null): boolean => new RegExp(`^worker-${JOBS.worker}-\\d+$`).test(id ?? "");
-const isPlainWorkerOrder = (id: string | null): boolean => id?.startsWith(`worker-${LEASELESS_WORKER_JOB}-`) ?? false;
+const isPlainWorkerOrder = (id: string | null): boolean =>
+  id?.startsWith(`worker-${WORKER_WITHOUT_LEASE_JOB_ID}-`) ?? false;
 
 /**
  * Returns when orders from the platform's workers (those with a lease) reached the exchange, within a time range. Each
  * worker sends one order per second.
  */
-export function listLeaseHolderOrderTimes(
+export function listOrderTimesOfLeasedWorkers(
   { orders }: Pick<RecordedOrders, "orders">,
   window: { readonly from: number; readonly to: number },
 ): number[] {

@@ -3,10 +3,10 @@ import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { OperatorActionDependencies } from "./action-dependencies";
-import { withWorkerCount, withCrashingWorker, withMetaForcingNewJobVersion } from "./job-variants";
+import { withWorkerCount, withCrashingWorker, withDrillVersionInJobMeta } from "./job-variants";
 import type { RegisteredJob } from "../systems/nomad/operator";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
-import { LEASELESS_WORKER_JOB } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 import { WORKER_TASK_GROUP_NAME } from "./worker-jobs";
 import { UnexpectedResponse } from "../systems/http";
 
@@ -29,7 +29,7 @@ export class WorkerJobOperatorActions {
   async redeploy(count: number, what: string, mark: TimelineEventRecorder): Promise<DrillStepResult> {
     return this.register(
       what,
-      (job) => Array.from({ length: count }, () => withMetaForcingNewJobVersion(job, this.nextVersion())),
+      (job) => Array.from({ length: count }, () => withDrillVersionInJobMeta(job, this.nextVersion())),
       mark,
     );
   }
@@ -38,7 +38,7 @@ export class WorkerJobOperatorActions {
     const { jobs, wait } = this.at;
     await this.register(
       "a version that crashes is registered",
-      (job) => [withCrashingWorker(withMetaForcingNewJobVersion(job, this.nextVersion()))],
+      (job) => [withCrashingWorker(withDrillVersionInJobMeta(job, this.nextVersion()))],
       mark,
     );
     const end = Date.now() + REVERT_TIMEOUT.milliseconds;
@@ -72,7 +72,7 @@ export class WorkerJobOperatorActions {
    */
   async replace(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { jobs, terraform } = this.at;
-    const plain = await jobs.operator.job(LEASELESS_WORKER_JOB);
+    const plain = await jobs.operator.job(WORKER_WITHOUT_LEASE_JOB_ID);
     mark("action", `terraform apply -replace=nomad_job.${JOBS.worker}`);
     await settleAllOrThrow([
       terraform.apply("app", { replace: [`nomad_job.${JOBS.worker}`] }),

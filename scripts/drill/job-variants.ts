@@ -8,7 +8,7 @@ import { appEnvironment } from "../../constructs/jobs/app-environment";
 import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import type { Environment } from "../../environments/schema";
 import type { RegisteredJob, RegisteredTask } from "../systems/nomad/operator";
-import { LEASELESS_WORKER_JOB } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 
 /** Job meta key that the drill changes to force a new job version. */
 const VERSION_META = "drill";
@@ -24,7 +24,7 @@ const MOVABLE_CLOCK_ENV = {
 const CRASH_ENV = { LAB_FAULT: "crash" } as const;
 const DRILL_ENV_KEYS: ReadonlySet<string> = new Set([...Object.keys(MOVABLE_CLOCK_ENV), ...Object.keys(CRASH_ENV)]);
 
-export const withMetaForcingNewJobVersion = (job: RegisteredJob, version: string): RegisteredJob => ({
+export const withDrillVersionInJobMeta = (job: RegisteredJob, version: string): RegisteredJob => ({
   ...job,
   Meta: { ...job.Meta, [VERSION_META]: version },
 });
@@ -84,8 +84,8 @@ export function buildLeaselessWorkerJob(leased: RegisteredJob, env: Environment,
   const { image, dns_servers } = task.Config;
   const { Region, Datacenters, Namespace } = leased;
   return {
-    ID: LEASELESS_WORKER_JOB,
-    Name: LEASELESS_WORKER_JOB,
+    ID: WORKER_WITHOUT_LEASE_JOB_ID,
+    Name: WORKER_WITHOUT_LEASE_JOB_ID,
     Region,
     Datacenters,
     Namespace,

@@ -5,7 +5,7 @@ import type { OperatorAction } from "./case";
 import { injectClockJumps } from "./clock-jump";
 import { WorkerJobOperatorActions } from "./job-actions";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
-import { LEASELESS_WORKER_JOB } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 
 export class LabOperatorActions {
   private readonly onJobs: WorkerJobOperatorActions;
@@ -62,7 +62,7 @@ export class LabOperatorActions {
   ): Promise<DrillStepResult> {
     mark("action", what);
     const { jobs } = this.at;
-    const all = [...(await jobs.current(JOBS.worker)), ...(await jobs.current(LEASELESS_WORKER_JOB))];
+    const all = [...(await jobs.current(JOBS.worker)), ...(await jobs.current(WORKER_WITHOUT_LEASE_JOB_ID))];
     await Promise.all(all.map(({ id }) => act(id)));
     return {};
   }

@@ -10,9 +10,9 @@ import type { FaultInjector } from "../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET } from "../lab/break/targets";
 import type { DockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/lab/machines";
-import type { FaultLastingUntilHealed, SelfRecoveringFault, FaultTarget } from "./case";
+import type { FaultRequiringRevert, SelfRecoveringFault, FaultTarget } from "./case";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
-import { LEASELESS_WORKER_JOB } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 import type { DrillWorkerJobController } from "./worker-jobs";
 
 interface FaultTargetLocator {
@@ -39,7 +39,7 @@ export class LabFaultInjector {
   ) {}
 
   async injectLasting(
-    fault: FaultLastingUntilHealed,
+    fault: FaultRequiringRevert,
     place: FaultTarget,
     mark: TimelineEventRecorder,
   ): Promise<ActiveFault> {
@@ -149,7 +149,7 @@ export class LabFaultInjector {
 
   private async pauseWorkers(mark: TimelineEventRecorder): Promise<ActiveFault> {
     const entries = await this.breaker.break("pause", [JOBS.worker], {}, (line) => mark("fault", line));
-    const plain = await this.jobs.tasks(LEASELESS_WORKER_JOB);
+    const plain = await this.jobs.tasks(WORKER_WITHOUT_LEASE_JOB_ID);
     for (const { node, container } of plain) await this.engine.inside(node.container).text(["pause", container]);
     const heal = async (): Promise<void> => {
       await this.breaker.heal({ entries }, (line) => mark("heal", line));
@@ -159,7 +159,7 @@ export class LabFaultInjector {
   }
 
   private async listWorkerTasks() {
-    return [...(await this.jobs.tasks(JOBS.worker)), ...(await this.jobs.tasks(LEASELESS_WORKER_JOB))];
+    return [...(await this.jobs.tasks(JOBS.worker)), ...(await this.jobs.tasks(WORKER_WITHOUT_LEASE_JOB_ID))];
   }
 }
 

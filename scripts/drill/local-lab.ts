@@ -18,7 +18,7 @@ import { collectLabStatus } from "../lab/status/collect";
 import { Terraform } from "../systems/terraform/terraform";
 import { measureWorkerUptime } from "./analysis";
 import { setUpCase, type CaseSetupContext } from "./case-setup";
-import { InterRunOverlapTracker } from "./between-runs";
+import { WorkerOverlapBetweenRunsTracker } from "./between-runs";
 import { DrillClock } from "./clock";
 import { DuplicateRowCounter } from "./database";
 import { ExchangeTestDoubleClient } from "./exchange";
@@ -26,16 +26,16 @@ import { runCleanupSteps } from "./cleanup";
 import { ConsulKeyOverride } from "./consul-key-override";
 import { LabOperatorActions } from "./lab-actions";
 import { LabFaultInjector } from "./lab-faults";
-import { startDrillCaseObservation } from "./observe";
+import { startDrillCaseRecording } from "./observe";
 import { NomadOperatorClient } from "../systems/nomad/operator";
 import type { RunningWorker, DrillLab } from "./drill-lab";
 import { CommandInterrupted } from "../command/errors";
-import { LEASELESS_WORKER_JOB, HeartbeatTickStore } from "./tick-record";
-import { HeartbeatTickReader } from "./tick-reader";
+import { WORKER_WITHOUT_LEASE_JOB_ID, WorkerHeartbeatStore } from "./tick-record";
+import { WorkerHeartbeatReader } from "./tick-reader";
 import { DrillWorkerJobController } from "./worker-jobs";
 
 /** A lab that is prepared for a drill, and the function that restores it afterwards. */
-export interface OpenedDrillLab {
+export interface DrillLabSession {
   readonly scene: DrillLab;
   /**
    * Returns the total time in which two of the platform's workers ran at once, and the longest time in which none ran.
@@ -70,7 +70,7 @@ export async function openDrillLab(
   env: Environment,
   lab: Lab,
   { signal, say, engine = new DockerClient(), bare = false }: OpenDrillLabOptions,
-): Promise<OpenedDrillLab> {
+): Promise<DrillLabSession> {
   const access = readLabEndpointsAndCredentials(env);
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
@@ -85,8 +85,12 @@ export async function openDrillLab(
     engine.text(["version", "--format", "{{.Server.Version}}"]),
   ]);
 
-  const [clock, record, between] = [new DrillClock(), new HeartbeatTickStore(), new InterRunOverlapTracker()];
-  const reader = new HeartbeatTickReader({ engine, nodes, dataDir: env.nomad.dataDir, record, clock });
+  const [clock, record, between] = [
+    new DrillClock(),
+    new WorkerHeartbeatStore(),
+    new WorkerOverlapBetweenRunsTracker(),
+  ];
+  const reader = new WorkerHeartbeatReader({ engine, nodes, dataDir: env.nomad.dataDir, record, clock });
   const wait = (time: Duration): Promise<void> =>
     pause(time.milliseconds, undefined, { signal }).catch(() => {
       throw new CommandInterrupted();
@@ -159,7 +163,7 @@ export async function openDrillLab(
     problems,
     running,
     arrange: (given) => setUpCase(given, stage),
-    observe: () => startDrillCaseObservation(sources),
+    observe: () => startDrillCaseRecording(sources),
     perform: async (step, mark) => {
       if ("act" in step) return acts.perform(step.act, mark);
       if ("at" in step) return faults.injectLasting(step.fault, step.at, mark);
@@ -201,7 +205,7 @@ export async function openDrillLab(
       throw error;
     }
   }
-  const workers: OpenedDrillLab["workers"] = async (from) => {
+  const workers: DrillLabSession["workers"] = async (from) => {
     await reader.waitUntilCaughtUp();
     const to = clock.now();
     const seen = { from, to, events: [], stretches: record.stretches(from, to), connections: [] };
@@ -237,7 +241,7 @@ async function platformProblems(
   ]);
   const workers = running("lease");
   return [
-    ...status.problems.map(({ what }) => what).filter((what) => !what.startsWith(`${LEASELESS_WORKER_JOB}:`)),
+    ...status.problems.map(({ what }) => what).filter((what) => !what.startsWith(`${WORKER_WITHOUT_LEASE_JOB_ID}:`)),
     ...(deployment === undefined || ["successful", "failed", "cancelled"].includes(deployment)
       ? []
       : [`${JOBS.worker}: its deployment is ${deployment}`]),
@@ -254,7 +258,7 @@ async function prepareLab(
   env: Environment,
   consul: ConsulCluster,
   traffic: ConsulKeyOverride,
-  reader: HeartbeatTickReader,
+  reader: WorkerHeartbeatReader,
   say: (line: string) => void,
 ): Promise<void> {
   const owner = await new ConsulKeyOverride(consul, kvPaths(env.nomad.namespace).workerOwner).value();
@@ -273,8 +277,8 @@ async function prepareLab(
  * double
  */
 async function seen(
-  reader: HeartbeatTickReader,
-  record: HeartbeatTickStore,
+  reader: WorkerHeartbeatReader,
+  record: WorkerHeartbeatStore,
   clock: DrillClock,
   jobs: DrillWorkerJobController,
   wait: (time: Duration) => Promise<void>,

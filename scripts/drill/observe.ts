@@ -1,22 +1,22 @@
 /** Records a drill case while it runs, and collects the evidence from all sources when it ends. */
 import { JOBS } from "../../contracts/services";
-import type { InterRunOverlapTracker } from "./between-runs";
+import type { WorkerOverlapBetweenRunsTracker } from "./between-runs";
 import type { DrillClock } from "./clock";
 import type { DuplicateRowCounter } from "./database";
-import { countOrders, listLeaseHolderOrderTimes, type ExchangeTestDoubleClient } from "./exchange";
-import { startOrderStream } from "./order-stream";
-import { parseLeasePhases, type LeaseProgramAllocationLog } from "./phases";
-import { WORKER_FROZEN_AFTER_MS, type LeasePhase } from "./result";
-import type { DrillCaseObservation } from "./drill-lab";
-import type { HeartbeatTickReader } from "./tick-reader";
-import type { HeartbeatTickStore } from "./tick-record";
+import { countOrders, listOrderTimesOfLeasedWorkers, type ExchangeTestDoubleClient } from "./exchange";
+import { startSendingTestOrders } from "./order-stream";
+import { parseLeaseStateTransitions, type WorkerLeaseAllocationLog } from "./phases";
+import { WORKER_FREEZE_THRESHOLD_MS, type LeaseStateTransition } from "./result";
+import type { ActiveDrillCaseRecording } from "./drill-lab";
+import type { WorkerHeartbeatReader } from "./tick-reader";
+import type { WorkerHeartbeatStore } from "./tick-record";
 import type { DrillWorkerJobController } from "./worker-jobs";
 
 export interface DrillObservationSources {
   readonly clock: Pick<DrillClock, "now" | "toWall" | "fromWall">;
-  readonly record: HeartbeatTickStore;
-  readonly reader: Pick<HeartbeatTickReader, "waitUntilCaughtUp">;
-  readonly between: InterRunOverlapTracker;
+  readonly record: WorkerHeartbeatStore;
+  readonly reader: Pick<WorkerHeartbeatReader, "waitUntilCaughtUp">;
+  readonly between: WorkerOverlapBetweenRunsTracker;
   readonly jobs: Pick<DrillWorkerJobController, "allocations" | "log">;
   readonly exchange: Pick<ExchangeTestDoubleClient, "connections" | "orders" | "repeatedRequests">;
   readonly database: Pick<DuplicateRowCounter, "count">;
@@ -36,12 +36,12 @@ const LOG_BYTES = 400_000;
 /** Number of recent allocations whose logs are read, each from its own node. Covers all that one case can create. */
 const MAX_ALLOCATION_LOGS = 8;
 
-export async function startDrillCaseObservation(sources: DrillObservationSources): Promise<DrillCaseObservation> {
+export async function startDrillCaseRecording(sources: DrillObservationSources): Promise<ActiveDrillCaseRecording> {
   const { clock, record, reader, between, exchange, database, gateways, token } = sources;
   const from = clock.now();
   between.begin(from);
   record.discardBefore(Math.min(between.earliestPendingTime(), from - TICK_HISTORY_MS));
-  const orders = startOrderStream(gateways, token);
+  const orders = startSendingTestOrders(gateways, token);
   return {
     from,
     abandon: async () => {
@@ -57,7 +57,7 @@ export async function startDrillCaseObservation(sources: DrillObservationSources
       const leased = stretches.filter(({ policy }) => policy === "lease").sort((a, b) => a.to - b.to);
       const instances = new Set(leased.map(({ instance }) => instance));
       const [connections, seen, repeated, { runWriters, ...counted }, phases] = await Promise.all([
-        exchange.connections(from - WORKER_FROZEN_AFTER_MS),
+        exchange.connections(from - WORKER_FREEZE_THRESHOLD_MS),
         exchange.orders(from),
         Promise.all(orders.loads.map((load) => exchange.repeatedRequests(load))),
         database.count({ from: clock.toWall(from), to: clock.toWall(to), instances }),
@@ -69,7 +69,7 @@ export async function startDrillCaseObservation(sources: DrillObservationSources
         phases,
         overlapBeforeMs: between.measureOverlap(record),
         lastWorkerRuns: runWriters.filter((instance) => instance === leased.at(-1)?.instance).length,
-        workerOrders: listLeaseHolderOrderTimes(seen, { from, to }),
+        workerOrders: listOrderTimesOfLeasedWorkers(seen, { from, to }),
         duplicates: {
           ...countOrders(
             seen,
@@ -92,13 +92,13 @@ async function readLeasePhases(
   { jobs, clock, say }: DrillObservationSources,
   from: number,
   to: number,
-): Promise<LeasePhase[]> {
+): Promise<LeaseStateTransition[]> {
   const allocations = (await jobs.allocations(JOBS.worker))
     .sort((a, b) => b.createdAt - a.createdAt)
     .slice(0, MAX_ALLOCATION_LOGS);
   const logs = await Promise.all(
     allocations.flatMap(({ id, node }) =>
-      (["stdout", "stderr"] as const).map(async (stream): Promise<LeaseProgramAllocationLog | undefined> => {
+      (["stdout", "stderr"] as const).map(async (stream): Promise<WorkerLeaseAllocationLog | undefined> => {
         const text = await jobs.log(id, stream, LOG_BYTES).catch(() => undefined);
         return text === undefined
           ? undefined
@@ -107,7 +107,7 @@ async function readLeasePhases(
     ),
   );
   const phases = logs
-    .flatMap((log) => (log ? parseLeasePhases(log, (wall) => clock.fromWall(wall)) : []))
+    .flatMap((log) => (log ? parseLeaseStateTransitions(log, (wall) => clock.fromWall(wall)) : []))
     .filter(({ at }) => at >= from && at <= to);
   if (phases.length === 0 && logs.every((log) => log === undefined))
     say("no worker task's log could be read, so the report will not show when each worker acquired or lost the lease");

@@ -20,7 +20,7 @@ interface OrderStream {
  * Starts sending orders. Requests to a node that is down fail, and are not retried.
  * @param gateways the gateways' URLs
  */
-export function startOrderStream(gateways: readonly string[], token: string): OrderStream {
+export function startSendingTestOrders(gateways: readonly string[], token: string): OrderStream {
   const end = new AbortController();
   const loads = gateways.map((url) =>
     startLoadTest({

@@ -1,6 +1,6 @@
 /** Parses lease phases (standby, active and so on) from the logs of the lease wrapper, which supervises the worker. */
 import { z } from "zod";
-import type { LeasePhase } from "./result";
+import type { LeaseStateTransition } from "./result";
 import { parseJson } from "../command/json";
 
 const entrySchema = z.object({
@@ -10,7 +10,7 @@ const entrySchema = z.object({
   reason: z.string().nullish(),
 });
 
-export interface LeaseProgramAllocationLog {
+export interface WorkerLeaseAllocationLog {
   readonly node: string;
   readonly allocation: string;
   readonly text: string;
@@ -22,16 +22,16 @@ export interface LeaseProgramAllocationLog {
  * Parses the phase changes from a lease wrapper's log.
  * @param onClock converts epoch milliseconds to the workers' monotonic clock
  */
-export function parseLeasePhases(
-  { node, allocation, text, whole }: LeaseProgramAllocationLog,
+export function parseLeaseStateTransitions(
+  { node, allocation, text, whole }: WorkerLeaseAllocationLog,
   onClock: (wallMs: number) => number,
-): LeasePhase[] {
+): LeaseStateTransition[] {
   const entries = text.split("\n").flatMap((line) => {
     // The worker's own output is interleaved with the wrapper's JSON lines.
     const parsed = line.startsWith("{") ? entrySchema.safeParse(parseJson(line)) : undefined;
     return parsed?.success ? [parsed.data] : [];
   });
-  const phase = (at: string, name: string, reason: string | null): LeasePhase => ({
+  const phase = (at: string, name: string, reason: string | null): LeaseStateTransition => ({
     at: onClock(Date.parse(at)),
     node,
     allocation: allocation.slice(0, 8),

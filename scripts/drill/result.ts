@@ -18,12 +18,12 @@ export const HEARTBEAT_TICK_MS = 100;
  * Pause in heartbeat ticks above which a worker counts as frozen. A busy machine delays a tick by less than these five
  * tick intervals.
  */
-export const WORKER_FROZEN_AFTER_MS = 500;
+export const WORKER_FREEZE_THRESHOLD_MS = 500;
 /**
  * Longest pause in heartbeat ticks that is attributed to machine load instead of the fault. On two cores, starting a
  * container or an agent was seen to stall a process for 0.6 s.
  */
-export const MAX_WORKER_STALL_MS = 1_000;
+export const MAX_TOLERATED_WORKER_STALL_MS = 1_000;
 
 /** An interval in which one worker process ran without a pause, from its first heartbeat tick to its last. */
 export interface WorkerRunningInterval {
@@ -63,7 +63,7 @@ export interface DrillEvent {
 }
 
 /** A change of lease state, such as standby to active, logged by the lease wrapper that supervises the worker. */
-export interface LeasePhase {
+export interface LeaseStateTransition {
   readonly at: number;
   readonly node: string;
   /** First eight characters of the wrapper's allocation id. */
@@ -93,7 +93,7 @@ export interface WorkerUptimeMeasurements {
   readonly longestGapMs: number;
   /** Number of worker processes that started during the case. */
   readonly starts: number;
-  /** Whether the original process was the only worker, and never paused for more than MAX_WORKER_STALL_MS. */
+  /** Whether the original process was the only worker, and never paused for more than MAX_TOLERATED_WORKER_STALL_MS. */
   readonly undisturbed: boolean;
   /**
    * Time from the first fault or action until the last gap ended; 0 if the worker never stopped, null if none ran at
@@ -172,7 +172,7 @@ export interface DrillCaseRun {
   readonly events: readonly DrillEvent[];
   readonly stretches: readonly WorkerRunningInterval[];
   readonly connections: readonly ExchangeConnection[];
-  readonly phases: readonly LeasePhase[];
+  readonly phases: readonly LeaseStateTransition[];
   readonly measures: Readonly<Record<WorkerJobVariant, WorkerUptimeMeasurements>>;
   readonly duplicates: DuplicateWorkCounts;
   readonly expectations: readonly ExpectationResult[];

@@ -8,7 +8,7 @@ import type { DrillReport, ResultsReusedFromEarlierDrill } from "./result";
  */
 const CASE_SPECIFIC_SETTINGS: Readonly<Record<string, (drillCase: DrillCase) => boolean>> = {
   // The initial heartbeat TTL that a new Nomad leader grants matters only in cases that lose the leader.
-  "nomad.failoverHeartbeatTtl": mayLoseNomadLeader,
+  "nomad.failoverHeartbeatTtl": mayTakeDownNomadLeader,
 };
 
 interface CurrentCommitAndSettings {
@@ -80,7 +80,7 @@ export function removeCaseResultsFromReport(report: DrillReport, again: readonly
 }
 
 /** Returns whether a case takes down Nomad's leader, or may do so because the leader can be on the worker's node. */
-export function mayLoseNomadLeader({ given, steps }: DrillCase): boolean {
+export function mayTakeDownNomadLeader({ given, steps }: DrillCase): boolean {
   return steps.some((step) => {
     if (!("fault" in step)) return false;
     if (step.fault === "kill-nomad-agent") return given?.leader === undefined || given.leader === "worker-node";

@@ -6,7 +6,7 @@ import { Duration } from "../../contracts/units";
 import { measureWorkerUptime, longestEventGapDuringFault } from "./analysis";
 import type { DrillCase, CaseStep } from "./case";
 import { evaluateExpectations } from "./expectations";
-import { MAX_WORKER_STALL_MS, type DrillCaseRun, type DrillEvent } from "./result";
+import { MAX_TOLERATED_WORKER_STALL_MS, type DrillCaseRun, type DrillEvent } from "./result";
 import type { TimelineEventRecorder, DrillLab } from "./drill-lab";
 import { CommandInterrupted } from "../command/errors";
 
@@ -16,9 +16,9 @@ const BASELINE_PERIOD = Duration.seconds(3);
 const MIN_HEALTHY_TIME = Duration.seconds(3);
 /**
  * How long to keep observing after the lab has recovered. A duplicate worker would start within 4 s. The added
- * `MAX_WORKER_STALL_MS` ensures that heartbeat ticks cover those 4 s even if the worker stalls.
+ * `MAX_TOLERATED_WORKER_STALL_MS` ensures that heartbeat ticks cover those 4 s even if the worker stalls.
  */
-const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_WORKER_STALL_MS));
+const POST_RECOVERY_PERIOD = Duration.seconds(4).plus(Duration.ms(MAX_TOLERATED_WORKER_STALL_MS));
 const POLL_INTERVAL = Duration.ms(500);
 /**
  * Time allowed for the lab to become healthy after a fault: twice the longest retry interval of a Nomad template, plus

@@ -16,7 +16,7 @@ export async function currentCommit(): Promise<string> {
 }
 
 /** Returns every duration in the environment's `lease` and `nomad` sections, such as `"lease.ttl": "10s"`. */
-export function listLeaseAndNomadDurations({ lease, nomad }: Environment): Record<string, string> {
+export function listLeaseAndNomadTimingSettings({ lease, nomad }: Environment): Record<string, string> {
   const times = (section: string, values: object): [string, string][] =>
     Object.entries(values).flatMap(([name, value]): [string, string][] =>
       value instanceof Duration ? [[`${section}.${name}`, `${value}`]] : [],

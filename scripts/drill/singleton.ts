@@ -5,9 +5,9 @@ import type { Environment, Lab } from "../../environments/schema";
 import type { DrillCase } from "./case";
 import { DRILL_CASES } from "./cases";
 import { updateReportForResumedDrill, removeCaseResultsFromReport } from "./resume";
-import { currentCommit, collectDrillHostInfo, listLeaseAndNomadDurations } from "./run-conditions";
+import { currentCommit, collectDrillHostInfo, listLeaseAndNomadTimingSettings } from "./run-conditions";
 import { runDrill } from "./drill";
-import { openDrillLab, type OpenedDrillLab } from "./local-lab";
+import { openDrillLab, type DrillLabSession } from "./local-lab";
 import type { DrillProgressDisplay } from "./progress";
 import { serializeFullReport } from "./report/json";
 import { renderDrillReportPage } from "./report/page";
@@ -30,7 +30,7 @@ interface SingletonDrillOptions {
   readonly progress: DrillProgressDisplay;
   readonly signal: AbortSignal;
   /** Opens the lab to drill. @default the local lab */
-  readonly open?: (...at: Parameters<typeof openDrillLab>) => Promise<Omit<OpenedDrillLab, "workers">>;
+  readonly open?: (...at: Parameters<typeof openDrillLab>) => Promise<Omit<DrillLabSession, "workers">>;
   /** Folder that contains every drill's results folder. @default .gvfx/lab/drill */
   readonly parent?: string;
 }
@@ -52,7 +52,7 @@ export async function runSingletonDrill(
     earlier &&
     updateReportForResumedDrill(removeCaseResultsFromReport(earlier.read(), again), {
       commit: await currentCommit(),
-      values: listLeaseAndNomadDurations(env),
+      values: listLeaseAndNomadTimingSettings(env),
     });
   const opened = await open(env, lab, { signal, say: (line) => progress.say(line) });
   try {
@@ -82,7 +82,7 @@ export async function runSingletonDrill(
 async function newReport(
   env: Environment,
   { cases, leftOut = [], repetitions }: Pick<SingletonDrillOptions, "cases" | "leftOut" | "repetitions">,
-  { engineVersion, realConvex }: Pick<OpenedDrillLab, "engineVersion" | "realConvex">,
+  { engineVersion, realConvex }: Pick<DrillLabSession, "engineVersion" | "realConvex">,
 ): Promise<DrillReport> {
   return {
     createdAt: new Date().toISOString(),
@@ -91,7 +91,7 @@ async function newReport(
       environment: env.name,
       cases: cases.map(({ id }) => id),
       repetitions,
-      values: listLeaseAndNomadDurations(env),
+      values: listLeaseAndNomadTimingSettings(env),
     },
     machine: collectDrillHostInfo(engineVersion),
     ...(realConvex && { realConvex }),

@@ -7,7 +7,7 @@ import type { DockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/lab/machines";
 import { pollUntil } from "../command/poll";
 import type { DrillClock } from "./clock";
-import type { HeartbeatTickStore } from "./tick-record";
+import type { WorkerHeartbeatStore } from "./tick-record";
 import { parseJson } from "../command/json";
 
 /** Delay before the reader is restarted on a node, for example after the node was stopped. */
@@ -68,11 +68,11 @@ interface HeartbeatTickReaderProps {
   readonly nodes: readonly LabMachineDefinition[];
   /** Nomad's data directory on a node. */
   readonly dataDir: string;
-  readonly record: HeartbeatTickStore;
+  readonly record: WorkerHeartbeatStore;
   readonly clock: DrillClock;
 }
 
-export class HeartbeatTickReader {
+export class WorkerHeartbeatReader {
   private readonly stop = new AbortController();
   private readonly lastScanAt = new Map<string, number>();
   private running: Promise<unknown> = Promise.resolve();

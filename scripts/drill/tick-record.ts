@@ -2,24 +2,24 @@
 import { JOBS } from "../../contracts/services";
 import { parseHeartbeatTicks, groupTicksIntoIntervals, type WorkerHeartbeatTick } from "./analysis-ticks";
 import {
-  WORKER_FROZEN_AFTER_MS,
+  WORKER_FREEZE_THRESHOLD_MS,
   WORKER_JOB_VARIANTS,
   type WorkerJobVariant,
   type WorkerRunningInterval,
 } from "./result";
 import type { RunningWorker } from "./drill-lab";
 
-export const LEASELESS_WORKER_JOB = `${JOBS.worker}-plain`;
+export const WORKER_WITHOUT_LEASE_JOB_ID = `${JOBS.worker}-plain`;
 const POLICY_OF_JOB: Readonly<Record<string, WorkerJobVariant | undefined>> = {
   [JOBS.worker]: "lease",
-  [LEASELESS_WORKER_JOB]: "plain",
+  [WORKER_WITHOUT_LEASE_JOB_ID]: "plain",
 };
 
 /**
  * Maximum age of a worker's newest heartbeat tick for it to count as running. Ticks are written every 100 ms, read
  * every 200 ms, and piped through Docker.
  */
-export const MAX_TICK_AGE_MS = 1_000;
+export const MAX_WORKER_HEARTBEAT_AGE_MS = 1_000;
 
 interface TickFile {
   readonly node: string;
@@ -35,11 +35,11 @@ export function findWorkerVariantByJobId(job: string | undefined): WorkerJobVari
  * Returns which worker job wrote a heartbeat file named `.../ticks.<job>.<instance>.log`: "lease" for the platform's,
  * "plain" for the lease-less comparison job, or undefined for any other.
  */
-export function workerPolicyOfTickFile(path: string): WorkerJobVariant | undefined {
+export function findWorkerVariantByHeartbeatFile(path: string): WorkerJobVariant | undefined {
   return findWorkerVariantByJobId(/\/ticks\.([^./]+)\.[^/]*\.log$/.exec(path)?.[1]);
 }
 
-export class HeartbeatTickStore {
+export class WorkerHeartbeatStore {
   private readonly files = new Map<string, TickFile>();
   /** Invalid lines in each worker heartbeat file, and how many of them have already been reported. */
   private readonly unreadable = new Map<
@@ -49,7 +49,7 @@ export class HeartbeatTickStore {
 
   /** Parses and stores complete lines that were appended to a worker's heartbeat file. */
   append(node: string, path: string, text: string): void {
-    const policy = workerPolicyOfTickFile(path);
+    const policy = findWorkerVariantByHeartbeatFile(path);
     if (!policy) return;
     const key = `${node}:${path}`;
     const file = this.files.get(key) ?? { node, policy, ticks: [] };
@@ -96,7 +96,7 @@ export class HeartbeatTickStore {
         .filter((file) => file.policy === policy)
         .flatMap(({ node, ticks }) => groupTicksIntoIntervals(policy, node, ticks)),
     )
-      .filter((stretch) => stretch.to >= from - WORKER_FROZEN_AFTER_MS && stretch.from <= to)
+      .filter((stretch) => stretch.to >= from - WORKER_FREEZE_THRESHOLD_MS && stretch.from <= to)
       .sort((a, b) => a.from - b.from);
   }
 
@@ -115,7 +115,7 @@ export class HeartbeatTickStore {
   running(policy: WorkerJobVariant, now: number): RunningWorker[] {
     return [...this.files.values()].flatMap(({ node, policy: of, ticks }) => {
       const last = ticks.at(-1);
-      return of === policy && last && now - last.at <= MAX_TICK_AGE_MS
+      return of === policy && last && now - last.at <= MAX_WORKER_HEARTBEAT_AGE_MS
         ? [{ policy, instance: last.instance, node }]
         : [];
     });

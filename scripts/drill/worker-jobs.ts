@@ -11,7 +11,7 @@ import {
   buildLeaselessWorkerJob,
 } from "./job-variants";
 import type { NomadOperatorClient, RegisteredJob } from "../systems/nomad/operator";
-import { LEASELESS_WORKER_JOB } from "./tick-record";
+import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 
 export const WORKER_TASK_GROUP_NAME = "worker";
 const WORKER_TASK = "worker";
@@ -50,7 +50,7 @@ export class DrillWorkerJobController {
 
   /** Returns the platform's worker job and, if it exists, the lease-less comparison job, as registered in Nomad. */
   async both(): Promise<RegisteredJob[]> {
-    const plain = await this.operator.job(LEASELESS_WORKER_JOB);
+    const plain = await this.operator.job(WORKER_WITHOUT_LEASE_JOB_ID);
     return [await this.leased(), ...(plain ? [plain] : [])];
   }
 
@@ -66,9 +66,9 @@ export class DrillWorkerJobController {
   /** Removes the lease-less comparison job in any state; does nothing when there is none. */
   async removePlain(): Promise<void> {
     // Unpause the lease-less worker's containers first, because a paused container cannot be stopped.
-    for (const { node, container } of await this.tasks(LEASELESS_WORKER_JOB))
+    for (const { node, container } of await this.tasks(WORKER_WITHOUT_LEASE_JOB_ID))
       await this.engine.inside(node.container).call(["unpause", container]);
-    await this.operator.deregister(LEASELESS_WORKER_JOB, true);
+    await this.operator.deregister(WORKER_WITHOUT_LEASE_JOB_ID, true);
   }
 
   /**

@@ -6,7 +6,7 @@ import type { CommandIo } from "../command/io";
 import type { EndpointListingOptions } from "../systems/connection";
 import { formatEndpoints } from "../systems/connect";
 
-export function openCommand(environment: () => Environment, io: CommandIo = {}): Command {
+export function createPrintUrlsCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(environment, io);
   return new Command("open")
     .description("print the URLs of the frontend, the APIs and the cluster UIs, and where to find each token")

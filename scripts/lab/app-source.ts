@@ -12,7 +12,7 @@ import { parseList } from "../command/options";
 import { listChromiumBuildArguments } from "../deploy/images/build";
 
 /** Docker tag of the images that are built from a local checkout of the app. */
-export const CHECKOUT_BUILD_IMAGE_TAG = "app-source";
+export const LOCALLY_BUILT_APP_IMAGE_TAG = "app-source";
 /** The official Convex backend image. */
 const OFFICIAL_CONVEX_IMAGE = `ghcr.io/get-convex/convex-backend:${TESTED_TAGS.convex}`;
 const CHECKOUT_IMAGE_BY_ROLE = { backend: "backend", frontend: "frontend", rlService: "rl-service" } as const;
@@ -88,7 +88,7 @@ export function selectLocalImagesToPush(
   return {
     ...lab.sources,
     ...(source.convex ? { convex: source.convex } : {}),
-    ...Object.fromEntries(built.map(([role, name]) => [role, `tv-goldviewfx-${name}:${CHECKOUT_BUILD_IMAGE_TAG}`])),
+    ...Object.fromEntries(built.map(([role, name]) => [role, `tv-goldviewfx-${name}:${LOCALLY_BUILT_APP_IMAGE_TAG}`])),
   };
 }
 
@@ -105,7 +105,7 @@ export async function buildAppImages(
     "--source",
     source.checkout,
     "--tag",
-    CHECKOUT_BUILD_IMAGE_TAG,
+    LOCALLY_BUILT_APP_IMAGE_TAG,
     "--only",
     listImagesBuiltFromCheckout(source).join(","),
     "--catalog",
@@ -123,7 +123,7 @@ export async function buildAppImages(
  * Copies the app's real start script to the lab's legacy host, in place of the stub script. If the stub has already
  * been replaced, the file is left alone, so that an operator's edits are kept.
  */
-export async function installLegacyStartScript(
+export async function copyAppStartScriptToLegacyHost(
   { legacy }: Environment,
   { checkout }: AppCheckoutSettings,
 ): Promise<void> {

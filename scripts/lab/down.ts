@@ -1,7 +1,7 @@
 /** `gvfx lab down`: removes all of the lab's resources, even after a partial or failed start. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { environmentSelector } from "../../environments/load";
+import { getGvfxEnvValue } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
 import { DockerClient } from "../systems/docker";
@@ -40,7 +40,7 @@ export async function tearDownLab(
   const inReverse: ProcedureStepSequence =
     stacks && deployed.length > 0
       ? [
-          { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) },
+          { title: "synth", run: () => synthesizeLab(getGvfxEnvValue(env.name)) },
           ...deployed.flatMap((stack): ProcedureStepSequence => [
             ...(stack === "foundation"
               ? [{ title: "delete Nomad's variables", run: () => removeNomadVariables(env) }]

@@ -11,7 +11,7 @@ import { run } from "../systems/run";
 
 export const PREEXISTING_CONSUL_KV_PATH = "theirs/greeting";
 /** Host path to which the pre-existing sample Nomad job "reports" appends a log line every second. */
-export const EXISTING_JOB_HOST_PATH = "/srv/reports";
+export const SAMPLE_NOMAD_JOB_OUTPUT_FOLDER = "/srv/reports";
 /** Time allowed for Consul and Nomad to elect leaders, which they do only after the tailnet has assigned addresses. */
 const CLUSTER_READY_TIMEOUT = Duration.minutes(3);
 
@@ -31,7 +31,7 @@ export async function seedExistingCluster(env: Environment, consulToken: string,
     CLIENT: EXTRA_CLIENT_MACHINE,
     VOLUME: FOREIGN_VOLUME,
     IMAGE: image,
-    HOST_PATH: EXISTING_JOB_HOST_PATH,
+    HOST_PATH: SAMPLE_NOMAD_JOB_OUTPUT_FOLDER,
   });
   const failure = await pollUntil(
     () =>

@@ -10,10 +10,10 @@ import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machi
 import { createLabClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
 import { printJobLogs } from "../health/logs-and-exec/job-logs";
-import { LOGGED_SYSTEMD_UNITS, parseLineCount } from "../health/logs-and-exec/options";
+import { SYSTEMD_UNITS_WITH_VIEWABLE_LOGS, parseLineCount } from "../health/logs-and-exec/options";
 import { resolveJobName } from "../health/logs-and-exec/tasks";
 
-type SystemdLogUnit = (typeof LOGGED_SYSTEMD_UNITS)[number];
+type SystemdLogUnit = (typeof SYSTEMD_UNITS_WITH_VIEWABLE_LOGS)[number];
 
 interface LogOptions {
   readonly follow: boolean;
@@ -104,7 +104,9 @@ export function registerLogsCommand(lab: Command, environment: () => Environment
     .option("-f, --follow", "follow new output", false)
     .addOption(new Option("-n, --tail <lines>", "lines from the end").argParser(parseLineCount).default(100))
     .addOption(
-      new Option("--unit <unit>", "systemd unit on server-1, server-2 or the witness").choices(LOGGED_SYSTEMD_UNITS),
+      new Option("--unit <unit>", "systemd unit on server-1, server-2 or the witness").choices(
+        SYSTEMD_UNITS_WITH_VIEWABLE_LOGS,
+      ),
     )
     .action(
       createCommandActionFactory(environment, io, { interrupt: {} })(

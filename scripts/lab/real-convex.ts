@@ -9,7 +9,10 @@ import { run } from "../systems/run";
 import type { CutoverSide } from "../systems/sides";
 
 /** Builds the legacy host's image with the Convex backend from `convexImage`, which Docker must already have. */
-export async function buildLegacyImageWithConvex(convexImage: string, onLine: (line: string) => void): Promise<void> {
+export async function buildLegacyHostImageWithConvex(
+  convexImage: string,
+  onLine: (line: string) => void,
+): Promise<void> {
   // The Dockerfile does not use CONVEX_IMAGE_ID. Passing it forces a rebuild when the tag points to a new image.
   const id = (await new DockerClient().text(["image", "inspect", "--format", "{{.Id}}", convexImage])).trim();
   const buildArgs = ["--build-arg", `CONVEX_IMAGE=${convexImage}`, "--build-arg", `CONVEX_IMAGE_ID=${id}`];

@@ -21,7 +21,7 @@ import { pushWithRetries } from "../deploy/images/push";
 import { DockerClient, DockerError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
 import { retry } from "../../runtime/shared/retry";
-import { CHECKOUT_BUILD_IMAGE_TAG } from "./app-source";
+import { LOCALLY_BUILT_APP_IMAGE_TAG } from "./app-source";
 
 /**
  * Number of polls while waiting for the registry or a node's Docker daemon: four minutes in total. The machines are
@@ -44,7 +44,7 @@ const DATA_PLANE_IMAGES: readonly ImageRole[] = [...STORAGE_IMAGES, "convex", "r
  * Rewrites an image repository name to use the lab registry's loopback port, which every Docker daemon accepts without
  * TLS.
  */
-export function toLoopbackRepository(
+export function rewriteImageRepositoryToLoopback(
   repository: string,
   { host }: Environment["images"]["registry"],
   lab: Lab,
@@ -196,7 +196,7 @@ export class LabRegistry {
       throw new Error(
         `the image ${source} (${role}) is not in the Docker daemon; build the lab's images with: node scripts/lab/images.mjs`,
       );
-    const repository = toLoopbackRepository(this.env.images[role], this.env.images.registry, this.lab);
+    const repository = rewriteImageRepositoryToLoopback(this.env.images[role], this.env.images.registry, this.lab);
     const named = [source, id, ...(await this.readAppCommit(source))].join(" ");
     if (known.digest && known.source === named && (await hasManifest(repository, known.digest, TRANSPORT)))
       return known;
@@ -217,7 +217,7 @@ export class LabRegistry {
    * `gvfx release` read that commit from the image lock file.
    */
   private async readAppCommit(image: string): Promise<string[]> {
-    if (!image.endsWith(`:${CHECKOUT_BUILD_IMAGE_TAG}`)) return [];
+    if (!image.endsWith(`:${LOCALLY_BUILT_APP_IMAGE_TAG}`)) return [];
     const format = '{{index .Config.Labels "org.opencontainers.image.revision"}}';
     return this.engine.lines(["image", "inspect", "--format", format, image]);
   }
@@ -229,9 +229,11 @@ export class LabRegistry {
 
   /** Waits until the registry responds. @throws Error on timeout */
   private async waitForRegistry(): Promise<void> {
-    const [host] = toLoopbackRepository(`${this.env.images.registry.host}/`, this.env.images.registry, this.lab).split(
-      "/",
-    );
+    const [host] = rewriteImageRepositoryToLoopback(
+      `${this.env.images.registry.host}/`,
+      this.env.images.registry,
+      this.lab,
+    ).split("/");
     const isUp = await pollUntil(() => isRegistryUp(host, TRANSPORT), Boolean, {
       ms: MAX_READINESS_POLLS * READINESS_POLL_INTERVAL_MS,
       everyMs: READINESS_POLL_INTERVAL_MS,

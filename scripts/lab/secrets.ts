@@ -2,7 +2,7 @@
  * Fills the lab's secret store with every secret that a job reads. Values are generated once, kept on later runs, and
  * never printed.
  */
-import { type Secret, SECRETS, secretsOf } from "../../contracts/secrets";
+import { type Secret, SECRETS, buildSecretCatalog } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import { UnexpectedResponse } from "../systems/http";
@@ -40,12 +40,12 @@ export function generateLabSecrets(
 ): ReadonlyMap<string, Readonly<Record<string, string>>> {
   const paths = new Map<string, Record<string, string>>();
   const values: Record<string, string> = {};
-  const wanted = secretsOf(env).filter(
+  const wanted = buildSecretCatalog(env).filter(
     (secret) =>
       secret.readers.length > 0 &&
       (secret.required || SECRETS_REQUIRED_BY_DOUBLES.has(secret.field) || Object.hasOwn(known, secret.field)),
   );
-  for (const secret of secretsOf(env))
+  for (const secret of buildSecretCatalog(env))
     if (secret.readers.length > 0) paths.set(secret.path, paths.get(secret.path) ?? {});
   // Generate secrets whose origin is "derived" last, because they are computed from the other secrets' values.
   for (const secret of [...wanted].sort((a, b) => Number(a.origin === "derived") - Number(b.origin === "derived"))) {

@@ -3,14 +3,14 @@
  * so a repeated or interrupted run does only the remaining work.
  */
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
-import { environmentSelector } from "../../environments/load";
+import { getGvfxEnvValue } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import {
   selectLocalImagesToPush,
   buildAppImages,
   listImagesBuiltFromCheckout,
-  installLegacyStartScript,
+  copyAppStartScriptToLegacyHost,
   type AppCheckoutSettings,
 } from "./app-source";
 import { TESTED_TAGS } from "../../contracts/images";
@@ -18,7 +18,7 @@ import { showNotice } from "../command/notices";
 import { seedExistingCluster } from "./existing-cluster";
 import { checkLabPrerequisites } from "./prerequisites";
 import { LabRegistry } from "./registry";
-import { buildLegacyImageWithConvex, deployConvexFunctions } from "./real-convex";
+import { buildLegacyHostImageWithConvex, deployConvexFunctions } from "./real-convex";
 import { connect } from "../systems/connect";
 import { run } from "../systems/run";
 import { LabSecrets } from "./secrets";
@@ -29,7 +29,7 @@ import type { RunnableProcedureStep, StepContext, ProcedureStepSequence } from "
 import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
 import { Terraform, type PlatformOrLabStackId } from "../systems/terraform/terraform";
-import { handWorkerToNomadOnFirstLabUp } from "./worker-owner";
+import { performInitialWorkerHandover } from "./worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../worker/lease-access";
 import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
@@ -105,7 +105,7 @@ export async function deployLab(
       ? [
           {
             title: `image of the legacy host, with ${realConvex}`,
-            run: ({ report }: StepContext) => buildLegacyImageWithConvex(realConvex, report),
+            run: ({ report }: StepContext) => buildLegacyHostImageWithConvex(realConvex, report),
           },
         ]
       : []),
@@ -121,7 +121,12 @@ export async function deployLab(
   const machines: ProcedureStepSequence = [
     deploy("lab", "network, nodes, Consul, OpenBao, registry"),
     ...(appSource
-      ? [{ title: "the app's start script to the legacy host", run: () => installLegacyStartScript(env, appSource) }]
+      ? [
+          {
+            title: "the app's start script to the legacy host",
+            run: () => copyAppStartScriptToLegacyHost(env, appSource),
+          },
+        ]
       : []),
     deploy("foundation", "agents, TLS, ACLs, identities"),
     {
@@ -141,7 +146,7 @@ export async function deployLab(
       : [];
   // The synth step runs again whenever new image digests are known, so that each stack is deployed with its images'
   // digests.
-  const synth = { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) };
+  const synth = { title: "synth", run: () => synthesizeLab(getGvfxEnvValue(env.name)) };
   const existing: ProcedureStepSequence = [
     deploy("lab", "network, machines with Consul and Nomad, registry"),
     { title: "third-party images to the registry", run: ({ report }) => registry.publish(report) },
@@ -186,7 +191,7 @@ export async function deployLab(
       run: ({ report }) => {
         const connection = connect(env, {});
         const { sources } = createWorkerLeaseClients(connection);
-        return handWorkerToNomadOnFirstLabUp(sources, {
+        return performInitialWorkerHandover(sources, {
           choice: owner,
           commands: buildLeaseCommandHints(env),
           claim: () => openProcedureClaims(connection, report).take("give-nomad"),

@@ -34,7 +34,7 @@ interface InitialHandoverOptions extends Pick<HandoverOptions, "now" | "wait" | 
  * @returns a summary for the step's progress line
  * @throws Error when Nomad owns the worker and it does not start in time
  */
-export async function handWorkerToNomadOnFirstLabUp(
+export async function performInitialWorkerHandover(
   sources: LeaseStateApi,
   { choice, commands, stopLegacy, ...options }: InitialHandoverOptions,
 ): Promise<string> {

@@ -10,7 +10,7 @@ export type PlannedDowntimeAnnouncer = Pick<HeldClaim, "beginDowntime" | "endDow
  * Wraps a procedure's claim (its lock in Consul) for a nested procedure, which can announce planned worker downtime
  * through it but cannot release it.
  */
-export function createUnreleasableClaim(outer: PlannedDowntimeAnnouncer | undefined): HeldClaim {
+export function wrapClaimForNestedProcedure(outer: PlannedDowntimeAnnouncer | undefined): HeldClaim {
   const endDowntime = async () => outer?.endDowntime();
   return {
     lost: new AbortController().signal,

@@ -2,14 +2,14 @@
 import type { Environment } from "../../environments/schema";
 import type { Command } from "commander";
 import { cutoverCommand } from "./cutover/command";
-import { moveCommands } from "./data-move/command";
-import { registerLedgerClaimReader } from "./hooks";
+import { createDataMoveCommands } from "./data-move/command";
+import { enableCutoverClaimInference } from "./hooks";
 import { renderMigrationRunbooks } from "./runbooks";
 
 export const migrationCliExtension = {
   createCommands(environment: () => Environment): Record<"data" | "migration", readonly Command[]> {
-    registerLedgerClaimReader();
-    return { data: moveCommands(environment), migration: [cutoverCommand(environment)] };
+    enableCutoverClaimInference();
+    return { data: createDataMoveCommands(environment), migration: [cutoverCommand(environment)] };
   },
   pages: renderMigrationRunbooks,
 };

@@ -5,19 +5,19 @@
 import type { Command } from "commander";
 import { requireNoClusterPlaceholders } from "../../environments/placeholders";
 import type { Environment } from "../../environments/schema";
-import { setLedgerClaimReader } from "../procedure/open-claims";
+import { setInferredCutoverClaimReader } from "../procedure/open-claims";
 import { isDisposableEnvironment } from "../systems/connect";
 
-export function registerLedgerClaimReader(): void {
-  setLedgerClaimReader(async (connection, say) =>
+export function enableCutoverClaimInference(): void {
+  setInferredCutoverClaimReader(async (connection, say) =>
     connection.env.legacy.retired
       ? undefined
-      : (await import("./cutover/half-done")).inferCutoverClaimFromLedger(connection, say),
+      : (await import("./cutover/half-done")).detectHalfDoneCutoverFromLedger(connection, say),
   );
 }
 
 export function addMigrationHooks(program: Command, environment: () => Environment): void {
-  registerLedgerClaimReader();
+  enableCutoverClaimInference();
   program.hook("postAction", async (_, command) => {
     const env = loadEnvironmentIfMigrating(environment);
     if (env) await (await import("./checklist/next-step")).printNextStep(command, env);

@@ -12,7 +12,7 @@ const IMPOSSIBLE_INDEX = Number.MAX_SAFE_INTEGER;
  * Returns the keys that the token may not write.
  * @throws Error if a request fails for any reason other than a 403
  */
-export async function findUnwritableKeys(
+export async function findUnwritableConsulKeys(
   kv: Pick<ConsulCluster, "compareAndSet">,
   keys: readonly string[],
 ): Promise<string[]> {

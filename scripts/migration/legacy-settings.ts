@@ -1,5 +1,5 @@
 /** Reads the app's settings from the env files on the legacy host. */
-import { ENV_CONTRACT, entriesFor } from "../../contracts/env";
+import { ENV_CONTRACT, listServiceEnvEntries } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { decodeTextBytes } from "../../contracts/text-file";
 import { parseDotenv, dotenvVariables } from "../systems/dotenv";
@@ -25,7 +25,7 @@ export async function readLegacySettings(host: FileReader, envFiles: readonly st
       `none of ${envFiles.join(", ")} in the legacy checkout sets a variable`,
     );
   const frontend = Object.entries(await readEnvFiles(host, FRONTEND_ENV_FILES));
-  const isFrontendKey = (key: string): boolean => entriesFor("frontend").some((entry) => entry.key === key);
+  const isFrontendKey = (key: string): boolean => listServiceEnvEntries("frontend").some((entry) => entry.key === key);
   const isKnown = (key: string): boolean => ENV_CONTRACT.some((entry) => entry.key === key);
   return { ...backend, ...Object.fromEntries(frontend.filter(([key]) => isFrontendKey(key) || !isKnown(key))) };
 }

@@ -7,7 +7,7 @@ const RECONNECT_MS = 60_000;
 const RETRY_MS = 2_000;
 
 /** Blocks writes once the claim (a lock in Consul) is revoked. Uses the wall clock, which also advances in sleep. */
-export class ClaimGuard implements WriteGuard {
+export class ClaimWriteGuard implements WriteGuard {
   private readonly controller = new AbortController();
   readonly revoked: AbortSignal = this.controller.signal;
   private renewedAt = Date.now();

@@ -52,7 +52,7 @@ export const CLAIM_RULES: Readonly<Record<ClaimKind, ClaimRule>> = {
   // checks (gates) pass.
   backfill: { label: "a backfill", allows: ["cutover", "deploy"] },
   restart: { label: "a restart of jobs with new secrets", allowsSuspended: ["data-move", "cutover", "roll-back"] },
-  // A deploy may be needed to fix a stuck procedure. `blocksDeploy` restricts deploys during a restore.
+  // A deploy may be needed to fix a stuck procedure. `doesRestoreClaimBlockDeploy` restricts deploys during a restore.
   deploy: {
     label: "a deploy",
     allows: ["backfill"],

@@ -133,7 +133,7 @@ export class ProcedureClaimClient {
       }
       for (const claim of found) {
         const { allows = [], allowsSuspended = [] } = CLAIM_RULES[kind];
-        if (blocksDeploy(claim, stacks)) throw this.refusal(claim);
+        if (doesRestoreClaimBlockDeploy(claim, stacks)) throw this.refusal(claim);
         if (allows.includes(claim.kind)) continue;
         const resumable = CLAIM_RULES[claim.kind].resume !== undefined;
         if (resumable && !allowsSuspended.includes(claim.kind)) throw this.refusal(claim);
@@ -211,7 +211,10 @@ function revoke(claim: ProcedureClaim): ProcedureClaim[] {
  * Returns whether a restore's claim (lock) blocks deploying `stacks`. During a restore, the data-plane and app stacks
  * would start jobs on half-restored volumes, or resume trading on unreconciled data.
  */
-export function blocksDeploy({ kind, deployable = [] }: ProcedureClaim, stacks: readonly string[]): boolean {
+export function doesRestoreClaimBlockDeploy(
+  { kind, deployable = [] }: ProcedureClaim,
+  stacks: readonly string[],
+): boolean {
   return (
     kind === "restore" && stacks.some((stack) => ["data-plane", "app"].includes(stack) && !deployable.includes(stack))
   );

@@ -3,7 +3,7 @@ import { Duration } from "../../contracts/units";
 import { updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
 import { UserError } from "../command/errors";
 import { withoutWriteGuard, type WriteGuard } from "../command/write-guard";
-import { ClaimGuard } from "./claim-guard";
+import { ClaimWriteGuard } from "./claim-guard";
 
 const HEARTBEAT_INTERVAL = Duration.seconds(4);
 /** Time without a heartbeat after which a lock's holder counts as dead: three heartbeats, plus one slow response. */
@@ -80,7 +80,7 @@ export function startClaimHeartbeat(
     writing = writing.then(() => withoutWriteGuard(write)).catch(() => guard.recordFailure());
     return writing;
   };
-  const guard = new ClaimGuard(renew, CLAIM_HEARTBEAT_TIMEOUT.milliseconds);
+  const guard = new ClaimWriteGuard(renew, CLAIM_HEARTBEAT_TIMEOUT.milliseconds);
   const timer = setInterval(() => {
     guard.tick();
     void renew();

@@ -4,7 +4,7 @@
  */
 import type { ListrTask } from "listr2";
 import { listenForNotices } from "../command/notices";
-import { formatDoneStep, type StepReporter, type StepDisplay } from "./reporter";
+import { formatCompletedStep, type StepReporter, type StepDisplay } from "./reporter";
 import type { RunnableProcedureStep, ProcedureStepSequence } from "./step";
 
 const REDRAW_MS = 1_000;
@@ -64,7 +64,7 @@ function createRow(step: RunnableProcedureStep): Row {
   return {
     step,
     report: (line) => void (shown && (shown.output = line)),
-    done: (note, seconds) => end(formatDoneStep(title, note, seconds)),
+    done: (note, seconds) => end(formatCompletedStep(title, note, seconds)),
     failed: (error) => end(error),
     task: {
       title,

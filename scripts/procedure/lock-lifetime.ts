@@ -44,14 +44,14 @@ export interface ProcedureLockOptions {
 }
 
 /** The part of a held Consul lock (claim) that the running work may use. It cannot release or suspend the lock. */
-export type ActiveClaim = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
+export type HeldClaimWithoutRelease = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
 
 export interface LockedWorkContext {
   /** Aborted by an interrupt or a lost lock. */
   readonly signal: AbortSignal;
-  readonly claim: ActiveClaim | undefined;
+  readonly claim: HeldClaimWithoutRelease | undefined;
   /** Takes the Consul lock (claim) that `deferClaim` postponed. Idempotent. */
-  takeClaim(): Promise<ActiveClaim | undefined>;
+  takeClaim(): Promise<HeldClaimWithoutRelease | undefined>;
 }
 
 /** Runs `work` while holding the mutex and the Consul lock. For work that has steps, use `runProcedure`. */

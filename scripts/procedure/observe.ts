@@ -10,14 +10,14 @@ export class InconclusiveResultError extends Error {}
  * @param attempts how often to try while the result is inconclusive; use more than 1 only for read-only work
  * @throws InconclusiveResultError if the last attempt was inconclusive
  */
-export async function runDetectingSleepOrDisconnect<T>(work: () => Promise<T>, attempts = 1): Promise<T> {
+export async function runDetectingSuspendOrDisconnect<T>(work: () => Promise<T>, attempts = 1): Promise<T> {
   const guard = currentWriteGuard();
   const lapses = await guard?.countLapses();
   try {
     return await work();
   } catch (error) {
     if ((await guard?.countLapses()) === lapses) throw error;
-    if (attempts > 1) return runDetectingSleepOrDisconnect(work, attempts - 1);
+    if (attempts > 1) return runDetectingSuspendOrDisconnect(work, attempts - 1);
     throw new InconclusiveResultError(
       `${errorMessage(error)}\nThis computer slept or could not reach Consul meanwhile, so the result is unknown.`,
       { cause: error },

@@ -16,7 +16,7 @@ import {
   type ClaimKind,
   type Claim,
 } from "./claims";
-import { withLocks, type ActiveClaim, type LockedWorkContext } from "./lock-lifetime";
+import { withLocks, type HeldClaimWithoutRelease, type LockedWorkContext } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 /** Returns the new Consul token for a command that revokes its own token while it runs. */
@@ -29,7 +29,7 @@ let readImpliedClaim: ClaimReader | undefined;
  * Registers the function that infers an unfinished cutover's lock (claim) from its recorded steps (the ledger). Needed
  * because platform release 10bdb83 stored no such lock in Consul. Called by the migration extension.
  */
-export function setLedgerClaimReader(reader: ClaimReader): void {
+export function setInferredCutoverClaimReader(reader: ClaimReader): void {
   readImpliedClaim = reader;
 }
 
@@ -72,7 +72,7 @@ function createOptions(connection: Connection, newToken?: ReplacementTokenSource
   };
 }
 
-export interface ClaimingCommandContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
+export interface ClaimAcquisitionContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
   /**
    * Continue without a lock if Consul cannot be read. If Consul shows a conflicting lock, the command is still refused.
    * @default false
@@ -85,7 +85,7 @@ export interface ClaimingCommandContext extends Pick<CommandContext, "connection
   readonly ask?: (question: string) => Promise<string>;
 }
 
-export function continueWithoutClaimOption(): Option {
+export function createContinueWithoutClaimOption(): Option {
   return new Option("-y, --yes", "continue even if the claims cannot be read").default(false);
 }
 
@@ -94,8 +94,8 @@ export function continueWithoutClaimOption(): Option {
  * @returns undefined if the claims cannot be read and the operator chose to continue
  * @throws UserError if another claim conflicts, or the operator did not confirm
  */
-export function takeClaimOrConfirmSkip(
-  task: ClaimingCommandContext,
+export function takeClaimOrAskToContinueWithout(
+  task: ClaimAcquisitionContext,
   kind: ClaimKind,
   id?: string,
   locked?: boolean,
@@ -103,9 +103,9 @@ export function takeClaimOrConfirmSkip(
   return takeOrConfirm(task, () => openProcedureClaims(task.connection, task.logError).take(kind, id, locked));
 }
 
-/** Takes the Consul lock (claim) for deploying `stacks`. Otherwise like {@link takeClaimOrConfirmSkip}. */
+/** Takes the Consul lock (claim) for deploying `stacks`. Otherwise like {@link takeClaimOrAskToContinueWithout}. */
 export function acquireDeployClaim(
-  task: ClaimingCommandContext,
+  task: ClaimAcquisitionContext,
   stacks: readonly string[],
   newToken?: ReplacementTokenSource,
 ): Promise<HeldClaim | undefined> {
@@ -116,11 +116,11 @@ export function acquireDeployClaim(
 
 /** Runs `work` while holding a non-resumable Consul lock (claim). Losing the lock aborts `work`'s signal. */
 export async function withClaim<T>(
-  task: ClaimingCommandContext,
+  task: ClaimAcquisitionContext,
   kind: ClaimKind,
-  work: (signal: AbortSignal, claim: ActiveClaim | undefined) => Promise<T>,
+  work: (signal: AbortSignal, claim: HeldClaimWithoutRelease | undefined) => Promise<T>,
 ): Promise<T> {
-  const locks = { claim: () => takeClaimOrConfirmSkip(task, kind), stopOnLostClaim: true };
+  const locks = { claim: () => takeClaimOrAskToContinueWithout(task, kind), stopOnLostClaim: true };
   const run = async ({ signal, claim }: LockedWorkContext): Promise<T> => {
     const result = await work(signal, claim);
     // Log the loss of the Consul lock here, because the aborted work reports only an interrupt or a partial result.
@@ -131,7 +131,7 @@ export async function withClaim<T>(
 }
 
 async function takeOrConfirm(
-  task: ClaimingCommandContext,
+  task: ClaimAcquisitionContext,
   take: () => Promise<HeldClaim>,
 ): Promise<HeldClaim | undefined> {
   try {
@@ -156,7 +156,7 @@ async function takeOrConfirm(
   }
 }
 
-async function confirm(task: ClaimingCommandContext): Promise<boolean> {
+async function confirm(task: ClaimAcquisitionContext): Promise<boolean> {
   const ask = "ask" in task ? task.ask : process.stdin.isTTY && process.stdout.isTTY ? promptLine : undefined;
   return isYes(await ask?.("Continue without a claim? [y/N] "));
 }

@@ -34,7 +34,7 @@ export function createLogReporter(write: (line: string) => void): StepReporter {
           lastPrinted = Date.now();
           log(`  ${line}`);
         },
-        done: (note, seconds) => log(formatDoneStep(title, note, seconds)),
+        done: (note, seconds) => log(formatCompletedStep(title, note, seconds)),
         failed: () => log(`${title}: failed`),
       };
     },
@@ -58,6 +58,6 @@ export function createProgressBarReporter(
   };
 }
 
-export function formatDoneStep(title: string, note: string | undefined, seconds: number): string {
+export function formatCompletedStep(title: string, note: string | undefined, seconds: number): string {
   return `${title}${note ? `: ${note}` : ""} (${seconds.toFixed(1)} s)`;
 }

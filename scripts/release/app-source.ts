@@ -9,11 +9,11 @@ import { dirname, join, resolve } from "node:path";
 import type { EnvDeclarations } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { pluralize } from "../command/format";
-import { abbreviateCommit, CONVEX_FUNCTIONS_FROM_DATA_MOVE } from "../systems/app/release-history";
+import { abbreviateCommit, DEPLOYED_BY_DATA_MOVE_MARKER } from "../systems/app/release-history";
 import { extractConvexFunctions, type GitRunner } from "../systems/app/repository";
 import { readFunctionsFolderName } from "../systems/convex/cli";
-import { reviewCommit } from "./commit-review";
-import { findUndeclaredVariablesAndRoutes, CONTRACT_SCAN_SOURCE_FOLDERS, type SourceFiles } from "./contract-review";
+import { listCommitWarnings } from "./commit-review";
+import { findUndeclaredVariablesAndRoutes, APP_SOURCE_FOLDERS_TO_SCAN, type SourceFiles } from "./contract-review";
 import { copyConvexFunctionPackages } from "./function-packages";
 import type { AppCommit } from "./operations";
 
@@ -36,7 +36,7 @@ interface AppSourceOptions {
   readonly declared?: EnvDeclarations;
 }
 
-export class AppSource {
+export class AppSourceCodeReader {
   constructor(private readonly options: AppSourceOptions) {}
 
   /**
@@ -79,10 +79,10 @@ export class AppSource {
   /** Returns warnings about a commit. @param running the commit of the serving release, if it is known */
   async review(wanted: AppCommit, running: string | null): Promise<string[]> {
     const none: SourceFiles = new Map();
-    // Ignore a failure to read the deployed commit: `reviewCommit` already warns if the checkout lacks it.
+    // Ignore a failure to read the deployed commit: `listCommitWarnings` already warns if the checkout lacks it.
     const before = running ? await this.readSource(running).catch(() => none) : none;
     return [
-      ...(await reviewCommit((...args) => this.git(...args), wanted, running)),
+      ...(await listCommitWarnings((...args) => this.git(...args), wanted, running)),
       ...findUndeclaredVariablesAndRoutes(await this.readSource(wanted.commit), before, this.options.declared),
     ];
   }
@@ -121,7 +121,7 @@ export class AppSource {
   /** Returns the folder from which a release's Convex functions are deployed. */
   functionsFolder(functions: string): string {
     const { store, dataMoveFolder } = this.options;
-    return (functions === CONVEX_FUNCTIONS_FROM_DATA_MOVE ? dataMoveFolder : undefined) ?? join(store, functions);
+    return (functions === DEPLOYED_BY_DATA_MOVE_MARKER ? dataMoveFolder : undefined) ?? join(store, functions);
   }
 
   /** Copies a commit's Convex functions from the checkout, unless they are cached already. */
@@ -131,7 +131,7 @@ export class AppSource {
     if (existsSync(folder)) {
       // Platform version 1.0.0 cached node_modules as a symlink into the app's checkout, instead of a copy.
       const modules =
-        functions === CONVEX_FUNCTIONS_FROM_DATA_MOVE
+        functions === DEPLOYED_BY_DATA_MOVE_MARKER
           ? undefined
           : await readlink(join(folder, "node_modules")).catch(() => undefined);
       return modules === undefined ? undefined : this.keepPackages(folder, dirname(modules), functions);
@@ -177,15 +177,15 @@ export class AppSource {
     copyConvexFunctionPackages(folder, { checkout, commit, lock });
   }
 
-  /** Reads the text files in `CONTRACT_SCAN_SOURCE_FOLDERS` at a commit, with a single `git grep`. */
+  /** Reads the text files in `APP_SOURCE_FOLDERS_TO_SCAN` at a commit, with a single `git grep`. */
   private async readSource(commit: string): Promise<SourceFiles> {
     const files = new Map<string, string>();
     // git grep fails if nothing matches.
-    if ((await this.git("ls-tree", commit, "--", ...CONTRACT_SCAN_SOURCE_FOLDERS)) === "") return files;
+    if ((await this.git("ls-tree", commit, "--", ...APP_SOURCE_FOLDERS_TO_SCAN)) === "") return files;
     const format = ["-z", "-I", "--no-color", "--no-line-number", "--no-column", "--no-recurse-submodules"];
-    for (const line of (
-      await this.git("grep", ...format, "-e", "", commit, "--", ...CONTRACT_SCAN_SOURCE_FOLDERS)
-    ).split("\n")) {
+    for (const line of (await this.git("grep", ...format, "-e", "", commit, "--", ...APP_SOURCE_FOLDERS_TO_SCAN)).split(
+      "\n",
+    )) {
       const [path, text] = line.slice(commit.length + 1).split("\0");
       files.set(path, `${files.get(path) ?? ""}${text}\n`);
     }

@@ -8,7 +8,7 @@ import { resolveAppApiUrls, readApiToken } from "../data/backfill/backfill-acces
 import { readWorkerMarketDataReport } from "../data/backfill/worker-report";
 import { frontendAddresses, resolveSmokeOptions, rlServiceAddresses } from "../health/acceptance/options";
 import { runAcceptanceChecks, type AcceptanceCheck, type CheckResult } from "../health/acceptance/result";
-import { POLLED_FEED_WRITE_TIMEOUT, smokeChecks } from "../health/acceptance/smoke";
+import { POLLED_MARKET_DATA_WAIT_TIMEOUT, smokeChecks } from "../health/acceptance/smoke";
 import { readGatewayRequestCounts } from "../systems/app/gateway";
 import type { AppImages } from "../systems/app/release-history";
 import { sendAppRequest } from "../systems/app/request";
@@ -29,7 +29,7 @@ import {
 import {
   checkWorkerStable,
   checkWorkerWrites,
-  findWorkerStart,
+  findWorkerStartTime,
   WORKER_STABLE_CHECK_ID,
   WORKER_WRITES_CHECK_ID,
 } from "./worker-checks";
@@ -133,7 +133,7 @@ export async function runReleaseSmokeChecks(
       id: WORKER_WRITES_CHECK_ID,
       title: "the running worker writes every feed",
       run: async () => {
-        const started = since === undefined ? 0 : findWorkerStart(await readWorkers());
+        const started = since === undefined ? 0 : findWorkerStartTime(await readWorkers());
         return checkWorkerWrites(options, started, !cycle.isLongerThan(env.rollout.watch));
       },
     },
@@ -156,7 +156,7 @@ export async function runMarketDataReportChecks(
   readWorkers: () => Promise<readonly AllocationListEntry[]>,
   signal: AbortSignal,
 ): Promise<CheckResult[]> {
-  const started = findWorkerStart(await readWorkers().catch(() => []));
+  const started = findWorkerStartTime(await readWorkers().catch(() => []));
   return checkMarketDataReport(await readWorkerMarketDataReport(connection, signal), started, Date.now());
 }
 
@@ -194,5 +194,5 @@ export async function waitForSmokeChecks(
   const checks = await poll(isFinal, SETTLE_TIMEOUT.milliseconds);
   return isSettled(checks)
     ? checks
-    : poll(isSettled, POLLED_FEED_WRITE_TIMEOUT.milliseconds - SETTLE_TIMEOUT.milliseconds);
+    : poll(isSettled, POLLED_MARKET_DATA_WAIT_TIMEOUT.milliseconds - SETTLE_TIMEOUT.milliseconds);
 }

@@ -11,7 +11,7 @@ import { createLogReporter } from "../procedure/reporter";
 import { createGitRunner } from "../systems/app/repository";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import { imageLockPath } from "../systems/image-lock";
-import { AppSource } from "./app-source";
+import { AppSourceCodeReader } from "./app-source";
 import { createReleaseOperations, releasesFolder, type PlatformReleaseOptions } from "./platform";
 import { ReleaseProcedure, type ReleaseResult } from "./procedure";
 import { formatReleaseHistory, formatReleaseResult } from "./format-release";
@@ -33,7 +33,7 @@ interface Flags extends ImageBuildCliFlags {
 interface OpenedRelease {
   readonly procedure: ReleaseProcedure;
   readonly operations: ReleaseOperations;
-  readonly source: AppSource;
+  readonly source: AppSourceCodeReader;
 }
 
 const EXIT_CODES =
@@ -47,7 +47,7 @@ Needs Docker, Terraform, CONSUL_HTTP_TOKEN, and access to the secret store. See 
 Exit status: ${EXIT_CODES}.`;
 const INTERRUPT_NOTICE = "interrupted: stopping at the next safe point. Nothing is rolled back";
 
-export function releaseCommand(environment: () => Environment, io: ReleaseCommandDependencies = {}): Command {
+export function createReleaseCommand(environment: () => Environment, io: ReleaseCommandDependencies = {}): Command {
   const { createOperations = createReleaseOperations } = io;
   const terminal = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
   const run = createCommandActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } });
@@ -55,7 +55,7 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
   const open = (context: CommandContext, flags: Flags): OpenedRelease => {
     const { env, variables, write, now, signal } = context;
     const { app } = env.dataMove;
-    const source = new AppSource({
+    const source = new AppSourceCodeReader({
       checkout: findCheckout(context, flags),
       store: releasesFolder(env.name),
       dataMoveFolder: app?.from === "folder" ? app.folder : undefined,

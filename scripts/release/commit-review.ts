@@ -16,7 +16,11 @@ const SOURCE_PATTERNS = ["backend/src/*.ts", "frontend/src/*.ts", "frontend/src/
  * @param running the commit of the deployed release, if it is known
  * @returns warnings
  */
-export async function reviewCommit(git: CheckoutGit, wanted: AppCommit, running: string | null): Promise<string[]> {
+export async function listCommitWarnings(
+  git: CheckoutGit,
+  wanted: AppCommit,
+  running: string | null,
+): Promise<string[]> {
   return [...(await reviewHistory(git, wanted, running)), ...(await findOmittedFiles(git, wanted.commit))];
 }
 

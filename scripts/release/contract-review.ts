@@ -9,7 +9,7 @@ import type { GatewayService } from "../../contracts/services";
 /** The app's source files by path. */
 export type SourceFiles = ReadonlyMap<string, string>;
 
-export const CONTRACT_SCAN_SOURCE_FOLDERS = ["backend/src", "backend/rl-service/src", "frontend/src"];
+export const APP_SOURCE_FOLDERS_TO_SCAN = ["backend/src", "backend/rl-service/src", "frontend/src"];
 
 const VARIABLE_READ =
   /\b(?:process|Bun)\.env(?:\.|\[["'])([A-Z]\w+)|\b(?:getenv\(|env(?:iron)?(?:\.get\(|\[|,))\s*["']([A-Z]\w+)/g;

@@ -5,7 +5,7 @@ import { errorMessage } from "../command/format";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { RequestCounts, RequestCountsByService } from "../systems/app/gateway";
-import type { ReportStepProgress } from "./operations";
+import type { StepProgressCallback } from "./operations";
 import { InconclusiveResultError } from "../procedure/observe";
 
 const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];
@@ -174,7 +174,7 @@ interface ErrorRateLimits {
 export async function watchErrorRate(
   options: ErrorRateOptions,
   { maxErrorRate, before, findOtherFailure }: ErrorRateLimits,
-  report: ReportStepProgress,
+  report: StepProgressCallback,
 ): Promise<CheckOutcome> {
   const sampler = new RequestSampler(options);
   const logs = "read the service's log with gvfx logs";

@@ -17,10 +17,10 @@ import {
 import { isBuiltin } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { ProblemError } from "../../contracts/problem";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import { readText } from "../../contracts/text-file";
 import { listImports } from "../../images/imports.cjs";
-import { RELEASE_PACKAGES_MARKER_FILE, readFunctionsFolderName } from "../systems/convex/cli";
+import { SAVED_NODE_MODULES_MARKER_FILE, readFunctionsFolderName } from "../systems/convex/cli";
 
 interface PackageSource {
   readonly checkout: string;
@@ -77,7 +77,7 @@ export function copyConvexFunctionPackages(folder: string, source: PackageSource
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(relative(dirname(link), workspace), link);
   }
-  writeFileSync(join(staged, RELEASE_PACKAGES_MARKER_FILE), "");
+  writeFileSync(join(staged, SAVED_NODE_MODULES_MARKER_FILE), "");
   rmSync(modules, { force: true });
   renameSync(staged, modules);
 }
@@ -108,7 +108,7 @@ function copyPackage(
       "package-not-locked",
       { name, commit },
       `the Convex functions of ${commit} import ${name}, and the checkout does not have the registry version that this commit's lock file pins\n` +
-        `The functions would be deployed with the wrong version of that package.\nFix: in ${quoted(checkout)}, run git checkout ${commit} && bun install --frozen-lockfile, and repeat the command`,
+        `The functions would be deployed with the wrong version of that package.\nFix: in ${quoteShellWord(checkout)}, run git checkout ${commit} && bun install --frozen-lockfile, and repeat the command`,
     );
   if (!installed || !manifest) return;
   cpSync(installed, copy, {

@@ -5,7 +5,7 @@ import { type ConvexCli, createConvexCli, CliFailure } from "../systems/convex/c
 import { ConvexInstance } from "../systems/convex/instance";
 import type { CommandContext } from "../systems/command-context";
 import type { ConvexAdminAccess } from "../systems/convex/access";
-import type { AppSource } from "./app-source";
+import type { AppSourceCodeReader } from "./app-source";
 import type { ReleaseOperations } from "./operations";
 
 /** Table size from which Convex's own CLI prompts before it deletes an index. */
@@ -13,7 +13,7 @@ const LARGE_TABLE_DOCUMENTS = 100_000;
 
 export function createConvexFunctionOperations(
   convex: ConvexAdminAccess,
-  source: AppSource,
+  source: AppSourceCodeReader,
   { variables, write, signal }: CommandContext,
 ): Pick<ReleaseOperations, "fetchFunctions" | "listSchemaChanges" | "reviewFunctions" | "deployFunctions"> {
   return {

@@ -14,11 +14,11 @@ import { createOperatorRegistryClient } from "../deploy/images/command";
 import { requireImageForNodeArchitecture } from "../deploy/images/platform";
 import { pushImage } from "../deploy/images/push";
 import { parseImageLocation } from "../deploy/images/reference";
-import { formatImageSource, type AppImages } from "../systems/app/release-history";
+import { formatImageLockSourceField, type AppImages } from "../systems/app/release-history";
 import type { Connection } from "../systems/connection";
 import { DockerClient } from "../systems/docker";
 import type { RegistryClient } from "../systems/registry";
-import type { ReportStepProgress } from "./operations";
+import type { StepProgressCallback } from "./operations";
 
 /**
  * Local Docker tag for the newest release's images. It keeps their layers in the build cache when untagged images are
@@ -32,11 +32,11 @@ type AppImage = AppImages[AppImageRole];
 interface ReleaseBuild extends ImageBuildCliFlags {
   /** A clean checkout of the commit. */
   readonly folder: string;
-  readonly report: ReportStepProgress;
+  readonly report: StepProgressCallback;
   readonly signal: AbortSignal;
 }
 
-export class ReleaseImages {
+export class ReleaseImageBuilder {
   /** @param serving the last successful release's images. Each is reused if its build inputs are unchanged */
   constructor(
     private readonly connection: Connection,
@@ -56,7 +56,7 @@ export class ReleaseImages {
       const { registry, repository } = locate(this.connection, role);
       const tag = `gvfx-${inputs[role]}`;
       const digest = (await registry.digest(repository, tag)) ?? (await this.buildAndPush(role, tag, build));
-      return { digest, source: formatImageSource(tag, this.commit) };
+      return { digest, source: formatImageLockSourceField(tag, this.commit) };
     });
   }
 
@@ -91,7 +91,10 @@ export class ReleaseImages {
             `It might not work with that commit's Convex functions. Nothing was changed.\nFix: release the commit that the images were built from, or use images built from this commit`,
         );
       return (
-        (await this.findUnchanged(role, labels[INPUTS_LABEL])) ?? { digest, source: formatImageSource(tag, commit) }
+        (await this.findUnchanged(role, labels[INPUTS_LABEL])) ?? {
+          digest,
+          source: formatImageLockSourceField(tag, commit),
+        }
       );
     });
   }
@@ -101,7 +104,7 @@ export class ReleaseImages {
     const { digest, source } = this.serving[role];
     const labels = await registry.imageLabels(repository, digest, nodePlatform(this.connection.env));
     if (inputs === undefined || labels[INPUTS_LABEL] !== inputs) return undefined;
-    return { digest, source: formatImageSource(source?.split(" ")[0], this.commit) };
+    return { digest, source: formatImageLockSourceField(source?.split(" ")[0], this.commit) };
   }
 
   /** Builds an image and pushes it. @returns the digest in the registry */

@@ -7,7 +7,7 @@ import { inconclusiveOutcome } from "../command/outcome";
 import type { MarketDataReportOrError } from "../data/backfill/worker-report";
 import { EXCHANGE_OUTAGE_FIX } from "../health/acceptance/exchange-faults";
 import {
-  buildMissingAppFunctionsFailure,
+  buildMissingAppExportsOutcome,
   checkMarketDataMatchesExchange,
   CANDLE_FEED_PAUSED_FIX,
 } from "../health/acceptance/market-data-report";
@@ -52,7 +52,7 @@ export function checkMarketDataReport(
     ...(isPredecessors ? [] : (report?.missing ?? [])).map((name) => ({
       id: MISSING_FUNCTION + name,
       title: "the app has the preload's functions",
-      outcome: buildMissingAppFunctionsFailure([name]),
+      outcome: buildMissingAppExportsOutcome([name]),
     })),
     {
       id: EXCHANGE_COMPARISON_CHECK_ID,
@@ -80,7 +80,7 @@ export const isConfirmedMarketDataFailure = ({ id, outcome }: CheckResult): bool
   outcome.verdict === "fail" && (id === EXCHANGE_COMPARISON_CHECK_ID || id.startsWith(MISSING_FUNCTION));
 
 /** Returns the baseline: IDs of the checks that do not pass before a release, and so are no regression after it. */
-export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
+export function listPreReleaseFailingCheckIds(checks: readonly CheckResult[]): string[] {
   return checks
     .filter(({ id, outcome }) =>
       id === EXCHANGE_COMPARISON_CHECK_ID ? outcome.verdict === "fail" : outcome.verdict !== "pass",

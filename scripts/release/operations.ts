@@ -1,7 +1,7 @@
 /** The operations that a release needs. platform.ts implements them for an environment, and tests with doubles. */
 import type { CheckOutcome } from "../command/outcome";
 import type { CheckResult } from "../health/acceptance/result";
-import type { AppImages, ReleaseBaseline, ReleaseHistoryStore } from "../systems/app/release-history";
+import type { AppImages, PreReleaseHealthBaseline, ReleaseHistoryStore } from "../systems/app/release-history";
 
 export interface AppCommit {
   readonly commit: string;
@@ -11,7 +11,7 @@ export interface AppCommit {
 }
 
 /** Displays what a step is doing. */
-export type ReportStepProgress = (line: string) => void;
+export type StepProgressCallback = (line: string) => void;
 
 interface AppDeploy {
   /** Whether the operator must confirm the Terraform plan. False for an automatic rollback. */
@@ -41,26 +41,26 @@ export interface ReleaseOperations {
   /** Returns warnings about the Convex functions' indexes. @throws ProblemError if the functions cannot be deployed */
   reviewFunctions(functions: string): Promise<string[]>;
   /** Returns a commit's images in the registry. Builds missing ones, and reuses deployed ones with unchanged inputs. */
-  prepareImages(commit: string, serving: AppImages, report: ReportStepProgress): Promise<AppImages>;
+  prepareImages(commit: string, serving: AppImages, report: StepProgressCallback): Promise<AppImages>;
   /** Pulls the images onto the app nodes. @returns warnings @throws Error if an available node cannot pull one */
-  pullImages(images: AppImages, report: ReportStepProgress): Promise<string[]>;
+  pullImages(images: AppImages, report: StepProgressCallback): Promise<string[]>;
   /** Pins the images in the image lock file. */
   pinImages(images: AppImages): void;
   /** Caches a release's Convex functions on this machine, so that deploying them needs no checkout. */
   fetchFunctions(functions: string): Promise<void>;
   /** Describes how the Convex and Postgres schemas of two releases differ. */
   listSchemaChanges(from: string, to: string): string[];
-  deployFunctions(functions: string, report: ReportStepProgress): Promise<void>;
+  deployFunctions(functions: string, report: StepProgressCallback): Promise<void>;
   /** Plans the app stack with the images, shows the plan, and applies it. @returns false if it was declined */
   deployApp(images: AppImages, deploy: AppDeploy): Promise<boolean>;
   /** Waits until every allocation of the app runs the images. @returns a summary @throws Error if one does not */
   waitForImages(images: AppImages): Promise<string>;
-  measureBaseline(): Promise<ReleaseBaseline>;
+  measureBaseline(): Promise<PreReleaseHealthBaseline>;
   /**
    * Monitors the error rate and the worker after a release. A problem that existed before the release gives an
    * inconclusive result instead of a failure.
    */
-  watchErrorRate(baseline: ReleaseBaseline, report: ReportStepProgress): Promise<CheckOutcome>;
+  watchErrorRate(baseline: PreReleaseHealthBaseline, report: StepProgressCallback): Promise<CheckOutcome>;
   /**
    * Runs the smoke checks. After a rollback, it does not wait for the restored worker to first poll the exchange or to
    * compare its market data with the exchange's.

@@ -1,7 +1,7 @@
 /** Implements a release's operations with an environment's Nomad, Consul, Convex, registry and Terraform. */
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
-import { releasePullJob } from "../../constructs/jobs/prepull";
+import { buildReleaseImagePullJob } from "../../constructs/jobs/prepull";
 import {
   APP_IMAGE_ROLES,
   imageReference,
@@ -12,7 +12,7 @@ import {
 import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { imageLock } from "../../environments/files";
+import { readEnvironmentImageLock } from "../../environments/files";
 import { gvfxInvocation } from "../command/invocation";
 import { createLockedApplyRunner } from "../deploy/claim";
 import { checkStackDependencies } from "../deploy/dependencies";
@@ -22,7 +22,7 @@ import { deployOneStack } from "../deploy/stacks";
 import { formatCertificateRenewalWarning } from "../keys/rotation/certificates";
 import { openConsulOnlyClaimClient } from "../procedure/open-claims";
 import type { CheckResult } from "../health/acceptance/result";
-import { CONVEX_FUNCTIONS_FROM_DATA_MOVE, openReleaseHistory, type AppImages } from "../systems/app/release-history";
+import { DEPLOYED_BY_DATA_MOVE_MARKER, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
 import type { NomadRole } from "../systems/connection";
 import { createConvexAccess } from "../systems/convex/access";
@@ -36,7 +36,7 @@ import { replaceFile } from "../systems/replace-file";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { isYes } from "../command/terminal";
-import type { AppSource } from "./app-source";
+import type { AppSourceCodeReader } from "./app-source";
 import {
   createGatewayErrorRateSources,
   runMarketDataReportChecks,
@@ -46,12 +46,12 @@ import {
 } from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
 import { createConvexFunctionOperations } from "./functions";
-import { ReleaseImages } from "./images";
-import { listBaselineFailures } from "./market-data-checks";
+import { ReleaseImageBuilder } from "./images";
+import { listPreReleaseFailingCheckIds } from "./market-data-checks";
 import { pullImages } from "./pull";
 import { checkWorkerStable, WORKER_STABLE_CHECK_ID } from "./worker-checks";
 import type { ReleaseOperations } from "./operations";
-import { runDetectingSleepOrDisconnect } from "../procedure/observe";
+import { runDetectingSuspendOrDisconnect } from "../procedure/observe";
 
 /** How long error rates are measured before a release. Long enough for 16 test requests per service. */
 const BASELINE_DURATION = Duration.seconds(15);
@@ -59,7 +59,7 @@ const BASELINE_DURATION = Duration.seconds(15);
 const NOMAD_LEADER_TIMEOUT = Duration.seconds(30);
 
 export interface PlatformReleaseOptions extends ImageBuildCliFlags {
-  readonly source: AppSource;
+  readonly source: AppSourceCodeReader;
   /** The tag of images that were built elsewhere. @default they are built here */
   readonly imageTag?: string;
   /** Prompts the operator. @default plans are applied without confirmation */
@@ -133,7 +133,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       if (refused.length > 0) throw new Error(`${refused.join("; ")}\nNothing was changed.\nFix: ${gvfx} deploy`);
     },
     async readDeployedImages() {
-      const [jobs, lock] = [await readJobs(), imageLock(env)];
+      const [jobs, lock] = [await readJobs(), readEnvironmentImageLock(env)];
       const image = (role: AppImageRole): AppImages[AppImageRole] => {
         const digest = jobs.find((job) => job.role === role)!.registered;
         return { digest, source: lock[role].digest === digest ? lock[role].source : null };
@@ -142,12 +142,12 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     findDataMoveFunctions() {
       const { app } = env.dataMove;
-      return app?.from === "folder" ? CONVEX_FUNCTIONS_FROM_DATA_MOVE : app?.revision;
+      return app?.from === "folder" ? DEPLOYED_BY_DATA_MOVE_MARKER : app?.revision;
     },
     reviewCommit: (wanted, running) => source.review(wanted, running),
     ...createConvexFunctionOperations(convex, source, context),
     prepareImages(commit, serving, report) {
-      const images = new ReleaseImages(connection, commit, serving);
+      const images = new ReleaseImageBuilder(connection, commit, serving);
       if (options.imageTag !== undefined) return images.findPrebuilt(options.imageTag);
       return source.withCheckout(commit, (folder) => images.build({ ...options, folder, report, signal }));
     },
@@ -158,7 +158,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       );
       if (changed.length === 0) return [];
       const pulls = changed.map((role) => ({ role, image: imageReference(env.images[role], images[role]) }));
-      const job = releasePullJob(env, randomUUID().slice(0, 8), pulls);
+      const job = buildReleaseImagePullJob(env, randomUUID().slice(0, 8), pulls);
       return pullImages(openNomad("operator"), job, { nodes: env.nodes.map(({ name }) => name), report, signal });
     },
     pinImages: (images) => void updateImageLock(imageLockPath(env), toLockEntries(images)),
@@ -166,7 +166,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       // Plan with a copy of the image lock file, so that the real file never pins images that have not passed the
       // release's checks.
       const lockFile = join(releasesFolder(env.name), "candidate.lock.json");
-      replaceFile(lockFile, formatUpdatedImageLock(imageLock(env), toLockEntries(images)));
+      replaceFile(lockFile, formatUpdatedImageLock(readEnvironmentImageLock(env), toLockEntries(images)));
       let applied = false;
       const begin = (): Promise<void> => {
         [applied, deployBegan] = [true, Date.now()];
@@ -207,11 +207,11 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
         measureErrorRates({ gateways, duration: BASELINE_DURATION, signal }),
         runAllChecks(),
       ]);
-      return { errorRates, failingChecks: listBaselineFailures(checks) };
+      return { errorRates, failingChecks: listPreReleaseFailingCheckIds(checks) };
     },
     async watchErrorRate({ errorRates: before, failingChecks }, report) {
       const { watch: duration, maxErrorRate } = env.rollout;
-      const gateways = await runDetectingSleepOrDisconnect(() => createGatewayErrorRateSources(connection), 2);
+      const gateways = await runDetectingSuspendOrDisconnect(() => createGatewayErrorRateSources(connection), 2);
       const findOtherFailure = async (): Promise<string | undefined> => {
         // Ignore a failed read, because the smoke checks later read the same task events.
         const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);

@@ -12,10 +12,10 @@ import {
   abbreviateCommit,
   findLastDeployedRelease,
   formatRelease,
-  formatResumeHint,
+  formatUnfinishedReleaseHint,
   type AppImages,
   type Release,
-  type ReleaseBaseline,
+  type PreReleaseHealthBaseline,
   type ReleaseHistory,
 } from "../systems/app/release-history";
 import {
@@ -28,16 +28,16 @@ import {
   type PendingRelease,
 } from "./history";
 import { findRegressions, wasFailingBeforeRelease } from "./market-data-checks";
-import type { AppCommit, ReleaseOperations, ReportStepProgress } from "./operations";
+import type { AppCommit, ReleaseOperations, StepProgressCallback } from "./operations";
 import { ProblemError } from "../../contracts/problem";
 import { currentWriteGuard } from "../command/write-guard";
-import { InconclusiveResultError, runDetectingSleepOrDisconnect } from "../procedure/observe";
+import { InconclusiveResultError, runDetectingSuspendOrDisconnect } from "../procedure/observe";
 
 /** Length at which the reason for a rollback is cut in the history. */
 const MAX_FAILURE_LENGTH = 300;
 /** Attempts per check. A check is retried only if it failed while this computer was asleep or offline. */
 const CHECK_ATTEMPTS = 2;
-const HEALTHY_BASELINE: ReleaseBaseline = { errorRates: {}, failingChecks: [] };
+const HEALTHY_BASELINE: PreReleaseHealthBaseline = { errorRates: {}, failingChecks: [] };
 
 interface ReleaseContext {
   readonly author: ReleaseAuthorAndTime;
@@ -143,7 +143,7 @@ export class ReleaseProcedure {
     const { operations, context } = this;
     let warnings: string[];
     try {
-      if (!(await runDetectingSleepOrDisconnect(() => this.deploy(release)))) return { outcome: "declined" };
+      if (!(await runDetectingSuspendOrDisconnect(() => this.deploy(release)))) return { outcome: "declined" };
       warnings = await this.verify(release, release.baseline!);
     } catch (error) {
       // Do not roll back if the release failed before its Terraform plan was approved: the rollback would apply a plan
@@ -188,10 +188,10 @@ export class ReleaseProcedure {
    * @returns the checks that did not pass before the release either
    * @throws Error if a check has regressed
    */
-  private async verify({ images }: Release, baseline: ReleaseBaseline): Promise<string[]> {
+  private async verify({ images }: Release, baseline: PreReleaseHealthBaseline): Promise<string[]> {
     const { operations } = this;
     const warnings: string[] = [];
-    await runDetectingSleepOrDisconnect(
+    await runDetectingSuspendOrDisconnect(
       () => this.step("Check the allocations", () => operations.waitForImages(images)),
       CHECK_ATTEMPTS,
     );
@@ -201,10 +201,10 @@ export class ReleaseProcedure {
       if (verdict === "inconclusive") warnings.push(detail);
       return detail;
     });
-    return [...warnings, ...(await runDetectingSleepOrDisconnect(() => this.verifySmoke(baseline), CHECK_ATTEMPTS))];
+    return [...warnings, ...(await runDetectingSuspendOrDisconnect(() => this.verifySmoke(baseline), CHECK_ATTEMPTS))];
   }
 
-  private async verifySmoke(baseline: ReleaseBaseline): Promise<string[]> {
+  private async verifySmoke(baseline: PreReleaseHealthBaseline): Promise<string[]> {
     const failing = await this.smoke(baseline, "release");
     const failedBefore = (check: CheckResult): boolean => wasFailingBeforeRelease(check, baseline.failingChecks);
     const regressions = findRegressions(failing, baseline.failingChecks);
@@ -300,7 +300,10 @@ export class ReleaseProcedure {
   }
 
   /** Runs the smoke checks. @returns the smoke checks that did not pass */
-  private async smoke(baseline: ReleaseBaseline | undefined, after: "release" | "rollback"): Promise<CheckResult[]> {
+  private async smoke(
+    baseline: PreReleaseHealthBaseline | undefined,
+    after: "release" | "rollback",
+  ): Promise<CheckResult[]> {
     let failing: CheckResult[] = [];
     await this.step("Run the smoke checks", async () => {
       const checks = await this.operations.runSmokeChecks(baseline?.failingChecks ?? [], after);
@@ -315,7 +318,7 @@ export class ReleaseProcedure {
     const { gvfx, signal, write } = this.context;
     const describePending = (): string | undefined => {
       const { pending } = this.history;
-      return pending && `${formatRelease(pending)} is unfinished.\nFix: ${formatResumeHint(pending, gvfx)}`;
+      return pending && `${formatRelease(pending)} is unfinished.\nFix: ${formatUnfinishedReleaseHint(pending, gvfx)}`;
     };
     return this.operations.underClaim(async () => {
       const serving = await this.loadHistory();
@@ -358,7 +361,7 @@ export class ReleaseProcedure {
     this.history = history;
   }
 
-  private async step<T>(title: string, run: (report: ReportStepProgress) => Promise<T>): Promise<T> {
+  private async step<T>(title: string, run: (report: StepProgressCallback) => Promise<T>): Promise<T> {
     const { reporter, signal } = this.context;
     let result!: T;
     await runProcedure(

@@ -5,7 +5,7 @@ import { Duration } from "../../contracts/units";
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { NomadApi } from "../systems/nomad/api";
 import { formatTaskEvent, type AllocationListEntry } from "../systems/nomad/schemas";
-import type { ReportStepProgress } from "./operations";
+import type { StepProgressCallback } from "./operations";
 
 /** Timeout for Nomad to place the image pull job, which normally takes seconds. */
 const PLACEMENT_TIMEOUT = Duration.minutes(1);
@@ -14,7 +14,7 @@ const POLL_INTERVAL = Duration.seconds(1);
 interface PullOptions extends Pick<PollOptions, "signal" | "clock"> {
   /** Names of the app nodes. */
   readonly nodes: readonly string[];
-  readonly report: ReportStepProgress;
+  readonly report: StepProgressCallback;
 }
 
 /**

@@ -53,7 +53,7 @@ export function checkWorkerStable(
 }
 
 /** Returns when the running worker's task last started, in epoch milliseconds; Infinity if none runs. */
-export function findWorkerStart(allocations: readonly AllocationListEntry[]): number {
+export function findWorkerStartTime(allocations: readonly AllocationListEntry[]): number {
   const running = allocations.find((it) => it.DesiredStatus === "run" && it.ClientStatus === "running");
   const started = running?.TaskStates?.worker?.Events?.findLast(({ Type }) => Type === "Started");
   return started ? started.Time / 1e6 : Infinity;

@@ -12,7 +12,7 @@ const jobsSchema = z.array(z.object({ ID: z.string(), Namespace: z.string(), Sta
  * @param nomad endpoint whose token may list the jobs of all namespaces
  * @throws UserError when one of the app's own jobs is pending or running
  */
-export async function refuseExistingAppJobs(env: Environment, nomad: NomadEndpoint): Promise<void> {
+export async function requireNoAppJobsInOtherNamespaces(env: Environment, nomad: NomadEndpoint): Promise<void> {
   if (!env.nomad.adopt) return;
   const listed = await new NomadApi({ ...nomad, namespace: "*" }).read("/v1/jobs", "Nomad's jobs");
   const found = jobsSchema

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { JOBS } from "../../contracts/services";
-import { OPEN_PAGES_PATH } from "../../runtime/guardian/paging/conditions";
+import { OPEN_PAGES_HTTP_PATH } from "../../runtime/guardian/paging/conditions";
 import {
   parseSilences,
   SILENCES_VARIABLE,
@@ -143,14 +143,14 @@ export async function readMarketDataReport(
  * Returns the open alerts (pages) and the alert silences of the watchdog job (the guardian).
  * @throws Error if the guardian is unreachable, or has not yet loaded the alerts that were open before it started
  */
-export async function readOpenPagesAndSilences(
+export async function readOpenAlertPagesAndSilences(
   connection: AllocationAccess & Pick<Connection, "env">,
   signal?: AbortSignal,
 ): Promise<OpenPagesResponse> {
   const gvfx = gvfxInvocation(connection.env.name);
   const guardians = await locateAllocations(connection, JOBS.guardian, { signal });
   if (guardians.length === 0) throw new Error(`${JOBS.guardian} is not running. Fix: ${gvfx} deploy cutover`);
-  const requests = guardians.map((guardian) => connection.readAllocation(guardian, OPEN_PAGES_PATH, signal));
+  const requests = guardians.map((guardian) => connection.readAllocation(guardian, OPEN_PAGES_HTTP_PATH, signal));
   const response = await Promise.any(requests).catch(({ errors: [{ message }] }: AggregateError) => {
     const fix = /\b404$/.test(message) ? `. The guardian is of an earlier version. Fix: ${gvfx} deploy cutover` : "";
     throw new Error(message + fix);

@@ -1,9 +1,9 @@
 /** Reads a node's architecture and its Consul and Nomad agents over SSH. The script writes nothing. */
 import { z } from "zod";
-import { ROLLOUT_STATE } from "../../constructs/cluster/paths";
+import { ROLLOUT_STATE_DIR } from "../../constructs/cluster/paths";
 import { loadShellScript } from "../../constructs/shell-script";
 import { CLUSTER_PORTS } from "../../contracts/services";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import { REGISTRY_CREDENTIALS_FILE } from "../../environments/schema/defaults";
 import { UserError } from "../command/errors";
 import type { ProcessEnvVariables } from "../command/io";
@@ -76,7 +76,7 @@ function agentQueryCommand(
   // the node.
   const tlsOnly = name === "consul" && hosts[0] !== "127.0.0.1" && readBooleanVariable(variables, "CONSUL_HTTP_SSL");
   const urls = hosts.flatMap((host) => [...(tlsOnly ? [] : [`http://${host}:${http}`]), `https://${host}:${https}`]);
-  return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");
+  return ["agent", name, header, quoteShellWord(token), path, ...urls.map(quoteShellWord)].join(" ");
 }
 
 /**
@@ -99,11 +99,11 @@ export function buildNodeInspectionScript(
     'echo "system $(uname -s) $(uname -m)"',
     `awk '$1 == "MemTotal:" { print "memory", int($2 / 1024) }' /proc/meminfo 2>/dev/null`,
     "command -v curl >/dev/null || echo no-curl",
-    `for mark in owner nomad consul; do [ ! -e ${ROLLOUT_STATE}/$mark ] || echo managed; done`,
+    `for mark in owner nomad consul; do [ ! -e ${ROLLOUT_STATE_DIR}/$mark ] || echo managed; done`,
     // Ignore agents in other network namespaces: they belong to containers, not to the node.
     `ps -e -ww -o netns= -o args= 2>/dev/null | awk -v own="$(ps -o netns= -p $$ 2>/dev/null)" '$1 + 0 == own + 0 && $3 == "agent" { sub(/.*\\//, "", $2); print $2 "-process" }'`,
     `for file in ${REGISTRY_CREDENTIALS_FILE} /root/.docker/config.json; do`,
-    `  if grep -qsF -- ${quoted(registryHost)} "$file"; then echo "registry $file"; break; fi`,
+    `  if grep -qsF -- ${quoteShellWord(registryHost)} "$file"; then echo "registry $file"; break; fi`,
     "done",
     agentQueryCommand("consul", variables, ["127.0.0.1", address]),
     agentQueryCommand("nomad", variables, ["127.0.0.1", address]),
@@ -156,7 +156,7 @@ export function parseNodeFacts(node: string, lines: readonly string[]): NodeFact
   };
 }
 
-export function parseConsulServer(node: string, lines: readonly string[]): ConsulAgent | undefined {
+export function parseConsulServerQueryOutput(node: string, lines: readonly string[]): ConsulAgent | undefined {
   return readConsul(node, parseOutputFields(node, lines));
 }
 

@@ -1,7 +1,7 @@
 /** Queries the platform's Postgres over SSH, inside its container: an operator's machine has no direct access. */
 import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import { hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
 import type { Connection } from "./connection";
@@ -16,7 +16,7 @@ export function postgresVolumeFolder({ nodes, dataPlane }: Environment): string 
 
 /** Returns a shell command that prints the ID of the Postgres container on the data node, or nothing if none runs. */
 export function buildPostgresContainerIdCommand(env: Environment): string {
-  return `docker ps --quiet --filter volume=${quoted(postgresVolumeFolder(env))} --filter 'name=^postgres-'`;
+  return `docker ps --quiet --filter volume=${quoteShellWord(postgresVolumeFolder(env))} --filter 'name=^postgres-'`;
 }
 
 /**
@@ -24,12 +24,12 @@ export function buildPostgresContainerIdCommand(env: Environment): string {
  * `fail` shell function.
  */
 export function buildPostgresContainerLookupScript(volume: string): string {
-  return `container=$(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}' | head -n 1)
-for candidate in $(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}'); do
+  return `container=$(docker ps --filter volume=${quoteShellWord(volume)} --format '{{.ID}}' | head -n 1)
+for candidate in $(docker ps --filter volume=${quoteShellWord(volume)} --format '{{.ID}}'); do
   if docker exec "$candidate" psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --command \
 'select 1' >/dev/null 2>&1; then container=$candidate; break; fi
 done
-[ -n "$container" ] || fail ${quoted(`no container uses ${volume}: Postgres is not running on this node`)}`;
+[ -n "$container" ] || fail ${quoteShellWord(`no container uses ${volume}: Postgres is not running on this node`)}`;
 }
 
 /** Returns a SQL client for the app's database, on the node that runs Postgres (the data node). */
@@ -44,7 +44,7 @@ export function connectToPlatformDatabase(connection: Connection, signal?: Abort
         `set -eu
 export LC_ALL=C
 container=$(${buildPostgresContainerIdCommand(env)})
-[ -n "$container" ] || { echo ${quoted(`Postgres is not running on ${name}`)} >&2; exit 1; }
+[ -n "$container" ] || { echo ${quoteShellWord(`Postgres is not running on ${name}`)} >&2; exit 1; }
 docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
 ${sql}
 GVFX_END_OF_SQL

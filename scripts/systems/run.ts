@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
-import { runGuardedWrite, abortAlsoOnClaimRevoked } from "../command/write-guard";
+import { runGuardedWrite, combineWithClaimRevokedSignal } from "../command/write-guard";
 
 export interface RunOptions {
   readonly cwd?: string;
@@ -52,7 +52,7 @@ export class RunFailed extends Error {
  */
 export function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   return runGuardedWrite(() =>
-    runProgram(program, args, { ...options, signal: abortAlsoOnClaimRevoked(options.signal) }),
+    runProgram(program, args, { ...options, signal: combineWithClaimRevokedSignal(options.signal) }),
   );
 }
 

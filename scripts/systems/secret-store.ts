@@ -3,7 +3,7 @@
  * Variables.
  */
 import { ProblemError } from "../../contracts/problem";
-import { DECLARED_SECRETS_FOLDER, secretVariable } from "../../contracts/secrets";
+import { DECLARED_SECRETS_FOLDER, getSecretVariablePath } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 
 export type SecretFields = Readonly<Record<string, string>>;
@@ -87,12 +87,12 @@ export function secretStoreTokenEnvVarName({ vault }: SecretStoreSettings): stri
 
 /** Converts a secret's path, such as "app/trading", to the full path shown in Vault's or Nomad's CLI and UI. */
 export function secretDisplayPath({ vault }: SecretStoreSettings, path: string): string {
-  return vault ? `${vault.kvMount}/${path}` : secretVariable(path);
+  return vault ? `${vault.kvMount}/${path}` : getSecretVariablePath(path);
 }
 
 /** Returns the `vault` or `nomad` command that prints a secret's field. */
 export function buildReadSecretCommand({ vault, nomad }: Environment, path: string, field: string): string {
   return vault
     ? `vault kv get -mount=${vault.kvMount} -field=${field} ${path}`
-    : `nomad var get -namespace=${nomad.namespace} -item=${field} ${secretVariable(path)}`;
+    : `nomad var get -namespace=${nomad.namespace} -item=${field} ${getSecretVariablePath(path)}`;
 }

@@ -2,13 +2,13 @@
 
 import type { Connection } from "./connection";
 import { LEGACY_MACHINE_NAME } from "./machines";
-import { WORKER_OWNERS } from "../../contracts/services";
+import { WORKER_OWNER_VALUES } from "../../contracts/services";
 
 /**
  * Returns the URLs of an app service: on both gateways if `side` is "nomad", and otherwise on the legacy host.
  * @throws Error when none is reachable
  */
-export function resolveCutoverSideUrls(
+export function resolveLegacyOrNomadServiceUrls(
   { env, urls }: Connection,
   side: CutoverSide,
   { what, nomad, legacy }: { readonly what: string; readonly nomad: number; readonly legacy: number },
@@ -22,5 +22,5 @@ export function resolveCutoverSideUrls(
 }
 
 /** A deployment that can run the worker: the legacy host or Nomad. */
-export type CutoverSide = Exclude<(typeof WORKER_OWNERS)[number], "nobody">;
-export const CUTOVER_SIDES = WORKER_OWNERS.filter((owner): owner is CutoverSide => owner !== "nobody");
+export type CutoverSide = Exclude<(typeof WORKER_OWNER_VALUES)[number], "nobody">;
+export const CUTOVER_SIDES = WORKER_OWNER_VALUES.filter((owner): owner is CutoverSide => owner !== "nobody");

@@ -2,7 +2,7 @@
  * Runs shell scripts on nodes with the system's ssh, using the operator's keys, agent and jump hosts. Host keys are
  * pinned by the environment.
  */
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -12,7 +12,7 @@ import { createInterface } from "node:readline";
 import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
-import { runGuardedWrite, abortAlsoOnClaimRevoked } from "../command/write-guard";
+import { runGuardedWrite, combineWithClaimRevokedSignal } from "../command/write-guard";
 
 /** SSH connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -136,7 +136,7 @@ export async function runScript(target: SshTarget, script: string, options: RunS
   try {
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
-    const signal = abortAlsoOnClaimRevoked(options.signal);
+    const signal = combineWithClaimRevokedSignal(options.signal);
     return await runGuardedWrite(() =>
       run(target, buildSshArguments(target, knownHosts), script, { ...options, signal }),
     );
@@ -239,7 +239,7 @@ export async function runInteractive(
   try {
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
-    const [, ...args] = buildSshArguments(target, knownHosts, wrapWithSudo(command.map(quoted).join(" ")));
+    const [, ...args] = buildSshArguments(target, knownHosts, wrapWithSudo(command.map(quoteShellWord).join(" ")));
     const ssh = spawn(program, [terminal ? "-t" : "-T", ...args], { stdio: "inherit" });
     return await new Promise((resolve, reject) => {
       ssh.once("error", reject);
@@ -255,7 +255,7 @@ export async function runInteractive(
  * standard input free.
  */
 export function wrapWithSudo(command: string): string {
-  return `sh -c ${quoted('if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null; then exec sudo -n sh -c "$1"; else exec sh -c "$1"; fi')} sh ${quoted(command)}`;
+  return `sh -c ${quoteShellWord('if [ "$(id -u)" -ne 0 ] && sudo -n true 2>/dev/null; then exec sudo -n sh -c "$1"; else exec sh -c "$1"; fi')} sh ${quoteShellWord(command)}`;
 }
 
 const ERROR_PATTERNS: readonly (readonly [RegExp, SshFailureReason])[] = [

@@ -28,7 +28,7 @@ export function extractServerErrorMessage({ status, text }: HttpResponse, sent: 
 }
 
 /** Returns the response if its status is 200. @throws UnexpectedResponse with the server's reason otherwise */
-export function requireStatus200WithReason(
+export function requireStatus200OrThrowServerReason(
   response: HttpResponse,
   what: string,
   sent?: readonly string[],

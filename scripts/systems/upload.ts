@@ -1,7 +1,7 @@
 /** Copies a local file to a Linux node in parts, so that an interrupted upload resumes. */
 import { createReadStream } from "node:fs";
 import { dirname } from "node:path";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 
 const PART_BYTES = 8 * 2 ** 20;
 
@@ -21,9 +21,9 @@ export async function uploadFile(
 ): Promise<void> {
   const run = (script: string): Promise<string[]> =>
     runOnNode(
-      `set -eu; umask 077; to=${quoted(path)}; matches() { sha256sum <"$1" | grep -q ^${sha256}; }\n${script}\n`,
+      `set -eu; umask 077; to=${quoteShellWord(path)}; matches() { sha256sum <"$1" | grep -q ^${sha256}; }\n${script}\n`,
     );
-  const [stored] = await run(`mkdir -p ${quoted(dirname(path))}
+  const [stored] = await run(`mkdir -p ${quoteShellWord(dirname(path))}
 if [ -e "$to" ] && matches "$to"; then echo all; else touch "$to.partial"; wc -c <"$to.partial"; fi`);
   if (stored === "all") return;
   for await (const part of createReadStream(file, { start: Number(stored), highWaterMark: PART_BYTES }))

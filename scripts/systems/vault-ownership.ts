@@ -15,7 +15,7 @@ type Mounts = ReadonlyMap<string, VaultMount>;
  * every release.
  */
 const KV_MOUNT_DESCRIPTION = "Secrets of tv-goldviewfx";
-export const AUTH_METHOD_DESCRIPTION = "Workload identities of Nomad";
+export const NOMAD_AUTH_METHOD_DESCRIPTION = "Workload identities of Nomad";
 
 interface VaultConflict {
   readonly problem: string;
@@ -69,7 +69,7 @@ export function findAuthMethodConflict({ authPath }: VaultSettings, methods: Mou
   const found = findOverlap(authPath, methods);
   if (!found) return undefined;
   const [path, { type, description }] = found;
-  if (path === authPath && type === "jwt" && description === AUTH_METHOD_DESCRIPTION) return undefined;
+  if (path === authPath && type === "jwt" && description === NOMAD_AUTH_METHOD_DESCRIPTION) return undefined;
   return {
     problem: `the auth method ${path} (${type}) already exists, and foundation did not create it`,
     fix: "choose another vault.authPath in the environment file",
@@ -87,7 +87,7 @@ function findOverlap(wanted: string, mounts: Mounts): readonly [string, VaultMou
  * refresh its own mounts.
  * @throws ProblemError that lists the conflicts, or RejectedToken
  */
-export async function refuseVaultConflicts({ env, vault: open }: Connection): Promise<void> {
+export async function requireNoVaultMountConflicts({ env, vault: open }: Connection): Promise<void> {
   const { vault } = env;
   const client = vault && openClientIfCredentialsSet(() => open("list mounts"));
   if (!vault || !client) return;

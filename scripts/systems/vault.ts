@@ -11,7 +11,7 @@ import {
   type RequestOptions,
   type TransportOptions,
 } from "./http";
-import { requireStatus200WithReason } from "./store-error";
+import { requireStatus200OrThrowServerReason } from "./store-error";
 
 export interface VaultHealth {
   readonly initialized: boolean;
@@ -111,7 +111,7 @@ export class VaultClient {
   async health(): Promise<VaultHealth> {
     const sentAt = Date.now();
     const response = await this.send("/v1/sys/health");
-    if (!HEALTH_STATUSES.includes(response.status)) requireStatus200WithReason(response, "Vault's health");
+    if (!HEALTH_STATUSES.includes(response.status)) requireStatus200OrThrowServerReason(response, "Vault's health");
     const health = healthSchema.parse(parseJsonBody(response, "Vault's health"));
     return {
       initialized: health.initialized,
@@ -224,7 +224,7 @@ export class VaultClient {
     const sent = response.text.includes(CHECK_AND_SET_ERROR_TEXT)
       ? []
       : Object.values({ ...before?.fields, ...fields });
-    requireStatus200WithReason(response, `Writing Vault's secret ${path}`, sent);
+    requireStatus200OrThrowServerReason(response, `Writing Vault's secret ${path}`, sent);
   }
 
   /** Lists the names in a folder of a KV version 2 mount. A subfolder's name ends with a slash. */
@@ -269,7 +269,7 @@ export class VaultClient {
 }
 
 function requireJson(response: HttpResponse, what: string): unknown {
-  return parseJsonBody(requireStatus200WithReason(response, what), what);
+  return parseJsonBody(requireStatus200OrThrowServerReason(response, what), what);
 }
 
 /** Returns a secret's string and number fields, converted to strings. */

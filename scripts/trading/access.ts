@@ -31,7 +31,7 @@ export interface GatewayHaltClient {
 }
 
 /** A database that stores the app's kill switch, and the clients that can reach it, in order of preference. */
-export interface KillSwitchDatabase {
+export interface KillSwitchDatabaseAccess {
   readonly name: string;
   readonly clients: readonly KillSwitchClient[];
 }
@@ -40,7 +40,7 @@ export interface TradingHaltClients {
   readonly store: HaltStore;
   readonly gateways: readonly GatewayHaltClient[];
   /** Returns the databases that have a kill switch. Until the data is migrated, legacy and Nomad each have one. */
-  listDatabases(dataMoved: boolean): readonly KillSwitchDatabase[];
+  listDatabases(dataMoved: boolean): readonly KillSwitchDatabaseAccess[];
   /** Returns a message for each unfinished operation, such as a restore, during which trading must not resume. */
   listBlockers(): Promise<readonly string[]>;
   readAgent(): Promise<TradingAgentStatus>;
@@ -67,7 +67,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
     const address = url(LEGACY_MACHINE_NAME, env.legacy.host.tailnetAddress, env.legacy.ports.api);
     return createApiKillSwitchClient(address, () => token(signal))(action, signal);
   });
-  const { name, clients: viaSql } = createSqlOnlyKillSwitchDatabase(connection);
+  const { name, clients: viaSql } = createDirectSqlKillSwitchAccess(connection);
   return {
     store: createConsulHaltStore(connection),
     gateways: env.nodes.map(({ name: node, tailnetAddress }) => ({
@@ -92,7 +92,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
 }
 
 /** Returns SQL-only access to the platform's kill switch, for use during a restore, when the app's API is stopped. */
-export function createSqlOnlyKillSwitchDatabase(connection: Connection): KillSwitchDatabase {
+export function createDirectSqlKillSwitchAccess(connection: Connection): KillSwitchDatabaseAccess {
   return {
     name: "platform",
     clients: [createSqlKillSwitchClient((signal) => connectToPlatformDatabase(connection, signal))],

@@ -1,7 +1,7 @@
 /** Reads and formats the status of the app's automated trading runs. Only the operator resumes a paused run. */
 import type { Command } from "commander";
 import { serviceUrl } from "../../constructs/jobs/app-environment";
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";
 import {
   formatResumeInstructions,
@@ -25,7 +25,7 @@ export type TradingAgentStatus =
 /** Reads the trading agent's runs from the app's API (the one on Nomad, if Nomad owns the worker). Never throws. */
 export async function readTradingAgentStatus(connection: Connection): Promise<TradingAgentStatus> {
   const { env } = connection;
-  if (!inPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading)) return { runs: [] };
+  if (!isStoredInPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading)) return { runs: [] };
   const owner = await readWorkerOwner(connection).catch(() => undefined);
   try {
     const read = createAppApiReader(connection, owner === "nomad" ? owner : undefined);
@@ -69,7 +69,7 @@ const REPORTING_COMMANDS = [
  * Makes each of REPORTING_COMMANDS end by listing the trading agent's paused runs on standard error. Exit codes do not
  * change.
  */
-export function addPausedTradingRunsReportHook(
+export function addHookToListPausedTradingRuns(
   program: Command,
   environment: () => Environment,
   { read = readTradingAgentStatus, write = writeStderr } = {},

@@ -5,7 +5,7 @@
 import { kvPaths } from "../../contracts/kv";
 import { serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { formatHaltRecord, parseHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
+import { formatHaltRecord, parseHaltRecord, type TradingHaltRecord } from "../../runtime/guardian/halt-record";
 import { runHedgedAttempts } from "../command/hedge";
 import type { Connection } from "../systems/connection";
 import { ConsulKeyAccessDenied, ConsulCluster, type ConsulKvEntry } from "../systems/consul/cluster";
@@ -22,7 +22,7 @@ const READ_TIMEOUT = Duration.seconds(8);
 const UPDATE_ATTEMPTS = 3;
 
 export interface StoredHalt {
-  readonly record: HaltRecord | undefined;
+  readonly record: TradingHaltRecord | undefined;
   /** Whether the data migration has completed, so that legacy and Nomad share one database and kill switch. */
   readonly dataMoved: boolean;
 }
@@ -30,7 +30,7 @@ export interface StoredHalt {
 export interface HaltStore {
   read(): Promise<StoredHalt>;
   /** Writes the record that `change` returns, with check-and-set. Writes nothing if `change` returns its argument. */
-  update(change: (record: HaltRecord | undefined) => HaltRecord | undefined): Promise<StoredHalt>;
+  update(change: (record: TradingHaltRecord | undefined) => TradingHaltRecord | undefined): Promise<StoredHalt>;
   /** Returns which deployment serves user traffic: "legacy" or "nomad". */
   readTraffic(): Promise<string | undefined>;
   /** Returns the tailnet addresses of the gateways whose health checks pass. */

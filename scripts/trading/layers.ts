@@ -6,7 +6,7 @@ import { Duration } from "../../contracts/units";
 import { runHedgedAttempts } from "../command/hedge";
 import { TradingAgentConfigMissing, type KillSwitchAction } from "../systems/app/kill-switch";
 import { Unreachable } from "../systems/http";
-import type { KillSwitchDatabase, GatewayHaltClient } from "./access";
+import type { KillSwitchDatabaseAccess, GatewayHaltClient } from "./access";
 import type { HaltStore } from "./halt-store";
 import type { GatewayHaltState, KillSwitchState } from "./state";
 import { firstErrorLine } from "./first-error-line";
@@ -39,7 +39,7 @@ export async function readGatewayHaltState(store: HaltStore, gateway: GatewayHal
  * @default never
  */
 export async function runKillSwitchAction(
-  { name: database, clients }: KillSwitchDatabase,
+  { name: database, clients }: KillSwitchDatabaseAccess,
   action: KillSwitchAction,
   interruptedAfter?: Duration | Promise<Duration | undefined>,
 ): Promise<KillSwitchState> {

@@ -1,5 +1,5 @@
 /** Compares the app's positions with the exchange's for `trading status`, `trading resume` and `status`. */
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import {
   comparePositions,
   describePositionMismatch,
@@ -38,7 +38,7 @@ export async function readPositionsStatus(
 ): Promise<PositionsStatus> {
   const { positions, tuning } = connection.env;
   if (positions?.compare === false) return { skipped: "positions.compare is false" };
-  if (!inPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading))
+  if (!isStoredInPostgres(tuning.api, POSTGRES_STORAGE_FLAGS.trading))
     return { skipped: "the app's settings turn its trading off" };
   try {
     const hasTrades = await holdsTrades(connection).catch((error: unknown) => ({

@@ -3,7 +3,7 @@
  * functions that turn a lease observation into a verdict and its explanation.
  */
 import { JOBS } from "../../contracts/services";
-import type { LeaseObservation, WorkerObservation } from "./read-lease";
+import type { LeaseObservation, WorkerStateQueryResult } from "./read-lease";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 
 /** Command lines to suggest to the operator, formatted for the current environment. */
@@ -155,7 +155,9 @@ function parseHolderSide(who: string | undefined): CutoverSide | undefined {
   return parseLegacyOrNomad(/^(\w+) on /.exec(who ?? "")?.[1]);
 }
 
-function respondingWorkers(workers: LeaseObservation["workers"]): Extract<WorkerObservation, { state: unknown }>[] {
+function respondingWorkers(
+  workers: LeaseObservation["workers"],
+): Extract<WorkerStateQueryResult, { state: unknown }>[] {
   return "problem" in workers ? [] : workers.flatMap((worker) => ("state" in worker ? [worker] : []));
 }
 

@@ -8,7 +8,7 @@ import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
 import { EXIT_CODE } from "../command/exit-codes";
 import { openProcedureClaims } from "../procedure/open-claims";
-import { refuseExistingAppJobs } from "../systems/existing-app-jobs";
+import { requireNoAppJobsInOtherNamespaces } from "../systems/existing-app-jobs";
 import { findWorkersWithoutLease } from "../systems/legacy/connect";
 import type { Connection } from "../systems/connection";
 import { assessLease } from "./assess";
@@ -101,7 +101,8 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
           const commands = buildLeaseCommandHints(env);
           const say = json ? () => undefined : write;
           say(`Handing the worker of "${env.name}" over to ${to} (Consul at ${address})`);
-          if (to === "nomad" && env.nomad.adopt) await refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
+          if (to === "nomad" && env.nomad.adopt)
+            await requireNoAppJobsInOtherNamespaces(env, connection.nomad("cutover-operator"));
           const result = await handOverWorker(sources, to, {
             commands,
             legacyWorkerStopped,

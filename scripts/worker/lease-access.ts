@@ -1,7 +1,7 @@
 /** Creates the clients with which the operator's machine reads and changes the worker lease. */
 import { z } from "zod";
 import { kvPaths } from "../../contracts/kv";
-import { quoted } from "../../contracts/shell";
+import { quoteShellWord } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { gvfxInvocation } from "../command/invocation";
 import type { Connection } from "../systems/connection";
@@ -78,10 +78,10 @@ export function buildLeaseCommandHints(env: Environment): LeaseCommandHints {
   const gvfx = gvfxInvocation(env.name);
   const help = createCommandHints(env);
   const { pidFiles, commands } = env.legacy;
-  const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoted(env.legacy.checkout);
+  const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoteShellWord(env.legacy.checkout);
   // Start legacy's worker in an interactive login shell, because only that shell has Bun on its PATH. A lab runs the
   // command directly.
-  const startWorker = env.lab ? commands.startWorker : `$SHELL -lic ${quoted(commands.startWorker)}`;
+  const startWorker = env.lab ? commands.startWorker : `$SHELL -lic ${quoteShellWord(commands.startWorker)}`;
   return {
     status: `${gvfx} lease status`,
     why: help.job("gvfx-worker"),

@@ -7,13 +7,14 @@ import type { OwnerAndLeaseConsulKeys, LeaseStateApi, ConsulSessionDetails, Work
 import type { RegisteredWorker } from "../systems/connection";
 
 /** A registered worker, with either its reported state or the reason why it could not be queried. */
-export type WorkerObservation = RegisteredWorker & ({ readonly state: WorkerState } | { readonly problem: string });
+export type WorkerStateQueryResult = RegisteredWorker &
+  ({ readonly state: WorkerState } | { readonly problem: string });
 
 export interface LeaseObservation extends OwnerAndLeaseConsulKeys {
   readonly names: LeaseStateApi["keys"];
   /** The holder's session, or the reason why it could not be read. Undefined while the lease is free. */
   readonly session: ConsulSessionDetails | "gone" | "hidden" | { readonly problem: string } | undefined;
-  readonly workers: readonly WorkerObservation[] | { readonly problem: string };
+  readonly workers: readonly WorkerStateQueryResult[] | { readonly problem: string };
   /**
    * Workers on the legacy host that run without the lease, and are therefore invisible in Consul. Undefined if the host
    * was not checked.
@@ -25,7 +26,7 @@ export interface LeaseObservation extends OwnerAndLeaseConsulKeys {
  * Lists the workers on the legacy host that run without the lease.
  * @throws Error if the host cannot be inspected
  */
-export type WorkersWithoutLeaseLister = () => Promise<readonly string[]>;
+export type UnleasedWorkerLister = () => Promise<readonly string[]>;
 
 /**
  * Maximum attempts to get a consistent view of the lease. Its Consul keys and its session are read in separate
@@ -37,10 +38,7 @@ const MAX_READ_ATTEMPTS = 3;
  * Reads the current state of the lease and the workers.
  * @throws Error if the keys cannot be read
  */
-export async function readLease(
-  sources: LeaseStateApi,
-  seeUnleased?: WorkersWithoutLeaseLister,
-): Promise<LeaseObservation> {
+export async function readLease(sources: LeaseStateApi, seeUnleased?: UnleasedWorkerLister): Promise<LeaseObservation> {
   const [seen, unleased] = await Promise.all([
     readLeaseFromConsul(sources),
     seeUnleased && captureProblem(seeUnleased),
@@ -61,7 +59,7 @@ async function observeWorkers(sources: LeaseStateApi): Promise<LeaseObservation[
   const registered = await captureProblem(() => sources.workers());
   if ("problem" in registered) return registered;
   return Promise.all(
-    registered.map(async (worker): Promise<WorkerObservation> => {
+    registered.map(async (worker): Promise<WorkerStateQueryResult> => {
       const state = await captureProblem(() => sources.workerState(worker));
       return { ...worker, ...("problem" in state ? state : { state }) };
     }),

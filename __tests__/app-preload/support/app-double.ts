@@ -1,7 +1,11 @@
 /** An in-memory double of the app's functions, and a connection to the exchange's double, for a fake clock. */
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
-import type { AppFunctions, StoredCandle, StoredFundingRate } from "../../../runtime/app-preload/app-functions";
+import type {
+  AppMarketDataFunctions,
+  StoredCandle,
+  StoredFundingRate,
+} from "../../../runtime/app-preload/app-functions";
 import { ExchangeClient, KLINES_PATH, type ExchangeCandle } from "../../../runtime/app-preload/exchange-client";
 import type { Fetch } from "../../../runtime/app-preload/lock-tracker";
 
@@ -35,7 +39,7 @@ export function createMarket() {
   const rates = new Map<number, StoredFundingRate>();
   const candles = (pair: string, interval: string) =>
     tables.get(pair + interval) ?? tables.set(pair + interval, new Map()).get(pair + interval)!;
-  const app: AppFunctions = {
+  const app: AppMarketDataFunctions = {
     toBingxSymbol: (pair) => pair,
     listBingxCandles: async (filter) => select(candles(filter.pair, filter.interval), filter),
     listBingxFundingRates: async (filter) => select(rates, filter).filter(({ pair }) => pair === filter.pair),

@@ -2,9 +2,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { docsCommand } from "../../../scripts/build/docs/command";
 import {
-  listStackAddresses,
-  FOUNDATION_COMPONENT_ROWS,
-  listComponentAddresses,
+  listStackTerraformAddresses,
+  FOUNDATION_STACK_DOCS_TABLE_ROWS,
+  listComponentTerraformAddresses,
 } from "../../../scripts/build/docs/foundation";
 import { renderHeadlineFigures } from "../../../scripts/build/docs/readme";
 import { parsed } from "../../command/support/parsed";
@@ -30,7 +30,7 @@ test("generated pages are up to date, and a stale one is reported", async () => 
 });
 
 test("each Terraform resource address in docs/reference/foundation.md exists in the synthesized foundation stack", () => {
-  const all = new Set(listStackAddresses(foundation));
+  const all = new Set(listStackTerraformAddresses(foundation));
   const named = [...read("docs/reference/foundation.md").matchAll(/`((?:data\.)?[a-z_]+\.[\w-]+)`/g)].map(
     ([, address]) => address,
   );
@@ -39,17 +39,21 @@ test("each Terraform resource address in docs/reference/foundation.md exists in 
 });
 
 test("each row of the docs' foundation component table matches a Terraform resource, and each resource has a row", () => {
-  const all = listStackAddresses(foundation);
-  for (const row of FOUNDATION_COMPONENT_ROWS)
-    expect([row.component, listComponentAddresses(row, all).length]).toEqual([row.component, expect.any(Number)]);
+  const all = listStackTerraformAddresses(foundation);
+  for (const row of FOUNDATION_STACK_DOCS_TABLE_ROWS)
+    expect([row.component, listComponentTerraformAddresses(row, all).length]).toEqual([
+      row.component,
+      expect.any(Number),
+    ]);
   expect(
-    FOUNDATION_COMPONENT_ROWS.filter((row) => listComponentAddresses(row, all).length === 0).map(
+    FOUNDATION_STACK_DOCS_TABLE_ROWS.filter((row) => listComponentTerraformAddresses(row, all).length === 0).map(
       (row) => row.component,
     ),
   ).toEqual([]);
   expect(
     all.filter(
-      (address) => !FOUNDATION_COMPONENT_ROWS.some((row) => listComponentAddresses(row, all).includes(address)),
+      (address) =>
+        !FOUNDATION_STACK_DOCS_TABLE_ROWS.some((row) => listComponentTerraformAddresses(row, all).includes(address)),
     ),
   ).toEqual([]);
 });

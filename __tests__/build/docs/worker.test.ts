@@ -9,7 +9,7 @@ import { LEASE_TIMING_INEQUALITIES } from "../../../environments/singleton/inequ
 import { WORKER_SETTING_ROWS } from "../../../scripts/build/docs/worker-settings";
 import {
   readDrillTimingMargins,
-  replaceMarkedTables,
+  replaceTablesBetweenMarkers,
   renderWorkerPage,
   renderWorkerPageTables,
 } from "../../../scripts/build/docs/worker";
@@ -60,10 +60,10 @@ test("the lab environment and the example environment produce identical lease ta
 
 test("regenerating a page's tables replaces only the text between the marker comments, and throws if the markers are missing", () => {
   const page = "before\n<!-- a: made by npm run docs -->\nold\n<!-- end of a -->\nafter\n";
-  expect(replaceMarkedTables(page, { a: "new" })).toBe(
+  expect(replaceTablesBetweenMarkers(page, { a: "new" })).toBe(
     "before\n<!-- a: made by npm run docs -->\nnew\n<!-- end of a -->\nafter\n",
   );
-  expect(() => replaceMarkedTables(page, { b: "new" })).toThrow(/<!-- b: made by npm run docs -->/);
+  expect(() => replaceTablesBetweenMarkers(page, { b: "new" })).toThrow(/<!-- b: made by npm run docs -->/);
   expect(renderWorkerPage(environment)).toContain("## Limits of the guarantee");
 });
 

@@ -8,7 +8,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import {
-  APPLY_BODY,
+  APPLY_SCRIPT_BODY,
   renderApplyScriptHeader,
   renderApplyScriptVariables,
   type ApplyMode,
@@ -197,7 +197,7 @@ export class NodeDouble {
     const script = [
       renderApplyScriptHeader(mode),
       renderApplyScriptVariables(env, this.self, all, { ...TIMINGS, ...timings }, this.root),
-      APPLY_BODY,
+      APPLY_SCRIPT_BODY,
     ].join("\n");
     return this.shell(script);
   }

@@ -1,6 +1,12 @@
 /** Runs Convex's real backend beside real Postgres and MinIO, with the settings and credentials of production's jobs. */
 import { convexJob } from "../../../constructs/jobs/convex";
-import { APP_DATABASE, APP_ROLE, CONVEX_ROLE, convexDatabase, walArguments } from "../../../constructs/jobs/postgres";
+import {
+  APP_DATABASE,
+  APP_ROLE,
+  CONVEX_ROLE,
+  toConvexDatabaseName,
+  walArguments,
+} from "../../../constructs/jobs/postgres";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { MINIO_KEYS, MinioServer } from "../../data/backup/support/minio-server";
 import { PostgresServer } from "../../data/backup/support/postgres-server";
@@ -64,7 +70,9 @@ export class PlatformBackend extends ConvexBackend {
   }
 
   readUsage() {
-    const sizes = [convexDatabase(dataPlane.convexInstance), APP_DATABASE].map((name) => `pg_database_size('${name}')`);
+    const sizes = [toConvexDatabaseName(dataPlane.convexInstance), APP_DATABASE].map(
+      (name) => `pg_database_size('${name}')`,
+    );
     const [databaseBytes, appBytes, walBytes] = this.postgres!.sql(`SELECT ${sizes}, pg_current_wal_lsn() - '0/0'`)
       .split("|")
       .map(Number);

@@ -8,7 +8,7 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { buildImportModeSql } from "../../../scripts/data/convex/import-mode";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
 import { copySnapshotWithEmptiedTables } from "../../../scripts/data/snapshot/reduce";
-import { formatImportCosts } from "../../../scripts/migration/data-move/bench-usage";
+import { formatConvexImportResourceUsage } from "../../../scripts/migration/data-move/bench-usage";
 import type { DataMoveStepResults } from "../../../scripts/migration/data-move/facts";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import type { DataMoveStepContext } from "../../../scripts/migration/data-move/step";
@@ -54,7 +54,7 @@ export class TimedMove {
       if (id === "preflight" || id === "trial") log(JSON.stringify(facts[id].estimate));
     }
     const { size } = facts.trial.estimate!;
-    log(formatImportCosts(size.imported ?? size, seconds.import, before, target.readUsage()).join("\n"));
+    log(formatConvexImportResourceUsage(size.imported ?? size, seconds.import, before, target.readUsage()).join("\n"));
     expect(await context.clients.keys.evidence()).toMatchObject({ verdict: "pass" });
     await receiver.waitForNextMark();
     expect([receiver.current, target.sql("SHOW max_wal_size")]).toEqual([stream, "1GB"]);

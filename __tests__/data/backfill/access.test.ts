@@ -7,7 +7,7 @@ import type { Environment } from "../../../environments/schema";
 import {
   resolveAppApiUrls,
   createBackfillConnections,
-  ingestionRunTimeout,
+  resolveIngestionRunTimeout,
 } from "../../../scripts/data/backfill/backfill-access";
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { problem } from "../../command/support/problem";
@@ -71,8 +71,11 @@ test("health and backfill requests send the x-gvfx-side header, so that the gate
 });
 
 test("the ingestion run timeout is INGESTION_RUN_TIMEOUT_MIN if that is configured, and 30 minutes otherwise", () => {
-  expect(ingestionRunTimeout(production)).toEqual(Duration.minutes(30));
+  expect(resolveIngestionRunTimeout(production)).toEqual(Duration.minutes(30));
   expect(
-    ingestionRunTimeout({ ...production, tuning: { ...production.tuning, api: { INGESTION_RUN_TIMEOUT_MIN: "45" } } }),
+    resolveIngestionRunTimeout({
+      ...production,
+      tuning: { ...production.tuning, api: { INGESTION_RUN_TIMEOUT_MIN: "45" } },
+    }),
   ).toEqual(Duration.minutes(45));
 });

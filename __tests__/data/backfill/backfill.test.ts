@@ -10,7 +10,7 @@ import { DatabaseMismatchError } from "../../../scripts/data/backfill/ingest-cal
 import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import { openJournal, type PairBackfillResult } from "../../../scripts/data/backfill/journal";
-import { INGEST_LOCK_PSEUDO_FEED, type MarketDataReader } from "../../../scripts/data/backfill/market-data";
+import { INGEST_LOCK_FEED_NAME, type MarketDataReader } from "../../../scripts/data/backfill/market-data";
 import { silentProgress } from "../../../scripts/command/progress";
 import { problem } from "../../command/support/problem";
 import { MemoryStore } from "../../lab/convex/support/memory-store";
@@ -91,8 +91,7 @@ async function run({
   }
 }
 
-const lockRuns = (): unknown[] =>
-  platform.rows("ingestion_runs").filter(({ feed }) => feed === INGEST_LOCK_PSEUDO_FEED);
+const lockRuns = (): unknown[] => platform.rows("ingestion_runs").filter(({ feed }) => feed === INGEST_LOCK_FEED_NAME);
 const journalText = (): string =>
   readFileSync(
     join(
@@ -161,7 +160,7 @@ test("the backfill waits while the app's scheduled ingestion holds the ingestion
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
-    feed: INGEST_LOCK_PSEUDO_FEED,
+    feed: INGEST_LOCK_FEED_NAME,
     trigger: "schedule",
   });
   const [{ id }] = platform.rows("ingestion_runs");
@@ -182,7 +181,7 @@ describe("a backfill that competes with a worker that holds the ingestion lock m
   const manualRuns = (): unknown[] =>
     platform
       .rows("ingestion_runs")
-      .filter(({ feed, trigger }) => feed === INGEST_LOCK_PSEUDO_FEED && trigger === "manual");
+      .filter(({ feed, trigger }) => feed === INGEST_LOCK_FEED_NAME && trigger === "manual");
 
   test("sends its request in the gap between two worker polls, even if reading the database's clock takes much of that gap", async () => {
     const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(3));
@@ -242,7 +241,7 @@ test("the backfill fails and names the blocking ingestion run if that run never 
   await platform.store.call("ingestion_runs:startIfIdle", {
     source_type: "bingx",
     source_id: null,
-    feed: INGEST_LOCK_PSEUDO_FEED,
+    feed: INGEST_LOCK_FEED_NAME,
     trigger: "schedule",
   });
   await expect(run({ runTimeout: Duration.seconds(20) })).rejects.toThrow(

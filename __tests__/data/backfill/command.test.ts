@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, FEEDS, type Feed } from "../../../contracts/markets";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
@@ -67,7 +67,7 @@ async function fill(pair: string, keep: (feed: Feed, time: number) => boolean = 
         .reverse()
         .map((time): ConvexObject => ({
           pair,
-          [FEED_RECORDS[feed].time]: iso(time),
+          [FEED_DEFINITIONS[feed].time]: iso(time),
           ...(feed === "candles" ? { interval: "1m" } : {}),
         })),
     );

@@ -6,7 +6,12 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import fc from "../../support/properties";
-import { BACKUP_PATHS, inventoryLineSchema, parseBackupManifest, RUN_FOLDER } from "../../../contracts/backup";
+import {
+  BACKUP_PATHS,
+  inventoryLineSchema,
+  parseBackupManifest,
+  BACKUP_RUN_DATA_FOLDER,
+} from "../../../contracts/backup";
 import { findUnsafeKeyReason, selectVersionToBackUp } from "../../../runtime/backup/objects";
 import type { BackupSettings } from "../../../runtime/backup/run";
 import { parseVersionListing, type ListedObjectVersion } from "../../../runtime/backup/s3";
@@ -41,7 +46,7 @@ const writePlan = (backup: string, reserveMib = 0) =>
   folder.write("steps/plan", `backup=${backup}\nreserveMib=${reserveMib}\n`);
 const collect = (changes: Partial<BackupSettings> = {}, env: Readonly<Record<string, string>> = {}) =>
   runStep("collect", folder, testSettings(services.url, changes), env);
-const localPath = (path: string) => join(folder.data, path.slice(RUN_FOLDER.length + 1));
+const localPath = (path: string) => join(folder.data, path.slice(BACKUP_RUN_DATA_FOLDER.length + 1));
 const manifest = () => parseBackupManifest(readFileSync(localPath(BACKUP_PATHS.manifest), "utf8"));
 const objectPath = (bucket: string, key: string) => join(localPath(BACKUP_PATHS.objects), bucket, key);
 

@@ -2,7 +2,7 @@
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
-import { runReportStep } from "../../../runtime/backup/report";
+import { reportBackupRunWhenEnded } from "../../../runtime/backup/report";
 import { BackupRunFolder, type BackupSettings } from "../../../runtime/backup/run";
 import { writeDumpResult, runStep, SECRETS, testSettings } from "./support/bundled-program";
 import { RunFolder } from "./support/run-folder";
@@ -299,7 +299,7 @@ describe("a backup repository whose id differs from that of earlier runs", () =>
 
 describe("a failed run, when Nomad or the alert destination also fails", () => {
   const reportWithoutPauses = () =>
-    runReportStep(
+    reportBackupRunWhenEnded(
       new BackupRunFolder(folder.data),
       testSettings(services.url, { volume: volume.root }),
       { nomad: { address: services.url, token: SECRETS.NOMAD_TOKEN }, alertSecrets: SECRETS },

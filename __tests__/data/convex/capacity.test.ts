@@ -1,5 +1,5 @@
 /** The disk space that an import needs, and the backup that follows it. */
-import { findCapacityProblems, planImportCapacity } from "../../../scripts/data/convex/capacity";
+import { findCapacityProblems, estimateImportDiskSpace } from "../../../scripts/data/convex/capacity";
 import { backUpAfterImport } from "../../../scripts/data/convex/import-backup";
 import { StorageDouble } from "./support/storage-double";
 
@@ -10,8 +10,8 @@ const candles = (gigabytes: number) => ({
   documents: gigabytes * 3e6,
   indexEntries: gigabytes * 9e6,
 });
-const needs = (...args: Parameters<typeof planImportCapacity>): number[] =>
-  planImportCapacity(...args).fileSystems.map(({ neededBytes }) => neededBytes);
+const needs = (...args: Parameters<typeof estimateImportDiskSpace>): number[] =>
+  estimateImportDiskSpace(...args).fileSystems.map(({ neededBytes }) => neededBytes);
 
 test("the import's disk space check fails if volumes that would each fit on their own share one file system that is too small for all", async () => {
   const usage = await new StorageDouble().usage();
@@ -31,7 +31,7 @@ test("the import's disk space check fails if volumes that would each fit on thei
     ),
   );
   const problems = (fileSystem: (path: string) => string) =>
-    findCapacityProblems(planImportCapacity(candles(5), place(fileSystem, largest)));
+    findCapacityProblems(estimateImportDiskSpace(candles(5), place(fileSystem, largest)));
   expect(problems((path) => path)).toEqual([]);
   expect(problems(() => "sda1")).toEqual([expect.stringContaining("/srv/backup and /nomad/alloc")]);
 });
@@ -48,7 +48,7 @@ test("the disk space needed for an import includes the app's Postgres data and e
 
 test("the capacity plan warns that an import of 5 GB may break the backup's WAL chain, but not an import of 0.1 GB", async () => {
   const usage = await new StorageDouble().usage();
-  expect([5, 0.1].map((size) => planImportCapacity(candles(size), usage).mayBreakWalChain)).toEqual([true, false]);
+  expect([5, 0.1].map((size) => estimateImportDiskSpace(candles(size), usage).mayBreakWalChain)).toEqual([true, false]);
 });
 
 test.each([
@@ -62,7 +62,7 @@ test.each([
     documents: scale * 2.23e6,
     indexEntries: scale * 6.83e6,
   };
-  const { walBytes } = planImportCapacity(size, await new StorageDouble().usage());
+  const { walBytes } = estimateImportDiskSpace(size, await new StorageDouble().usage());
   expect(walBytes).toBeGreaterThanOrEqual(measured);
   expect(walBytes).toBeLessThan(1.3 * measured);
 });

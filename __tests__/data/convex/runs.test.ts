@@ -1,4 +1,4 @@
-import { closeRunningIngestionRuns, isRunClosedByImport } from "../../../scripts/data/convex/runs";
+import { closeRunningIngestionRuns, isIngestionRunClosedByImport } from "../../../scripts/data/convex/runs";
 import { ConvexFake } from "./support/convex-fake";
 
 let fake: ConvexFake;
@@ -73,9 +73,10 @@ test("an ingestion run counts as closed by the import only if it was running and
     missing_fields_count: null,
     parse_confidence: null,
   };
-  for (const status of ["failed", "abandoned"]) expect(isRunClosedByImport(before, { ...closed, status })).toBe(true);
-  expect(isRunClosedByImport(before, { ...closed, new_count: 4 })).toBe(false);
-  expect(isRunClosedByImport(before, { ...closed, coverage_pct: 1.5 })).toBe(false);
-  expect(isRunClosedByImport(before, { ...closed, error_summary: "timeout" })).toBe(false);
-  expect(isRunClosedByImport({ ...before, status: "succeeded" }, closed)).toBe(false);
+  for (const status of ["failed", "abandoned"])
+    expect(isIngestionRunClosedByImport(before, { ...closed, status })).toBe(true);
+  expect(isIngestionRunClosedByImport(before, { ...closed, new_count: 4 })).toBe(false);
+  expect(isIngestionRunClosedByImport(before, { ...closed, coverage_pct: 1.5 })).toBe(false);
+  expect(isIngestionRunClosedByImport(before, { ...closed, error_summary: "timeout" })).toBe(false);
+  expect(isIngestionRunClosedByImport({ ...before, status: "succeeded" }, closed)).toBe(false);
 });

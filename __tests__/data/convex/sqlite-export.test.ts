@@ -1,6 +1,6 @@
 import { estimateDataSize } from "../../../scripts/data/convex/size";
 import { planSqliteExport, requireSafeSqliteTableScan } from "../../../scripts/data/convex/sqlite-export";
-import { estimateTradingHalt, refineDataSize } from "../../../scripts/migration/data-move/estimate";
+import { estimateTradingHalt, refineDataSizeEstimate } from "../../../scripts/migration/data-move/estimate";
 import { Duration } from "../../../contracts/units";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import type { LegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";
@@ -136,7 +136,7 @@ test("the data move's preflight check reports both low memory and an export page
 
 test("in the estimate of the trading halt's duration, SQLite's repeated row reads lengthen only the legacy export steps", () => {
   const steps = (reloadedRows?: number) =>
-    estimateTradingHalt(refineDataSize({ convexBytes: 1e8, reloadedRows }), Duration.seconds(1), []).steps;
+    estimateTradingHalt(refineDataSizeEstimate({ convexBytes: 1e8, reloadedRows }), Duration.seconds(1), []).steps;
   const longer = steps(1e7).filter(({ seconds }, index) => seconds > steps()[index].seconds);
   expect(longer.map(({ step }) => step)).toEqual(["export", "evidence"]);
 });

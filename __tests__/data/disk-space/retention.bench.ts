@@ -8,7 +8,7 @@
 import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { forecastDisk, REFERENCE_RATES, type DiskForecast } from "../../../contracts/disk-forecast";
+import { forecastDisk, REFERENCE_WRITE_RATES, type DiskForecast } from "../../../contracts/disk-forecast";
 import { Duration, Size } from "../../../contracts/units";
 import { SeededRandom } from "../../../scripts/data/dataset/random";
 import type { TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
@@ -57,8 +57,8 @@ async function forecastWorkload(): Promise<DiskForecast> {
   await database.writeUntil(timeOf(0));
   await node.waitForMark();
   const wal = await node.measureCompression("backups/stream/*/wal/0*[0-9A-F]");
-  const [growthPerDay, walPerDay] = [market / TRIM_KEEPS_DAYS, REFERENCE_RATES.walPerDay.bytes / SCALE].map((bytes) =>
-    Size.parse(`${Math.round(bytes / 1024)}KiB`),
+  const [growthPerDay, walPerDay] = [market / TRIM_KEEPS_DAYS, REFERENCE_WRITE_RATES.walPerDay.bytes / SCALE].map(
+    (bytes) => Size.parse(`${Math.round(bytes / 1024)}KiB`),
   );
   say(await database.sh("postgres --version; restic version"));
   say(`rows and WAL at 1/${SCALE} of the measured rates: ${mib(growthPerDay.bytes)} and ${mib(walPerDay.bytes)} a day`);

@@ -1,12 +1,12 @@
 /** Runs the trim job's script on a real Postgres. The app's tables are doubles. */
 import { spawnSync } from "node:child_process";
 import { APP_DATABASE, WAL_SLOT } from "../../../constructs/jobs/postgres";
-import { FEED_RECORDS } from "../../../contracts/markets";
+import { FEED_DEFINITIONS } from "../../../contracts/markets";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/support/postgres-server";
 import { MARKET_DATA_SQL, TRIM_COMMAND } from "./support/guide";
 
-const { trades, orderbook, ticker, mark_index } = FEED_RECORDS;
+const { trades, orderbook, ticker, mark_index } = FEED_DEFINITIONS;
 const daysAgo = (days: number): number => Date.now() / 1000 - days * 86_400;
 
 describeUnless(postgresMissing(), "trimming market data", () => {

@@ -1,6 +1,6 @@
 /** The claim that each restore command leaves. Consul's key is a double; the claims on it are real. */
 import { existsSync, readdirSync, rmSync } from "node:fs";
-import { takeClaimOrConfirmSkip } from "../../../scripts/procedure/open-claims";
+import { takeClaimOrAskToContinueWithout } from "../../../scripts/procedure/open-claims";
 import type { Claim } from "../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../procedure/support/memory-kv";
 import { WITHOUT_GATEWAYS, WITHOUT_KILL_SWITCH } from "../../trading/support/observed";
@@ -18,7 +18,7 @@ const restore = async (...args: string[]) => (await nodes.gvfx("restore", ...arg
 
 async function setUp(...args: Parameters<typeof twoNodes>): Promise<void> {
   kv = new MemoryKv();
-  jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_task, ...claim) => claimsIn(kv).take(...claim));
+  jest.mocked(takeClaimOrAskToContinueWithout).mockImplementation((_task, ...claim) => claimsIn(kv).take(...claim));
   nodes = twoNodes(...args);
   nodes.put("gvfx-postgres/old");
   nodes.put("gvfx-objectstore/old");
@@ -127,11 +127,13 @@ test.each([
 
 test("if Consul is down and no lock can be taken, an in-place restore proceeds with --confirm, and --start only with --yes", async () => {
   await setUp();
-  const actual = jest.requireActual<{ takeClaimOrConfirmSkip: typeof takeClaimOrConfirmSkip }>(
+  const actual = jest.requireActual<{ takeClaimOrAskToContinueWithout: typeof takeClaimOrAskToContinueWithout }>(
     "../../../scripts/procedure/open-claims",
   );
   jest
-    .mocked(takeClaimOrConfirmSkip)
-    .mockImplementation((task, ...claim) => actual.takeClaimOrConfirmSkip({ ...task, ask: undefined }, ...claim));
+    .mocked(takeClaimOrAskToContinueWithout)
+    .mockImplementation((task, ...claim) =>
+      actual.takeClaimOrAskToContinueWithout({ ...task, ask: undefined }, ...claim),
+    );
   expect([await restore(...IN_PLACE), await restore("--start"), await restore("--start", "--yes")]).toEqual([0, 1, 0]);
 });

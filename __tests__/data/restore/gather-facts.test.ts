@@ -1,7 +1,7 @@
 /** Tests the facts that are gathered before a restore is planned, just after a node was lost. */
 import { Duration } from "../../../contracts/units";
 import { variantOfLab } from "../../environments/support/variant";
-import type { DataJobControl } from "../../../scripts/data/restore/swap/jobs";
+import type { RestoreJobClient } from "../../../scripts/data/restore/swap/jobs";
 import { inspectJobs } from "../../../scripts/data/restore/plan/inspection";
 import { planRestore } from "../../../scripts/data/restore/plan/plan";
 import type { JobFacts } from "../../../scripts/data/restore/types";
@@ -16,7 +16,7 @@ function nomad(...failures: readonly string[]) {
   const unchecked = async (): Promise<never> => {
     throw new Error("a look neither starts nor stops anything");
   };
-  const jobs: DataJobControl = {
+  const jobs: RestoreJobClient = {
     async facts() {
       const failure = failures[counted.requested++];
       if (failure !== undefined) throw new Error(failure);

@@ -5,7 +5,7 @@ import { postgresJob } from "../../../constructs/jobs/postgres";
 import { renderJob } from "../../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { Duration } from "../../../contracts/units";
-import { NomadDataJobControl, findPinnedNodeName } from "../../../scripts/data/restore/swap/jobs";
+import { NomadRestoreJobClient, findPinnedNodeName } from "../../../scripts/data/restore/swap/jobs";
 import { problem } from "../../command/support/problem";
 import { environment } from "../../jobs/support/example-environment";
 import { ALLOCATION } from "../../systems/support/nomad-doubles";
@@ -37,7 +37,7 @@ let listed: object[];
 let deregistered: string[];
 let signalled: string[];
 let server: http.Server;
-let jobs: NomadDataJobControl;
+let jobs: NomadRestoreJobClient;
 
 beforeEach(async () => {
   [allocations, job, registered, listed, deregistered, signalled] = [[[]], pinned("server-1"), [], [], [], []];
@@ -69,7 +69,7 @@ beforeEach(async () => {
     });
   });
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
-  jobs = new NomadDataJobControl(
+  jobs = new NomadRestoreJobClient(
     {
       addresses: ["http://127.0.0.1:1", `http://127.0.0.1:${(server.address() as AddressInfo).port}`],
       namespace: "gvfx",

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch/fetch";
+import { buildTarLiveBackupStreamScript } from "../../../scripts/data/restore/fetch/fetch";
 import { RunFolder } from "../backup/support/run-folder";
 
 test.each(["cat", "tar"])(
@@ -19,7 +19,7 @@ test.each(["cat", "tar"])(
       );
       const to = new Date();
       const replay = { stream: "s", base: "b", source: { kind: "live", node: "a" }, until: to, to } as const;
-      execFileSync("sh", ["-c", buildArchiveLiveStreamScript(folder.data, replay, join(folder.data, "copy"))], {
+      execFileSync("sh", ["-c", buildTarLiveBackupStreamScript(folder.data, replay, join(folder.data, "copy"))], {
         env: { PATH: `${folder.data}/doubles:${process.env.PATH}` },
       });
       expect(readFileSync(join(folder.data, "copy/wal", program === "cat" ? "01" : "01.partial"), "utf8")).toBe("b");

@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { buildVerifyDatabaseScript } from "../../../scripts/data/restore/verify/database";
-import { buildLoadObjectsScript } from "../../../scripts/data/restore/verify/objects";
+import { buildLoadObjectsIntoMinioScript } from "../../../scripts/data/restore/verify/objects";
 import {
-  buildRunCleanupScript,
+  buildRestoreRunCleanupScript,
   prefixScriptWithLockCheck,
   prefixScriptWithRunId,
   buildAcquireLockScript,
@@ -186,7 +186,7 @@ describe("the restore mutex in the shell scripts that run on the node", () => {
         ["d", other],
       ])
         nodes.container(name, id);
-      expect((await nodes.sh(buildRunCleanupScript([mine, taken]))).status).toBe(0);
+      expect((await nodes.sh(buildRestoreRunCleanupScript([mine, taken]))).status).toBe(0);
       expect([nodes.containers(), secrets.map((each) => existsSync(each))]).toEqual([["d"], [false, false, true]]);
     } finally {
       for (const each of secrets) rmSync(each, { recursive: true, force: true });
@@ -209,7 +209,7 @@ describe("the restore mutex in the shell scripts that run on the node", () => {
       buildDumpSnapshotScript(repository, POINT),
       buildRestoreSnapshotScript(repository, POINT, "/srv/gvfx/x"),
       buildVerifyDatabaseScript("postgres", "/v", "d"),
-      buildLoadObjectsScript({
+      buildLoadObjectsIntoMinioScript({
         serverImage: "minio",
         clientImage: "mc",
         from: "/f",

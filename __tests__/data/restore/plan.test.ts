@@ -1,6 +1,6 @@
 import fc from "../../support/properties";
 import {
-  LEGACY_WRITERS_WARNING,
+  STOP_LEGACY_WORKER_AND_API_WARNING,
   planRestore,
   type RestorePlanningResult,
 } from "../../../scripts/data/restore/plan/plan";
@@ -52,7 +52,7 @@ test("an in-place restore verifies everything before it stops a job, and stops P
       notes: expect.arrayContaining([
         expect.stringMatching(/--discard-old.*--undo/),
         expect.stringMatching(/gvfx-worker.*gvfx-api.*--start$/),
-        LEGACY_WRITERS_WARNING,
+        STOP_LEGACY_WORKER_AND_API_WARNING,
       ]),
     },
   });

@@ -1,6 +1,6 @@
 import {
   chooseRestorePoint,
-  requireNewestRecoveryPoint,
+  requireTargetIsNewestRecoveryPoint,
   type RestorePointSelector,
 } from "../../../scripts/data/restore/select/points";
 import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
@@ -144,7 +144,7 @@ test("if several copies of a WAL stream end at the same recovery point, the newe
 
 test("replaying WAL beyond the recovery point is allowed only if the selected point is the last one of its stream", () => {
   const check = (selector: RestorePointSelector) => () =>
-    requireNewestRecoveryPoint(CATALOG, choose(selector), selector);
+    requireTargetIsNewestRecoveryPoint(CATALOG, choose(selector), selector);
   for (const selector of [{}, { to: minute(275) }, { at: minute(180) }, { snapshot: "4444" }])
     expect(check(selector)).not.toThrow();
   for (const selector of [{ to: minute(270) }, { at: minute(274) }, { snapshot: "cccc" }])

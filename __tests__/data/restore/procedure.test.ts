@@ -2,7 +2,7 @@ import fc from "../../support/properties";
 import { silentProgress } from "../../../scripts/command/progress";
 import { runRestore, type RestoreResult } from "../../../scripts/data/restore/procedure";
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
-import { LEGACY_WRITERS_WARNING } from "../../../scripts/data/restore/plan/plan";
+import { STOP_LEGACY_WORKER_AND_API_WARNING } from "../../../scripts/data/restore/plan/plan";
 import { isRecoveryPointTooOld, buildRestoreReport } from "../../../scripts/data/restore/actions/report";
 import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
 import type { RestoreMode } from "../../../scripts/data/restore/types";
@@ -39,7 +39,7 @@ test("an in-place restore verifies the data, swaps it in, restarts the data plan
     problems: [],
     next: [
       expect.stringMatching(/the API, the worker and any other job/),
-      LEGACY_WRITERS_WARNING,
+      STOP_LEGACY_WORKER_AND_API_WARNING,
       expect.stringMatching(/data restore --start$/),
       expect.stringMatching(/docs\/runbooks\/resume-trading.md/),
     ],

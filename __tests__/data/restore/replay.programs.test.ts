@@ -7,7 +7,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
 import type { StreamRecoveryPoint } from "../../../contracts/backup-stream";
-import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch/fetch";
+import { buildTarLiveBackupStreamScript } from "../../../scripts/data/restore/fetch/fetch";
 import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
 import { makeBackup, POSTGRES_BIN, type RunningServer } from "./support/backup-fixture";
 import {
@@ -160,7 +160,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
       until: to,
       to,
     } as const;
-    expect(() => sh(buildArchiveLiveStreamScript(at("server-2"), replay, at("copy-of-stream")))).toThrow(
+    expect(() => sh(buildTarLiveBackupStreamScript(at("server-2"), replay, at("copy-of-stream")))).toThrow(
       /repeat the command/,
     );
   });

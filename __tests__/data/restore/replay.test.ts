@@ -5,14 +5,14 @@ import {
 import { planRestore } from "../../../scripts/data/restore/plan/plan";
 import {
   inPlaceRestoreCommandLine,
-  type BackupStreamReplay,
+  type BackupStreamReplayRange,
   type RestorePlan,
 } from "../../../scripts/data/restore/types";
 import { parseBackupStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
 import { facts, FOLDER, manifest, node, POINT, request } from "./support/facts";
 
 const TO = new Date("2026-11-26T04:00:00Z");
-const REPLAY: BackupStreamReplay = {
+const REPLAY: BackupStreamReplayRange = {
   stream: "s1",
   base: "run",
   source: { kind: "live", node: "server-2" },

@@ -1,5 +1,5 @@
 /** The shell scripts that need no container engine, run by this machine's own sh. */
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { spawnSync } from "node:child_process";
 import {
   existsSync,
@@ -19,7 +19,7 @@ import { wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell"
 import {
   buildMovePgdataScript,
   buildDiscardOldDataScript,
-  buildMarkVerifiedScript,
+  buildMarkRestoreVerifiedScript,
   buildRemoveRestoreFolderScript,
   buildSwapVolumesScript,
   buildUndoPrecheckScript,
@@ -62,7 +62,7 @@ test("a remote restore script can read its secret byte for byte from a private f
 
 test("a remote restore script that fails still runs its cleanup, and keeps its own exit status if the cleanup fails too", () => {
   put("left");
-  expect(sh(wrapRemoteShellScript("exit 7", {}, `rm ${quoted(join(root, "left"))}; false`)).status).toBe(7);
+  expect(sh(wrapRemoteShellScript("exit 7", {}, `rm ${quoteShellWord(join(root, "left"))}; false`)).status).toBe(7);
   expect(names()).toEqual([]);
 });
 
@@ -115,7 +115,7 @@ describe("the scripts of an in-place restore", () => {
     put("gvfx-restore-1/volumes/gvfx-objectstore/new");
     const run = join(folder(), "raw/alloc/data");
     expect(sh(buildMovePgdataScript(folder(), run)).status).toBe(0);
-    expect(sh(buildMarkVerifiedScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
+    expect(sh(buildMarkRestoreVerifiedScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
   });
 
   test("verified data is arranged as the volumes that the jobs mount, and the backup's manifest and id are stored beside it", () => {
@@ -196,7 +196,7 @@ describe("the scripts of an in-place restore", () => {
     expect(existsSync(join(folder(), "stamp"))).toBe(false);
     writeFileSync(join(folder(), "gvfx-restore"), "unfinished\n");
     expect(
-      sh(buildMarkVerifiedScript(folder(), join(folder(), "raw"), join(folder(), "read-back"), RESTORED)),
+      sh(buildMarkRestoreVerifiedScript(folder(), join(folder(), "raw"), join(folder(), "read-back"), RESTORED)),
     ).toMatchObject({
       status: 1,
       complaint: expect.stringMatching(/volumes.*\/gvfx-objectstore/),

@@ -1,8 +1,8 @@
 import fc from "../../support/properties";
-import { IdFingerprint, DocumentIdHashTable } from "../../../scripts/data/snapshot/id-table";
+import { DocumentIdHash, DocumentIdHashTable } from "../../../scripts/data/snapshot/id-table";
 import { SeededRandom, randomId } from "../../../scripts/data/dataset/random";
 
-const fingerprint = new IdFingerprint();
+const fingerprint = new DocumentIdHash();
 function print(id: string): [number, number] {
   const bytes = Buffer.from(id);
   fingerprint.compute(bytes, 0, bytes.length);

@@ -1,6 +1,10 @@
-import { MainThreadChecker, ThreadPoolChecker, type LineBlockChecker } from "../../../scripts/data/snapshot/checkers";
+import {
+  MainThreadLineBlockChecker,
+  ThreadPoolLineBlockChecker,
+  type LineBlockChecker,
+} from "../../../scripts/data/snapshot/checkers";
 import { MultisetDigest } from "../../../scripts/data/snapshot/digest";
-import { mergeFieldCounts } from "../../../scripts/data/snapshot/number-kinds";
+import { mergeIntAndFloatCounts } from "../../../scripts/data/snapshot/number-kinds";
 import { problem } from "../../command/support/problem";
 import { smallDataset, unzip } from "./support/zip-files";
 
@@ -16,7 +20,9 @@ async function check(checkers: LineBlockChecker, blocks: readonly Buffer[]): Pro
     const totals = await checkers.totals();
     const digest = new MultisetDigest();
     for (const { sum } of totals) digest.addSum(sum);
-    const numbers = mergeFieldCounts(totals.map((one) => one.numbers)).sort((a, b) => (a.field < b.field ? -1 : 1));
+    const numbers = mergeIntAndFloatCounts(totals.map((one) => one.numbers)).sort((a, b) =>
+      a.field < b.field ? -1 : 1,
+    );
     return {
       results: results.map(({ lines, ids, problems }) => ({ lines, ids: [...ids], problems })),
       digest: digest.hex(),
@@ -32,13 +38,13 @@ test("checking documents in a thread pool gives the same results as on the main 
   const files = await unzip(await smallDataset(2));
   const blocks = ["set_kinds", "set_nested", "set_ticks"].map((table) => files.get(`${table}/documents.jsonl`)!);
   blocks.push(Buffer.from('{"_id":"x"}\nno\n'));
-  const own = await check(new MainThreadChecker(), blocks);
+  const own = await check(new MainThreadLineBlockChecker(), blocks);
   expect(own).toMatchObject({ again: true });
-  expect(await check(new ThreadPoolChecker(2), blocks)).toEqual(own);
+  expect(await check(new ThreadPoolLineBlockChecker(2), blocks)).toEqual(own);
 });
 
 test("reading the totals from a thread pool whose worker has ended throws an error instead of hanging", async () => {
-  const checkers = new ThreadPoolChecker(1);
+  const checkers = new ThreadPoolLineBlockChecker(1);
   await checkers.close();
   await expect(checkers.totals()).rejects.toThrow(problem("thread-ended"));
 });

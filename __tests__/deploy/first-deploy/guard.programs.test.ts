@@ -4,7 +4,7 @@ import { objectstoreJob } from "../../../constructs/jobs/objectstore";
 import { postgresJob } from "../../../constructs/jobs/postgres";
 import type { JobSpec } from "../../../constructs/nomad/spec";
 import { MINIO_FORK_IMAGE } from "../../../contracts/images";
-import { FIRST_BOOT_PERMIT } from "../../../contracts/volumes";
+import { VOLUME_INIT_PERMIT_FILE } from "../../../contracts/volumes";
 import { environment, pinned } from "../../jobs/support/example-environment";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 
@@ -43,7 +43,7 @@ for (const { image, job, ready, interrupt } of SERVERS) {
       MINIO_ROOT_PASSWORD: "password",
       START: task.templates!.find(({ destination }) => destination === "local/start.sh")!.data,
     };
-    const permit = (seconds: number): string => `echo $(($(date +%s) + ${seconds})) >${FIRST_BOOT_PERMIT}`;
+    const permit = (seconds: number): string => `echo $(($(date +%s) + ${seconds})) >${VOLUME_INIT_PERMIT_FILE}`;
     const start = `${task.entrypoint![0]} -c "$START" start postgres`;
     const refused = `${start}; echo "exit $?"`;
     const serves = `${start} >&2 & until { ${ready}; } >/dev/null 2>&1; do kill -0 $! || exit; sleep 0.2; done; echo serves; kill -INT $!; kill $!; wait`;
@@ -67,7 +67,7 @@ for (const { image, job, ready, interrupt } of SERVERS) {
     }, 120_000);
 
     test("the start script completes a volume initialization that was killed midway, and deletes the permit file", () => {
-      expect(inContainer(permit(600), interrupt, serves, `ls ${FIRST_BOOT_PERMIT} || echo consumed`)).toEqual([
+      expect(inContainer(permit(600), interrupt, serves, `ls ${VOLUME_INIT_PERMIT_FILE} || echo consumed`)).toEqual([
         "serves",
         "consumed",
       ]);

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { OBJECTSTORE_VOLUME_GUARD, POSTGRES_VOLUME_GUARD } from "../../../constructs/jobs/first-boot";
-import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../contracts/volumes";
+import { VOLUME_INIT_PERMIT_FILE, STATEFUL_JOBS } from "../../../contracts/volumes";
 import { permitVolumeInitialization } from "../../../scripts/deploy/first-deploy/volumes";
 import { environment } from "../../jobs/support/example-environment";
 import { DataNodeDouble } from "./support/data-node";
@@ -24,7 +24,7 @@ function runGuards(): (number | null)[] {
 }
 
 test("after the start scripts reject expired permits to initialize their volumes, the next deploy can issue new permits", async () => {
-  for (const job of STATEFUL_JOBS) writeFileSync(join(node.root, job, FIRST_BOOT_PERMIT), "1\n");
+  for (const job of STATEFUL_JOBS) writeFileSync(join(node.root, job, VOLUME_INIT_PERMIT_FILE), "1\n");
   expect(runGuards()).toEqual([78, 78]);
   await expect(permitVolumeInitialization(node.hosts(environment), node)).resolves.toContain(
     "will be initialized once",
@@ -33,6 +33,6 @@ test("after the start scripts reject expired permits to initialize their volumes
 
 test("the start script deletes a leftover initialization permit from a volume that already has data", () => {
   node.boot(...STATEFUL_JOBS);
-  for (const job of STATEFUL_JOBS) writeFileSync(join(node.root, job, FIRST_BOOT_PERMIT), "9999999999\n");
+  for (const job of STATEFUL_JOBS) writeFileSync(join(node.root, job, VOLUME_INIT_PERMIT_FILE), "9999999999\n");
   expect([runGuards(), node.permits()]).toEqual([[0, 0], []]);
 });

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { kvPaths } from "../../../contracts/kv";
-import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../contracts/volumes";
+import { VOLUME_INIT_PERMIT_FILE, STATEFUL_JOBS } from "../../../contracts/volumes";
 import { permitVolumeInitialization } from "../../../scripts/deploy/first-deploy/volumes";
 import { environment } from "../../jobs/support/example-environment";
 import { DataNodeDouble } from "./support/data-node";
@@ -26,7 +26,7 @@ test("after an interrupted first boot, the volume that is still empty gets a ren
   await permit();
   node.jobs = [...STATEFUL_JOBS];
   node.boot("gvfx-objectstore");
-  const file = join(node.root, "gvfx-postgres", FIRST_BOOT_PERMIT);
+  const file = join(node.root, "gvfx-postgres", VOLUME_INIT_PERMIT_FILE);
   writeFileSync(file, "1\n");
   await permit();
   expect(node.permits()).toEqual(["gvfx-postgres"]);

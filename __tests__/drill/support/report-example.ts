@@ -6,7 +6,7 @@ import type {
   DrillEvent,
   DrillReport,
   ExpectationResult,
-  LeasePhase,
+  LeaseStateTransition,
   SkippedRun,
   WorkerJobVariant,
   WorkerRunningInterval,
@@ -374,7 +374,7 @@ function runOf(
     repetition,
     startedAt: `2026-11-26T01:1${repetition}:00.000Z`,
     ...seen,
-    phases: phases.map(([at, node, allocation, phase, reason]): LeasePhase => ({
+    phases: phases.map(([at, node, allocation, phase, reason]): LeaseStateTransition => ({
       at: ZERO + at,
       node,
       allocation,

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Route } from "playwright-core";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
-import { FEED_NAMES, SECTIONS } from "../../../contracts/markets";
+import { FEED_NAMES, MARKET_SECTIONS } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import { launchChromium } from "../../../scripts/build/screenshot/chromium";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
@@ -162,7 +162,7 @@ export async function browseSections(): Promise<void> {
   // The frontend's name leads to a published port of the lab. No other name resolves.
   const browser = await launchChromium(["--host-resolver-rules=MAP *:3000 127.0.0.1:23000,MAP * ~NOTFOUND"]);
   try {
-    for (const section of SECTIONS) {
+    for (const section of MARKET_SECTIONS) {
       const pairs = environment.markets[section];
       const page = await browser.newPage();
       page.setDefaultTimeout(60_000);

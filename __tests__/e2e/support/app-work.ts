@@ -8,7 +8,7 @@ import { Duration } from "../../../contracts/units";
 import { exchangeSymbol } from "../../../lab/doubles/backend/pairs";
 import { TRADING_AGENT_API_PATH } from "../../../runtime/guardian/agent-runs";
 import { listRecentIngestionRuns, type IngestLock } from "../../../runtime/shared/ingest-locks";
-import { INGEST_LOCK_PSEUDO_FEED } from "../../../scripts/data/backfill/market-data";
+import { INGEST_LOCK_FEED_NAME } from "../../../scripts/data/backfill/market-data";
 import { request } from "../../../scripts/systems/http";
 import { gvfx, runCli } from "./lab-cli";
 import { requestApp, CONVEX, environment, eventually, inMachine, running } from "./lab-fixture";
@@ -70,9 +70,7 @@ export async function startLongBackfill(delayMs: number): Promise<IngestLock> {
   // The app skips the call while its worker polls.
   await eventually(WITHIN_S, async () => {
     await callApp("POST", "/ingestion/bingx/backfill", body, Duration.seconds(3)).catch(() => undefined);
-    lock = (await listOpenLocks()).find(
-      ({ feed, trigger }) => feed === INGEST_LOCK_PSEUDO_FEED && trigger === "manual",
-    );
+    lock = (await listOpenLocks()).find(({ feed, trigger }) => feed === INGEST_LOCK_FEED_NAME && trigger === "manual");
     expect(lock).toBeDefined();
   });
   return lock!;

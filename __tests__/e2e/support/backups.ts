@@ -8,7 +8,7 @@ import {
 } from "../../../contracts/backup-rehearsal";
 import { STREAM_STATUS_VARIABLE, type StreamStatus } from "../../../contracts/backup-stream";
 import { JOBS } from "../../../contracts/services";
-import { nodeWithoutData } from "../../../environments/schema";
+import { getBackupNode } from "../../../environments/schema";
 import { requestNomad, environment, eventually, inMachine, namespace, nomadJson } from "./lab-fixture";
 
 /** Timeout in seconds for a run's pull, copy and store: four times what it takes on two idle cores. */
@@ -65,7 +65,7 @@ export async function backup(): Promise<Readonly<Record<string, string>>> {
 /** Runs the job now, and has it take a base backup. */
 export async function baseBackup(): Promise<Readonly<Record<string, string>>> {
   await awaitStream();
-  const { name, volumesRoot } = nodeWithoutData(environment);
+  const { name, volumesRoot } = getBackupNode(environment);
   await inMachine(name, "touch", `${volumesRoot}/${JOBS.backup}/base-due`);
   return backup();
 }
@@ -73,7 +73,7 @@ export async function baseBackup(): Promise<Readonly<Record<string, string>>> {
 /** Requests the automatic rehearsals, and waits for a verdict on each of the repositories. */
 export async function rehearse(repositories: readonly RehearsedRepository[], seconds = 600): Promise<RehearsalStatus> {
   const requestedAt = new Date().toISOString();
-  const { name, volumesRoot } = nodeWithoutData(environment);
+  const { name, volumesRoot } = getBackupNode(environment);
   await inMachine(name, "touch", `${volumesRoot}/${JOBS.backup}/${REHEARSAL_DUE_FILE}`);
   let status: RehearsalStatus = {};
   await eventually(seconds, async () => {

@@ -1,6 +1,6 @@
 /** Grows the lab's data to a given size: 90 % documents in Postgres, 10 % files. */
 import { randomUUID } from "node:crypto";
-import { convexDatabase } from "../../../constructs/jobs/postgres";
+import { toConvexDatabaseName } from "../../../constructs/jobs/postgres";
 import { JOBS } from "../../../contracts/services";
 import { awaitStream, streamStatus } from "./backups";
 import { connectToConvex, insertRow, storeFile } from "./convex-writer";
@@ -18,7 +18,7 @@ const MUTATIONS_AT_ONCE = 2;
 const MUTATIONS_PER_ROUND = 40;
 
 async function sql(text: string): Promise<string> {
-  const database = convexDatabase(environment.dataPlane.convexInstance);
+  const database = toConvexDatabaseName(environment.dataPlane.convexInstance);
   const psql = ["psql", "-U", "postgres", "-d", database, "-v", "ON_ERROR_STOP=1", "-XAtc", text];
   return (await inTask(JOBS.postgres, "postgres", ...psql)).output.trim();
 }

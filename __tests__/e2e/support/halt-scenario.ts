@@ -4,8 +4,8 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../../contracts/services";
-import { HALTED_STATUS } from "../../../contracts/trading";
-import { CIRCUIT_BREAKER_REASON } from "../../../runtime/guardian/halt-record";
+import { TRADING_HALTED_HTTP_STATUS } from "../../../contracts/trading";
+import { CIRCUIT_BREAKER_KILL_SWITCH_REASON } from "../../../runtime/guardian/halt-record";
 import { run } from "../../../scripts/systems/run";
 import type { TradingHaltState } from "../../../scripts/trading/state";
 import { requestApp, eventually, GVFX_LAB, gvfxLab, LAB } from "./lab-fixture";
@@ -116,7 +116,7 @@ export class HaltScenario {
 
   async saveStaleDashboard(): Promise<void> {
     expect((await requestApi("/agent/config", "PUT", { enabled: true, kill_switch: false })).status).toBe(
-      HALTED_STATUS,
+      TRADING_HALTED_HTTP_STATUS,
     );
   }
 
@@ -125,15 +125,15 @@ export class HaltScenario {
    */
   async tripCircuitBreaker(): Promise<void> {
     await requestApp(
-      `UPDATE agent_configurations SET kill_switch = true, kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
+      `UPDATE agent_configurations SET kill_switch = true, kill_switch_reason = '${CIRCUIT_BREAKER_KILL_SWITCH_REASON}'`,
     );
     await eventually(60, async () =>
       expect(await requestApp("SELECT kill_switch_reason FROM agent_configurations")).not.toContain(
-        CIRCUIT_BREAKER_REASON,
+        CIRCUIT_BREAKER_KILL_SWITCH_REASON,
       ),
     );
     await requestApp(
-      `UPDATE agent_configurations SET kill_switch = false WHERE kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
+      `UPDATE agent_configurations SET kill_switch = false WHERE kill_switch_reason = '${CIRCUIT_BREAKER_KILL_SWITCH_REASON}'`,
     );
   }
 

@@ -1,12 +1,12 @@
 /** What the lab's double of the alert destination received. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { PageUpdate } from "../../../runtime/shared/alert-formats";
+import type { PageStateChange } from "../../../runtime/shared/alert-formats";
 import { request } from "../../../scripts/systems/http";
 import { log } from "./sequence";
 
 const DESTINATION = "http://127.0.0.1:18081";
 
-export interface ReceivedAlert extends Partial<PageUpdate> {
+export interface ReceivedAlert extends Partial<PageStateChange> {
   /** Seconds from `since` until it arrived, by the destination's timestamp. */
   readonly afterSeconds: number;
   readonly kind: string;

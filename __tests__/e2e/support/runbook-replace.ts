@@ -2,7 +2,7 @@
 import { containerName } from "../../../constructs/lab/names";
 import { BACKUP_STATUS_VARIABLE } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
-import { nodeWithoutData } from "../../../environments/schema";
+import { getBackupNode } from "../../../environments/schema";
 import { deployStack } from "../../../scripts/deploy/deploy";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
@@ -35,7 +35,7 @@ export async function replaceMachines(operator: Operator, names: readonly string
     await operator.follow(purgeNode, { values: { NODE_ID: ID } });
   await prepareMachines(operator, names);
   await operator.follow(install);
-  await operator.follow(acceptRepository, { on: nodeWithoutData(operator.env).name });
+  await operator.follow(acceptRepository, { on: getBackupNode(operator.env).name });
   const installedAt = Date.now();
   expect((await operator.awaitChecks(replace.checkCommands, 240)).match(/eligible +ready|4648 +alive/g)).toHaveLength(
     5,
@@ -48,5 +48,5 @@ export async function replaceMachines(operator: Operator, names: readonly string
     );
     expect(Date.parse(Items.lastSuccess)).toBeGreaterThan(installedAt);
   });
-  expect((await running(JOBS.metrics)).map(({ NodeName }) => NodeName)).toEqual([nodeWithoutData(operator.env).name]);
+  expect((await running(JOBS.metrics)).map(({ NodeName }) => NodeName)).toEqual([getBackupNode(operator.env).name]);
 }

@@ -4,8 +4,8 @@ import { findOverlaps } from "../../../scripts/drill/analysis-intervals";
 import { DrillClock } from "../../../scripts/drill/clock";
 import type { WorkerRunningInterval } from "../../../scripts/drill/result";
 import { parseHeartbeatTicks, groupTicksIntoIntervals } from "../../../scripts/drill/analysis-ticks";
-import { HeartbeatTickReader } from "../../../scripts/drill/tick-reader";
-import { HeartbeatTickStore } from "../../../scripts/drill/tick-record";
+import { WorkerHeartbeatReader } from "../../../scripts/drill/tick-reader";
+import { WorkerHeartbeatStore } from "../../../scripts/drill/tick-record";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { listLabMachines } from "../../../scripts/systems/lab/machines";
 import type { CutoverSide } from "../../../scripts/systems/sides";
@@ -27,13 +27,13 @@ export async function enableLegacyTicks(): Promise<void> {
 
 export class WorkerTicks {
   readonly clock = new DrillClock();
-  private readonly record = new HeartbeatTickStore();
+  private readonly record = new WorkerHeartbeatStore();
   /** One tick reader per node, so that a lost node does not block the other. */
   private readonly readers = listLabMachines(environment, lab)
     .filter(({ role }) => role === "node")
     .map((node) => ({
       node: node.name,
-      reader: new HeartbeatTickReader({
+      reader: new WorkerHeartbeatReader({
         engine: new DockerClient(),
         nodes: [node],
         dataDir: environment.nomad.dataDir,

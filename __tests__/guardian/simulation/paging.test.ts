@@ -1,6 +1,6 @@
 /** Tests the alerts of the whole guardian, case by case. */
 import { INCIDENTS_VARIABLE } from "../../../contracts/variables";
-import { REPORTED_RUNS_VARIABLE } from "../../../contracts/declared-runs";
+import { REPORTED_FAILED_RUNS_VARIABLE } from "../../../contracts/declared-runs";
 import { HOUR, MINUTE, SECOND, Simulation, START } from "./support/simulation";
 import stateOf120 from "./state-of-1.2.0.json";
 
@@ -343,7 +343,7 @@ describe("alerts that were open before an upgrade from release 1.2.0", () => {
     sim = new Simulation();
     sim.clock.now = START + 10 * MINUTE;
     sim.platform.variables.set(INCIDENTS_VARIABLE, { state: JSON.stringify(stateOf120) });
-    sim.platform.variables.set(REPORTED_RUNS_VARIABLE, { jobs: "{}" });
+    sim.platform.variables.set(REPORTED_FAILED_RUNS_VARIABLE, { jobs: "{}" });
   }
 
   test("stay open, share one reminder instead of paging again, and are each resolved", async () => {

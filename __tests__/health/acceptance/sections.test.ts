@@ -1,7 +1,10 @@
 import { expectTranscript } from "../../command/support/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
-import { marketSectionChecks, type ExpectedMarketSectionState } from "../../../scripts/health/acceptance/sections";
+import {
+  createGoldAndCryptoPageChecks,
+  type ExpectedGoldAndCryptoPageState,
+} from "../../../scripts/health/acceptance/sections";
 import { AppDouble, TOKEN } from "./support/app-double";
 import { saidBy } from "./support/outcome-matchers";
 
@@ -14,15 +17,15 @@ beforeEach(async () => {
 });
 afterEach(() => app.close());
 
-const checks = (expected: ExpectedMarketSectionState) =>
-  marketSectionChecks({ expected, frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG });
-const sections = (expected: ExpectedMarketSectionState = "open") => runAcceptanceChecks(checks(expected), signal);
+const checks = (expected: ExpectedGoldAndCryptoPageState) =>
+  createGoldAndCryptoPageChecks({ expected, frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG });
+const sections = (expected: ExpectedGoldAndCryptoPageState = "open") => runAcceptanceChecks(checks(expected), signal);
 const failed = (checks: readonly CheckResult[]) =>
   checks.flatMap(({ id, outcome }) => (outcome.verdict === "fail" ? [id] : []));
 
 /** Runs the command, and compares its output with the transcript's scene. */
 async function scene(title: string, ...args: readonly string[]): Promise<void> {
-  const sectionsOf = (_door: unknown, expected: ExpectedMarketSectionState) => Promise.resolve(checks(expected));
+  const sectionsOf = (_door: unknown, expected: ExpectedGoldAndCryptoPageState) => Promise.resolve(checks(expected));
   const said = await saidBy(acceptanceCommands, ["sections", ...args], { sections: sectionsOf });
   expectTranscript("sections", args, said, [], title);
 }
@@ -98,6 +101,6 @@ test.each([{ body: { data: [] } }, { body: { data: [{}] } }, { status: 502 }])(
 
 test("a market section with no ingested trading pair gets no candle check, because that check would pass without testing anything", () => {
   const options = { frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG, ingested: ["BTC-USDT"] };
-  const ids = marketSectionChecks({ ...options, expected: "open" }).map(({ id }) => id);
+  const ids = createGoldAndCryptoPageChecks({ ...options, expected: "open" }).map(({ id }) => id);
   expect(ids.filter((id) => id.endsWith("-candles"))).toEqual(["crypto-candles"]);
 });

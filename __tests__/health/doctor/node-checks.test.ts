@@ -8,7 +8,7 @@ import {
   requiredFreeSpace,
   checkNodeDiskSpace,
   checkDiskSyncWriteLatency,
-  checkVolumesFolder,
+  checkHostVolumesFolderExists,
 } from "../../../scripts/health/doctor/checks/node-disk";
 import {
   checkNomadAgentCertificate,
@@ -190,7 +190,7 @@ describe("disk space", () => {
     [{}, "pass"],
   ] as const)("a volumes folder in the state %j gives the verdict %s", (file, expected) => {
     for (const node of [dataNode, otherNode])
-      expect(verdict(checkVolumesFolder(node, "/srv/gvfx", withFile("/srv/gvfx", file)))).toBe(expected);
+      expect(verdict(checkHostVolumesFolderExists(node, "/srv/gvfx", withFile("/srv/gvfx", file)))).toBe(expected);
   });
 });
 

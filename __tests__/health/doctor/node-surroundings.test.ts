@@ -3,7 +3,7 @@ import { SshFailure, type SshFailureReason } from "../../../scripts/systems/ssh"
 import {
   checkNodeTailnetAddress,
   checkTailscaleKeyExpiry,
-  checkPublicAddressAllowlisted,
+  checkEgressIpOnExchangeAllowlist,
   checkNodeReachesEndpoints,
   checkDnsRecursors,
 } from "../../../scripts/health/doctor/checks/node-network";
@@ -249,7 +249,7 @@ describe("network", () => {
   test("a node's public IP address must be on the allowlist of the exchange API key", () => {
     const egress = { addresses: ["198.51.100.7"], addressServices: ["https://api.ipify.org"] };
     const seen = (publicAddress: string | undefined, exitNodes?: ["witness"]): CheckOutcome =>
-      checkPublicAddressAllowlisted({ ...egress, exitNodes }, dataNode, facts({ publicAddress }));
+      checkEgressIpOnExchangeAllowlist({ ...egress, exitNodes }, dataNode, facts({ publicAddress }));
     expect(verdict(seen("198.51.100.7"))).toBe("pass");
     expect(fix(seen("203.0.113.9"))).toMatch(/at the exchange/);
     expect(fix(seen(undefined))).toMatch(/curl https:/);

@@ -17,7 +17,7 @@ import {
   type ProbedNode,
 } from "../../../scripts/health/doctor/probe/plan";
 import { estimateNodeClockOffset, probeNode } from "../../../scripts/health/doctor/probe/probe";
-import { buildProbeScript, SYNC_WRITE_SAMPLES } from "../../../scripts/health/doctor/probe/script";
+import { buildProbeScript, DISK_SYNC_WRITE_SAMPLE_COUNT } from "../../../scripts/health/doctor/probe/script";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/markers";
 import { nonEmpty } from "../../support/non-empty";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
@@ -147,7 +147,7 @@ test("the probe times up to 100 synchronous writes in the nearest existing paren
   const { folder, seconds } = facts.syncs.get(`${files}/var/lib/nomad`)!;
   expect(folder).toBe(files);
   expect(seconds.length).toBeGreaterThan(0);
-  expect(seconds.length).toBeLessThanOrEqual(SYNC_WRITE_SAMPLES);
+  expect(seconds.length).toBeLessThanOrEqual(DISK_SYNC_WRITE_SAMPLE_COUNT);
   expect(nonEmpty(seconds).every((s) => s > 0 && s < 10)).toBe(true);
   expect(readdirSync(files).filter((name) => name.includes("doctor"))).toEqual([]);
 });
@@ -161,7 +161,7 @@ test("the probe measures write latency only once for folders that are on the sam
   );
   expect([...facts.syncs.keys()]).toEqual([env.nomad.dataDir]);
   expect(facts.syncs.get(env.nomad.dataDir)?.seconds).toEqual(
-    Array.from({ length: SYNC_WRITE_SAMPLES }, (_, i) => [0.002, 0.03][i % 2]),
+    Array.from({ length: DISK_SYNC_WRITE_SAMPLE_COUNT }, (_, i) => [0.002, 0.03][i % 2]),
   );
 });
 

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { Command } from "commander";
 import {
   logsAndExecCommands,
-  killOnDisconnectScript,
+  buildKillOnSshDisconnectScript,
   type LogsAndExecDependencies,
 } from "../../../scripts/health/logs-and-exec/command";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
@@ -83,7 +83,7 @@ test("gvfx logs prints the latest failed allocation first, and still prints the 
 test("a remote command is killed when the SSH connection closes; if it ends by itself, its exit status is returned", async () => {
   const shell = (command: readonly string[]) => {
     const child = spawn("sh", ["-s"], { stdio: ["pipe", "pipe", "inherit"] });
-    child.stdin.write(killOnDisconnectScript(command));
+    child.stdin.write(buildKillOnSshDisconnectScript(command));
     return child;
   };
   const [own] = (await once(shell(["sh", "-c", "exit 5"]), "exit")) as [number];

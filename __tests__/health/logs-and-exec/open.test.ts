@@ -1,10 +1,10 @@
-import { openCommand } from "../../../scripts/health/open";
+import { createPrintUrlsCommand } from "../../../scripts/health/open";
 import { expectTranscript } from "../../command/support/transcript";
 import { environment } from "../../jobs/support/example-environment";
 
 const opened = (...args: string[]): string => {
   const lines: string[] = [];
-  openCommand(() => environment, { write: (text) => void lines.push(text) }).parse(args, { from: "user" });
+  createPrintUrlsCommand(() => environment, { write: (text) => void lines.push(text) }).parse(args, { from: "user" });
   return lines.join("\n");
 };
 

@@ -8,7 +8,7 @@ import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cutoverOperatorRules, operatorRules, readerRules } from "../../../constructs/access/nomad-rules";
-import { NomadTaskLogs, type TaskWithLogs } from "../../../scripts/systems/nomad/task-logs";
+import { NomadTaskLogs, type StartedTask } from "../../../scripts/systems/nomad/task-logs";
 import { freePorts, NomadAgent, waitFor } from "../../jobs/support/nomad-agent";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { runLogs, type LogsResult } from "./support/run-logs";
@@ -146,7 +146,7 @@ client {
       const [{ allocation }] = (await waitFor("the task's end", async () => {
         const tasks = await client("operator").tasks("gvfx-frontend");
         return tasks[0].status === "complete" && tasks;
-      })) as TaskWithLogs[];
+      })) as StartedTask[];
       await waitFor("the collection", () => agent.call("GET", `client/allocation/${allocation}/gc`));
     } finally {
       second.kill("SIGINT");

@@ -4,7 +4,7 @@ import type { LogsAndExecDependencies } from "../../../scripts/health/logs-and-e
 import { parsePattern, parseSince } from "../../../scripts/health/logs-and-exec/options";
 import { parseLineTime } from "../../../scripts/health/logs-and-exec/search/line-time";
 import { MatchingLogLineBuffer } from "../../../scripts/health/logs-and-exec/search/selection";
-import { LogsUnavailable, type TaskWithLogs } from "../../../scripts/systems/nomad/task-logs";
+import { LogsUnavailable, type StartedTask } from "../../../scripts/systems/nomad/task-logs";
 import { expectTranscript } from "../../command/support/transcript";
 import { runLogs } from "./support/run-logs";
 
@@ -15,7 +15,7 @@ let clock: Clock;
 beforeEach(() => void (clock = install({ now: at("12:00"), toFake: ["Date"] })));
 afterEach(() => void clock.uninstall());
 
-interface TaskDouble extends TaskWithLogs {
+interface TaskDouble extends StartedTask {
   /** The content of Nomad's file for standard output, or Nomad's refusal. */
   readonly stored: string | LogsUnavailable;
   /** The output of `docker logs --timestamps`. */

@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
-import { restoreCutoverRecords } from "../../../scripts/keys/kit/cutover";
+import { restoreCutoverStateFromKit } from "../../../scripts/keys/kit/cutover";
 import { readSecrets } from "../../../scripts/keys/kit/secrets";
 import { readRecoveryKitStatus } from "../../../scripts/keys/kit/status";
 import { fillMissingSecrets } from "../../../scripts/keys/secrets/fill";
@@ -123,7 +123,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
   test("restores the worker-owner and traffic keys under the new prefix after the namespace has changed", async () => {
     const keys = { "former/worker-owner": "nomad", "former/traffic": "nomad" };
     await wipe();
-    expect((await restoreCutoverRecords(as("management"), { keys, ledger: {} })).failures).toEqual([]);
+    expect((await restoreCutoverStateFromKit(as("management"), { keys, ledger: {} })).failures).toEqual([]);
     const values = await kv.readAll("gvfx/worker-owner", "gvfx/traffic");
     expect(values.map(({ Value }) => Value)).toEqual(["nobody", "nomad"]);
   });

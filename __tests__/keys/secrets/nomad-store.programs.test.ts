@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { secretVariables } from "../../../constructs/access/secret-rights";
-import { jobsWithSecrets, secretPathsFor, secretVariable } from "../../../contracts/secrets";
+import { jobsWithSecrets, secretPathsFor, getSecretVariablePath } from "../../../contracts/secrets";
 import { JOBS } from "../../../contracts/services";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
@@ -95,7 +95,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
       // No job reads the registry's path, and nothing was given for it.
       expect(await listed("secret")).toEqual(
         secretVariables()
-          .filter((path) => path !== secretVariable("ops/registry"))
+          .filter((path) => path !== getSecretVariablePath("ops/registry"))
           .sort(),
       );
       expect(output).not.toMatch(/vault|legacy-token-1|bingx-1|typed-value/i);
@@ -191,7 +191,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
   test("the cutover operator's token reads what the migration needs, and changes no secret", async () => {
     const token = tokens["gvfx-cutover-operator"];
     const needed = ["app/api-token", "app/trading", "data/convex-admin", "ops/alert"];
-    expect(await allowed(token, "GET")).toEqual(needed.map(secretVariable));
+    expect(await allowed(token, "GET")).toEqual(needed.map(getSecretVariablePath));
     expect([await allowed(token, "PUT"), await allowed(token, "DELETE")]).toEqual([[], []]);
     expect((await openAdminKeyStore(as("cutover-operator")).read()).key).toBe(await value("CONVEX_ADMIN_KEY"));
   });
@@ -200,7 +200,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     for (const job of Object.values(JOBS)) {
       const own = policies.filter(({ JobACL }) => JobACL?.JobID === job);
       const readable = await Promise.all(own.map(({ Name }) => allowed(tokens[Name], "GET")));
-      expect([job, readable.flat().sort()]).toEqual([job, secretPathsFor(job).map(secretVariable)]);
+      expect([job, readable.flat().sort()]).toEqual([job, secretPathsFor(job).map(getSecretVariablePath)]);
       for (const { Name } of own) expect(await allowed(tokens[Name], "PUT")).toEqual([]);
     }
     expect(jobsWithSecrets()).toContain(JOBS.worker);
@@ -230,7 +230,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     });
     const [key, identity] = written.split(" ");
     expect(key).toBe("bingx-1");
-    expect(await allowed(identity, "GET")).toEqual(secretPathsFor(JOBS.worker).map(secretVariable));
+    expect(await allowed(identity, "GET")).toEqual(secretPathsFor(JOBS.worker).map(getSecretVariablePath));
 
     const reader = tokens["gvfx-reader"];
     const [{ ID, NodeID }] = await get<{ ID: string; NodeID: string }[]>("allocations", reader);

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { secretEnvTemplate } from "../../../constructs/jobs/templates";
 import { jobRules, operatorRules, vaultPolicyText, type VaultRules } from "../../../constructs/secrets/vault-rules";
-import { secretsOf } from "../../../contracts/secrets";
+import { buildSecretCatalog } from "../../../contracts/secrets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { describeMissingSecrets } from "../../../scripts/deploy/secrets";
@@ -39,7 +39,7 @@ describeUnless(missingProgram("vault"), "declared secrets in Vault", () => {
   /** Renders the API's template with its policy in Vault Agent, which has the same template engine as Nomad. */
   function render(): string {
     const file = (name: string): string => join(server.folder, name);
-    const rules = jobRules("gvfx", JOBS.api, { raftSnapshots: false, secrets: secretsOf(env) });
+    const rules = jobRules("gvfx", JOBS.api, { raftSnapshots: false, secrets: buildSecretCatalog(env) });
     writeFileSync(file("token"), createToken("api", rules));
     const contents = secretEnvTemplate(env, JOBS.api, ["HOOK", "HOOK_KEY"]).data;
     const config = {
@@ -61,7 +61,7 @@ describeUnless(missingProgram("vault"), "declared secrets in Vault", () => {
       app: { secrets: { HOOK: optional, HOOK_KEY: optional } },
     };
     vault("secrets", "enable", "-path=gvfx", "kv-v2");
-    operator = createToken("operator", operatorRules("gvfx", secretsOf(env)));
+    operator = createToken("operator", operatorRules("gvfx", buildSecretCatalog(env)));
     await gvfxSecrets({ ...env, app: undefined }, ["init"], { variables: server.variables });
   });
   afterAll(() => server.stop());

@@ -8,7 +8,7 @@ import { describeMissingSecrets } from "../../../scripts/deploy/secrets";
 import { connect } from "../../../scripts/systems/connect";
 import { RejectedToken } from "../../../scripts/systems/credentials";
 import { readSecretValue } from "../../../scripts/systems/secrets";
-import { refuseVaultConflicts } from "../../../scripts/systems/vault-ownership";
+import { requireNoVaultMountConflicts } from "../../../scripts/systems/vault-ownership";
 import { all, synthesize } from "../../access/support/identities";
 import { problem } from "../../command/support/problem";
 import { environment } from "../../jobs/support/example-environment";
@@ -70,7 +70,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     expect([status, /expired/.test(output), output.split("\n").length <= 3]).toEqual([2, true, true]);
     const connection = connect(using("gvfx"), { ...server.variables, VAULT_TOKEN });
     expect(await describeMissingSecrets(connection, ["gvfx-api"])).toEqual([]);
-    await expect(refuseVaultConflicts(connection)).rejects.toThrow(RejectedToken);
+    await expect(requireNoVaultMountConflicts(connection)).rejects.toThrow(RejectedToken);
   });
 
   test.each([
@@ -112,7 +112,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
   ])(
     "before the foundation stack is deployed, its Vault mount and auth paths are refused only if they conflict with existing ones (case: %s)",
     async (_, kvMount, more, refused) => {
-      const outcome = await refuseVaultConflicts(connect(using(kvMount, more), server.variables)).catch(
+      const outcome = await requireNoVaultMountConflicts(connect(using(kvMount, more), server.variables)).catch(
         (error) => error,
       );
       expect(outcome).toEqual(refused ? problem("vault-conflict", { problems: [expect.any(String)] }) : undefined);

@@ -1,7 +1,7 @@
 /** Tests the doubles of the app's functions that the preload calls. */
 import { readFileSync } from "node:fs";
 import { buildSync } from "esbuild";
-import { createAppFunctions } from "../../../lab/doubles/backend/app-functions";
+import { createAppFunctionDoubles } from "../../../lab/doubles/backend/app-functions";
 import { loadAppFunctions } from "../../../runtime/app-preload/app-functions";
 import { MemoryStore } from "./support/store-double";
 import { settings } from "./support/worker-double";
@@ -15,7 +15,7 @@ const WINDOW = { ...SERIES, startTime: at(0), endTime: at(3), maxBatches: 1, fet
 
 test("the backend double's image exports every app function that the preload script imports, at the same module path as the app", async () => {
   const bundles = JSON.parse(readFileSync("lab/doubles/backend/bundle.json", "utf8")) as Record<string, string>;
-  const functions: Record<string, unknown> = { ...createAppFunctions(settings, new MemoryStore()) };
+  const functions: Record<string, unknown> = { ...createAppFunctionDoubles(settings, new MemoryStore()) };
   const load = async (module: string, name: string): Promise<unknown> => {
     const entryPoints = [`lab/doubles/backend/${bundles[`${module}.ts`]}`];
     const { outputs } = buildSync({ entryPoints, format: "esm", write: false, metafile: true }).metafile;
@@ -26,7 +26,7 @@ test("the backend double's image exports every app function that the preload scr
 });
 
 test("backfilling a window stores the fetched candles, and listing a range includes both ends", async () => {
-  const app = createAppFunctions(settings, new MemoryStore());
+  const app = createAppFunctionDoubles(settings, new MemoryStore());
   await app.backfillBingxCandleWindow(WINDOW);
   expect(await app.listBingxCandles({ ...SERIES, start: at(1), end: at(2) })).toMatchObject(
     [1, 2].map((minute) => ({ open_time: at(minute), close: 2, source: "bingx_rest" })),
@@ -35,13 +35,13 @@ test("backfilling a window stores the fetched candles, and listing a range inclu
 });
 
 test("as in the app, backfilling a window of zero length stores nothing", async () => {
-  const app = createAppFunctions(settings, new MemoryStore());
+  const app = createAppFunctionDoubles(settings, new MemoryStore());
   await app.backfillBingxCandleWindow({ ...WINDOW, endTime: at(0) });
   expect(await app.listBingxCandles(SERIES)).toEqual([]);
 });
 
 test("funding rates are stored and listed oldest first", async () => {
-  const app = createAppFunctions(settings, new MemoryStore());
+  const app = createAppFunctionDoubles(settings, new MemoryStore());
   const rates = [0, 480, 960].map((minute) => ({ pair: SERIES.pair, funding_time: at(minute), funding_rate: 0.01 }));
   await app.upsertBingxFundingRates(rates.toReversed());
   expect(await app.listBingxFundingRates({ pair: SERIES.pair, end: at(480) })).toEqual(rates.slice(0, 2));
@@ -54,7 +54,7 @@ test.each([
   "parseBingxWsMessage, given $frame kline frame for minute 5, returns a candle that opens at minute $open",
   ({ times, open }) => {
     const frame = { dataType: "BTC-USDT@kline_1m", data: [{ o: "1", h: "3", l: "1", c: "2", v: "4", ...times }] };
-    const app = createAppFunctions(settings, new MemoryStore());
+    const app = createAppFunctionDoubles(settings, new MemoryStore());
     expect(app.parseBingxWsMessage(JSON.stringify(frame), new Map([["1m", 60_000]]))).toMatchObject([
       { kind: "kline", ...SERIES, open_time: at(open), close_time: at(open + 1), close: 2 },
     ]);

@@ -9,7 +9,7 @@ import { loadEnvironment } from "../../../environments/load";
 import { registerLoadCommand } from "../../../scripts/lab/load/command";
 import { Duration } from "../../../contracts/units";
 import { parseRatio } from "../../../scripts/command/options";
-import { isRequestSampled, startLoadTest } from "../../../scripts/lab/load/generator";
+import { shouldSendWriteRequest, startLoadTest } from "../../../scripts/lab/load/generator";
 import {
   LATE_SEND_THRESHOLD_MS,
   RequestTally,
@@ -96,7 +96,7 @@ describe("load test statistics", () => {
   });
 
   test("the share of write requests is parsed from 30% or 0.3, and the writes are spread evenly across all requests", () => {
-    const writes = Array.from({ length: 1_000 }, (_, n) => isRequestSampled(n, 0.3));
+    const writes = Array.from({ length: 1_000 }, (_, n) => shouldSendWriteRequest(n, 0.3));
     expect(writes.filter(Boolean)).toHaveLength(300);
     for (let n = 0; n + 10 <= 1_000; n += 10) expect(writes.slice(n, n + 10).filter(Boolean)).toHaveLength(3);
     expect([parseRatio("30%"), parseRatio("0.3"), parseRatio("0")]).toEqual([0.3, 0.3, 0]);

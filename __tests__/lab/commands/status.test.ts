@@ -7,7 +7,7 @@ import type { FaultRecord } from "../../../scripts/lab/break/active-faults";
 import { registerLabStatusCommand } from "../../../scripts/lab/status/command";
 import type { NomadAllocation, NomadJob } from "../../../scripts/systems/nomad/client";
 import { evaluateJobHealth } from "../../../scripts/health/status/report";
-import { deriveLabStatus, type LabObservation } from "../../../scripts/lab/status/report";
+import { deriveLabStatus, type ObservedLabState } from "../../../scripts/lab/status/report";
 import { buildLeaseCommandHints } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
 import type { LeaseObservation } from "../../../scripts/worker/read-lease";
@@ -39,7 +39,7 @@ const job = (more: Partial<NomadJob> = {}): NomadJob => ({
 });
 
 /** Returns a lease that Nomad's worker holds, with the overrides in `more`. */
-const lease = (more: Partial<LeaseObservation> = {}): LabObservation["lease"] => ({
+const lease = (more: Partial<LeaseObservation> = {}): ObservedLabState["lease"] => ({
   value: assessLease(
     {
       names: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
@@ -69,7 +69,7 @@ const worker = (phase: string, session: string | null) => ({
 });
 const FREE = { session: undefined, who: undefined, index: 22 };
 
-const healthy: LabObservation = {
+const healthy: ObservedLabState = {
   machines: ["server-1", "consul-1", "openbao"].map((name) => ({
     name,
     address: "100.127.0.2",
@@ -100,9 +100,9 @@ const healthy: LabObservation = {
   lease: lease(),
   expected: { namespace: "gvfx", nomadServers: 2, nodes: ["server-1"], consulServers: 1, jobs: [] },
 };
-const problems = (change: Partial<LabObservation>) => deriveLabStatus({ ...healthy, ...change }).problems;
+const problems = (change: Partial<ObservedLabState>) => deriveLabStatus({ ...healthy, ...change }).problems;
 const nomadValue = "value" in healthy.nomad ? healthy.nomad.value : undefined;
-const nomad = (change: Partial<NonNullable<typeof nomadValue>>): Partial<LabObservation> => ({
+const nomad = (change: Partial<NonNullable<typeof nomadValue>>): Partial<ObservedLabState> => ({
   nomad: { value: { ...nomadValue!, ...change } },
 });
 const broken: FaultRecord = {
@@ -279,7 +279,7 @@ test("parseAllocationId extracts the allocation id from a Consul service id that
 
 describe("lab status", () => {
   afterEach(() => void (process.exitCode = undefined));
-  const run = async (seen: LabObservation, ...args: string[]) => {
+  const run = async (seen: ObservedLabState, ...args: string[]) => {
     const lines: string[] = [];
     const root = declareExitCodes(new Command("lab"), { onError: 1 });
     registerLabStatusCommand(root, () => env, {
@@ -299,7 +299,7 @@ describe("lab status", () => {
   });
 
   const [server1, consul1, openbao] = healthy.machines;
-  test.each<[string, Partial<LabObservation>]>([
+  test.each<[string, Partial<ObservedLabState>]>([
     ["nothing is there", { machines: healthy.machines.map((machine) => ({ ...machine, state: "missing" })) }],
     [
       "something is amiss everywhere",

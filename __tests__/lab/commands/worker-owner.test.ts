@@ -3,7 +3,7 @@ import { loadEnvironment } from "../../../environments/load";
 import { Duration } from "../../../contracts/units";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { CutoverSide } from "../../../scripts/systems/sides";
-import { handWorkerToNomadOnFirstLabUp } from "../../../scripts/lab/worker-owner";
+import { performInitialWorkerHandover } from "../../../scripts/lab/worker-owner";
 import { problem } from "../../command/support/problem";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/support/consul-double";
 import { environment } from "../../jobs/support/example-environment";
@@ -27,7 +27,7 @@ function up(choice?: CutoverSide, polls = true): Promise<string> {
     connect(environment, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
   let time = 0;
-  return handWorkerToNomadOnFirstLabUp(sources, {
+  return performInitialWorkerHandover(sources, {
     choice,
     stopLegacy: async () => void stopped++,
     commands,

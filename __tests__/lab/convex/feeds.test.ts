@@ -1,4 +1,4 @@
-import { FEED_RECORDS } from "../../../contracts/markets";
+import { FEED_DEFINITIONS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../../../lab/doubles/convex/functions/feeds";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { MemoryStore } from "./support/memory-store";
@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 
 test("the Convex double has exactly one table for each market data feed in the app's contract", () => {
-  const tables = Object.values(FEED_RECORDS).map((feed) => feed.table);
+  const tables = Object.values(FEED_DEFINITIONS).map((feed) => feed.table);
   expect(FEED_TABLES.map(({ table }) => table).sort()).toEqual(tables.sort());
 });
 

@@ -1,5 +1,5 @@
 /** Tests the switches of the exchange double's market side. */
-import { DEFAULT_BEHAVIOR, type Behavior } from "../../../lab/doubles/exchange/behavior";
+import { DEFAULT_BEHAVIOR, type ExchangeBehavior } from "../../../lab/doubles/exchange/behavior";
 import { DAY, HOUR, MarketClient, MINUTE, NOW, OPEN, type Query, type Row } from "./support/market-client";
 
 const ago = (minutes: number): number => OPEN - minutes * MINUTE;
@@ -46,7 +46,7 @@ describe("/lab/behavior", () => {
 describe("candles", () => {
   const holes = [{ from: ago(3), to: ago(1) }];
 
-  test.each<[Partial<Behavior>, Query, number[]]>([
+  test.each<[Partial<ExchangeBehavior>, Query, number[]]>([
     [{ exclusiveEndTime: true }, { startTime: ago(3), endTime: ago(1) }, [2, 3]],
     [{ exclusiveEndTime: true }, { endTime: ago(1) + 1, limit: 1 }, [1]],
     [{ limitKeeps: "oldest" }, { startTime: ago(9), endTime: ago(1), limit: 2 }, [8, 9]],
@@ -64,7 +64,7 @@ describe("candles", () => {
     },
   );
 
-  test.each<[Behavior["limitedHistory"], string, number]>([
+  test.each<[ExchangeBehavior["limitedHistory"], string, number]>([
     [true, "1m", 632],
     [true, "5m", 90],
     [true, "15m", 250],
@@ -107,7 +107,7 @@ describe("other REST data", () => {
 });
 
 describe("kline frames of an open stream", () => {
-  function nextFrames(behavior: Partial<Behavior>, stepMs: number): Row[] {
+  function nextFrames(behavior: Partial<ExchangeBehavior>, stepMs: number): Row[] {
     const client = new MarketClient();
     const stream = client.connect();
     stream.subscribe("BTC-USDT@kline_1m");
@@ -115,7 +115,7 @@ describe("kline frames of an open stream", () => {
     return stream.frames(stepMs).flatMap(({ data }) => data);
   }
 
-  test.each<[Partial<Behavior>, number[]]>([
+  test.each<[Partial<ExchangeBehavior>, number[]]>([
     [{}, [ago(-1)]],
     [{ klineTime: "close" }, [ago(-2)]],
     [{ klineTime: "last-millisecond" }, [ago(-2) - 1]],
@@ -182,7 +182,7 @@ describe("rate limits and bans in the exchange double", () => {
   test("a request is served again as soon as the clock reaches bannedUntil", async () =>
     expect(await code(new MarketClient({ bannedUntil: NOW }))).toBe(0));
 
-  test.each<[Behavior["rateLimit"], number]>([
+  test.each<[ExchangeBehavior["rateLimit"], number]>([
     ["none", 600],
     ["500-per-10s", 500],
     ["10-per-second", 10],
@@ -206,7 +206,7 @@ describe("rate limits and bans in the exchange double", () => {
     expect(await code(client)).toBe(0);
   });
 
-  test.each<[Behavior["rateLimit"], number]>([
+  test.each<[ExchangeBehavior["rateLimit"], number]>([
     ["10-per-second", 100410],
     ["1-per-second-per-endpoint", 0],
   ])("after the rate limit %s is exceeded, another endpoint returns the code %s", async (rateLimit, expected) => {

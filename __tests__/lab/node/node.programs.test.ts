@@ -3,7 +3,7 @@ import { clusterNodes, type ClusterNode } from "../../../constructs/cluster/node
 import { nomadAgentConfig, volumeFolder } from "../../../constructs/cluster/nomad-agent";
 import { consulPaths, nomadPaths } from "../../../constructs/cluster/paths";
 import { consulUnit, nomadUnit } from "../../../constructs/cluster/units";
-import { leasedCommand, leaseTemplates } from "../../../constructs/jobs/worker-lease";
+import { wrapCommandWithLease, leaseTemplates } from "../../../constructs/jobs/worker-lease";
 import { kvPaths } from "../../../contracts/kv";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import { loadEnvironment } from "../../../environments/load";
@@ -254,7 +254,7 @@ describeWithEngine("a node of the lab", () => {
         expect(countProcesses()).toEqual({ worker: 1, detached: 1 });
       };
       const alone = { ...env, lease: { ...env.lease, fallback: { enabled: false, reason: "one agent" } as const } };
-      submit("worker", leasedCommand(["bun", "/local/worker.js"]), {
+      submit("worker", wrapCommandWithLease(["bun", "/local/worker.js"]), {
         User: "1000",
         Env: { CONSUL_HTTP_TOKEN: "unused" },
         Resources: { CPU: 200, MemoryMB: 256 },

@@ -123,8 +123,8 @@ describe("constraints between the durations", () => {
   });
 
   test.each<[string, Partial<LeaseTimingSettings>]>([
-    ["killAfterMs + KILL_MARGIN_MS <= t.ttlMs", { killAfterMs: 9_000, ttlMs: 10_000 }],
-    ["killAfterMs + KILL_MARGIN_MS <= t.lockDelayMs", { lockDelayMs: 10_000 }],
+    ["killAfterMs + WORKER_KILL_CONFIRMATION_MARGIN_MS <= t.ttlMs", { killAfterMs: 9_000, ttlMs: 10_000 }],
+    ["killAfterMs + WORKER_KILL_CONFIRMATION_MARGIN_MS <= t.lockDelayMs", { lockDelayMs: 10_000 }],
     ["t.terminateAfterMs < t.killAfterMs", { terminateAfterMs: 8_999 }],
     ["2 * t.requestTimeoutMs <= t.terminateAfterMs", { requestTimeoutMs: 4_000 }],
     ["3 * t.renewEveryMs <= t.terminateAfterMs", { renewEveryMs: 2_666 }],

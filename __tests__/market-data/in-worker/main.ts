@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { WORKER_INGESTION_TRIGGERS } from "../../../runtime/shared/ingest-locks";
+import { WORKER_INGESTION_TRIGGER_TYPES } from "../../../runtime/shared/ingest-locks";
 import { readAppStatusReport, APP_STATUS_DIR_ENV_VARIABLE } from "../../../runtime/shared/work-report";
 import { ConvexDouble } from "./convex-double";
 import { SimulatedNetwork } from "./network";
@@ -19,7 +19,7 @@ const convex = new ConvexDouble(plan.convexFile);
 await convex.insert("ingestion_configs", plan.ingestionConfigs);
 // The lease program, which is not run here, releases the previous worker's locks in this way.
 for (const { fields } of convex.rows("ingestion_runs"))
-  if (fields.status === "running" && WORKER_INGESTION_TRIGGERS.includes(fields.trigger as string))
+  if (fields.status === "running" && WORKER_INGESTION_TRIGGER_TYPES.includes(fields.trigger as string))
     await convex.call("ingestion_runs:complete", { id: fields.id, status: "abandoned" });
 const earlierRuns = convex.rows("ingestion_runs").length;
 

@@ -1,5 +1,5 @@
 /** The JSON files between a test and the simulation inside the worker's process. Times are simulated epoch ms. */
-import type { Behavior } from "../../../lab/doubles/exchange/behavior";
+import type { ExchangeBehavior } from "../../../lab/doubles/exchange/behavior";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import type { AppStatusReport } from "../../../runtime/shared/work-report";
 
@@ -12,7 +12,7 @@ export const STREAM_URL = "ws://127.0.0.1:1/swap-market";
 export const CONVEX_URL = "http://127.0.0.1:2";
 export const RL_SERVICE_URL = "http://127.0.0.1:3";
 
-export type ExchangeSettings = Partial<Behavior>;
+export type ExchangeSettings = Partial<ExchangeBehavior>;
 
 export interface Plan {
   readonly from: number;

@@ -5,7 +5,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, wri
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { appEnvironment, serviceUrl } from "../../../constructs/jobs/app-environment";
-import { programText } from "../../../constructs/jobs/program";
+import { readRuntimeProgram } from "../../../constructs/jobs/program";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
 import { APP_STATUS_DIR_ENV_VARIABLE, WORKER_ENTRY_POINT_ENV_VARIABLE } from "../../../runtime/shared/work-report";
@@ -118,7 +118,7 @@ export class Simulation {
       outcomeFile: file("outcome.json"),
     };
     writeFileSync(file("plan.json"), JSON.stringify(plan));
-    if (preload) writeFileSync(file("app-preload.mjs"), programText("app-preload.mjs"));
+    if (preload) writeFileSync(file("app-preload.mjs"), readRuntimeProgram("app-preload.mjs"));
     const preloads = [join(__dirname, "../in-worker/main.ts"), ...(preload ? [file("app-preload.mjs")] : [])];
 
     const log = openSync(file("log"), "w");

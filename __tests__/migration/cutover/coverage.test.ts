@@ -6,7 +6,7 @@ import type { MarketDataReader } from "../../../scripts/data/backfill/market-dat
 import { measureCoverage } from "../../../scripts/data/backfill/measure";
 import { retrySmokeChecksWhileFeedsStale } from "../../../scripts/migration/cutover/adapters/acceptance";
 import {
-  checkCoverageBeforeWorkerHandover,
+  checkPreHandoverMarketDataCoverage,
   checkCandleAndFundingCoverage,
 } from "../../../scripts/migration/cutover/adapters/coverage";
 import { environment } from "../../jobs/support/example-environment";
@@ -40,7 +40,7 @@ async function judge(isAbsent: (feed: string, age: number) => boolean, holes?: r
     lockRuns: async () => [],
   };
   const report = await measureCoverage(data, { environment: "", side: "nomad", pairs: ["Gold-USDT"], settings, holes });
-  const before = await checkCoverageBeforeWorkerHandover(report, data, settings, SETTINGS.commands);
+  const before = await checkPreHandoverMarketDataCoverage(report, data, settings, SETTINGS.commands);
   return { before, ...checkCandleAndFundingCoverage(report, SETTINGS.commands) };
 }
 

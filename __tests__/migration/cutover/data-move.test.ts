@@ -8,7 +8,7 @@ import {
   isSnapshotIntact,
 } from "../../../scripts/migration/cutover/adapters/data-move";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
-import { listStoredMoves } from "../../../scripts/migration/data-move/stored-moves";
+import { listStoredDataMoves } from "../../../scripts/migration/data-move/stored-moves";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
 import { options } from "../data-move/support/run-move";
@@ -71,7 +71,7 @@ describe("a rollback's data undo, when a completed data move was followed by one
   const back = () =>
     undoDataMove({
       folder,
-      storedMoves: listStoredMoves(folder),
+      storedMoves: listStoredDataMoves(folder),
       evidence: clients.keys.evidence,
       openMove: async ({ journal, folder: own }) => options(clients, journal, { folder: own }),
       commands,

@@ -1,5 +1,5 @@
 /** Entries that the guardian's own program wrote, read back through a double of Nomad. */
-import { GUARDIAN_LEDGER } from "../../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { readGuardianLedgerEntries } from "../../../scripts/migration/cutover/adapters/guardian-entries";
 import { CutoverLedgerWriter } from "../../../runtime/guardian/ledger";
@@ -15,7 +15,7 @@ afterAll(() => nomad.stop());
 test("reading the guardian's ledger returns the entries since a given time plus the newest one before it, and skips invalid entries", async () => {
   let now = Date.UTC(2026, 0, 1, 12);
   const written = new CutoverLedgerWriter(
-    { folder: GUARDIAN_LEDGER, namespace: "gvfx", writer: "8a3f" },
+    { folder: GUARDIAN_LEDGER_PATH_PREFIX, namespace: "gvfx", writer: "8a3f" },
     { address, token: "" },
     { now: () => now, log: () => undefined },
   );
@@ -25,7 +25,7 @@ test("reading the guardian's ledger returns the entries since a given time plus 
   }
   await written.backlog.flush();
   const variables = new NomadVariablesClient({ addresses: [address], namespace: "gvfx", token: "" });
-  await variables.create(`${GUARDIAN_LEDGER}/zzz`, { note: "by hand" });
+  await variables.create(`${GUARDIAN_LEDGER_PATH_PREFIX}/zzz`, { note: "by hand" });
   const rounds = async (since: string) =>
     (await readGuardianLedgerEntries(variables, new Date(since))).map(({ apiErrorRatio }) => apiErrorRatio);
   expect(await rounds("2026-01-01T12:09:00.000Z")).toEqual([

@@ -6,7 +6,7 @@ import fc from "../../support/properties";
 import { Duration } from "../../../contracts/units";
 import {
   parseGuardianLedgerEntry,
-  computeGuardianStatus,
+  computeRollbackTriggerStatus,
   judgeRollbackTriggers,
 } from "../../../scripts/migration/cutover/guardian";
 import type { GuardianLedgerEntry } from "../../../scripts/migration/cutover/guardian-entry";
@@ -29,7 +29,7 @@ const summary = (n: number, values: Readonly<Record<string, string>> = {}): Guar
 });
 const start = (n: number): GuardianLedgerEntry => ({ kind: "start", at: minute(n) });
 const read = (entries: readonly GuardianLedgerEntry[], now: number) =>
-  computeGuardianStatus(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
+  computeRollbackTriggerStatus(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
 
 test("when the guardian has written no ledger entries, its status has no verdict and the rollback trigger check is inconclusive", () => {
   expect(read([], 0)).toEqual({ verdict: undefined, healthySince: undefined, silentFor: Infinity, failing: [] });

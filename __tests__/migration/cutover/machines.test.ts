@@ -1,12 +1,12 @@
 import { loadEnvironment } from "../../../environments/load";
 import { listExchangeHosts } from "../../../scripts/migration/cutover/adapters/exchange";
-import { findWorkers } from "../../../scripts/migration/cutover/adapters/machines";
+import { listWorkerProcessesOnMachines } from "../../../scripts/migration/cutover/adapters/machines";
 
 const healthy = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
 
 test("the search for running workers covers every machine, and reports an unreachable machine along with the others' results", async () => {
   const scripts: string[] = [];
-  const seen = await findWorkers({
+  const seen = await listWorkerProcessesOnMachines({
     machines: [
       {
         name: "server-1",
@@ -28,7 +28,7 @@ test("the search for running workers covers every machine, and reports an unreac
 });
 
 test("a machine that returns an empty process list is reported as not inspected, not as having no worker", async () => {
-  expect((await findWorkers({ machines: [healthy("legacy", [])], exchange: [] })).hidden).toEqual([
+  expect((await listWorkerProcessesOnMachines({ machines: [healthy("legacy", [])], exchange: [] })).hidden).toEqual([
     expect.stringMatching(/^legacy \(.*no processes/),
   ]);
 });

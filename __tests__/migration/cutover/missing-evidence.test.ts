@@ -8,12 +8,12 @@ import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
 import {
-  checkCoverageBeforeWorkerHandover,
+  checkPreHandoverMarketDataCoverage,
   checkCandleAndFundingCoverage,
 } from "../../../scripts/migration/cutover/adapters/coverage";
 import { undoDataMove } from "../../../scripts/migration/cutover/adapters/data-move";
 import { createLegacyProcessControl } from "../../../scripts/migration/cutover/adapters/legacy";
-import { findWorkers } from "../../../scripts/migration/cutover/adapters/machines";
+import { listWorkerProcessesOnMachines } from "../../../scripts/migration/cutover/adapters/machines";
 import { buildCheckUrlScript } from "../../../scripts/systems/legacy/scripts";
 import { ClientsDouble } from "./support/clients-double";
 import { MemoryLedger } from "./support/memory-ledger";
@@ -40,7 +40,8 @@ const hostWithoutProcesses = createLegacyProcessControl({
   run: async () => ["free 1000000"],
   wait: doNothing,
 });
-const silentMachines = () => findWorkers({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
+const silentMachines = () =>
+  listWorkerProcessesOnMachines({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
 const noMove = () =>
   undoDataMove({
     folder: "/moves",
@@ -67,7 +68,7 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
   [
     "feeds",
     "pairs",
-    (w) => (w.feeds = () => checkCoverageBeforeWorkerHandover(NO_CELLS, {} as never, {} as never, SETTINGS.commands)),
+    (w) => (w.feeds = () => checkPreHandoverMarketDataCoverage(NO_CELLS, {} as never, {} as never, SETTINGS.commands)),
     /0 of 0/,
   ],
   ["stop-legacy-worker", "the stop", (w) => (w.legacy.stop = doNothing), /is still running/],

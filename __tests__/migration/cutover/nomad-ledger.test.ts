@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
-import { CUTOVER_VARIABLES } from "../../../contracts/variables";
+import { CUTOVER_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { EMPTY_LEDGER_HEAD } from "../../../scripts/migration/cutover/ledger-entry";
 import { NomadVariableLedger } from "../../../scripts/migration/cutover/nomad-ledger";
@@ -74,7 +74,8 @@ describe("the cutover's ledger on a fake Nomad server", () => {
       alive: () => true,
       now: () => new Date(0),
     });
-    nomad.losesNext = ({ method, path }) => method === "PUT" && path === `/v1/var/${CUTOVER_VARIABLES}/entry/000001`;
+    nomad.losesNext = ({ method, path }) =>
+      method === "PUT" && path === `/v1/var/${CUTOVER_LEDGER_PATH_PREFIX}/entry/000001`;
     await expect(ledger.append(EMPTY_LEDGER_HEAD, { kind: "began", step: "a" })).rejects.toThrow();
     expect(await ledger.append(EMPTY_LEDGER_HEAD, { kind: "began", step: "a" })).toMatchObject({ number: 1 });
     expect(await ledger.entries()).toHaveLength(1);

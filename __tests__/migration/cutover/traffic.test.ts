@@ -1,5 +1,5 @@
 import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
-import { countGatewayResponsesBySide } from "../../../scripts/migration/cutover/adapters/traffic";
+import { countLegacyAndNomadResponses } from "../../../scripts/migration/cutover/adapters/traffic";
 import { createServer, type AddressInfo, type Server } from "node:net";
 
 /** Starts a gateway double that answers each request with the next of the given responses. */
@@ -40,7 +40,7 @@ afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
 test("the traffic check sends each gateway an equal share of requests, and counts the responses served by Nomad and by legacy", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([404, "nomad"])];
-  expect(await countGatewayResponsesBySide({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
+  expect(await countLegacyAndNomadResponses({ urls: [one.url, two.url], requests: 20, signal })).toEqual({
     requests: 20,
     failed: 0,
     bySide: { nomad: 20, legacy: 0 },
@@ -50,7 +50,7 @@ test("the traffic check sends each gateway an equal share of requests, and count
 
 test("the traffic check reveals a gateway that still routes to legacy after traffic was switched to Nomad", async () => {
   const [one, two] = [await made([200, "nomad"]), await made([200, "legacy"])];
-  expect(await countGatewayResponsesBySide({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
+  expect(await countLegacyAndNomadResponses({ urls: [one.url, two.url], requests: 10, signal })).toEqual({
     requests: 10,
     failed: 0,
     bySide: { nomad: 5, legacy: 5 },
@@ -59,12 +59,12 @@ test("the traffic check reveals a gateway that still routes to legacy after traf
 
 test("the traffic check counts 5xx responses, broken or refused connections, and responses from neither Nomad nor legacy as failures", async () => {
   const double = await made([200, "nomad"], [503, "nomad"], "nothing", [200, undefined], [200, "somebody"]);
-  expect(await countGatewayResponsesBySide({ urls: [double.url], requests: 5, signal })).toEqual({
+  expect(await countLegacyAndNomadResponses({ urls: [double.url], requests: 5, signal })).toEqual({
     requests: 5,
     failed: 4,
     bySide: { nomad: 1, legacy: 0 },
   });
-  expect(await countGatewayResponsesBySide({ urls: ["http://127.0.0.1:1/"], requests: 3, signal })).toEqual({
+  expect(await countLegacyAndNomadResponses({ urls: ["http://127.0.0.1:1/"], requests: 3, signal })).toEqual({
     requests: 3,
     failed: 3,
     bySide: { nomad: 0, legacy: 0 },
@@ -73,6 +73,6 @@ test("the traffic check counts 5xx responses, broken or refused connections, and
 
 test("an aborted traffic check throws instead of returning a result", async () => {
   await expect(
-    countGatewayResponsesBySide({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
+    countLegacyAndNomadResponses({ urls: ["http://127.0.0.1:1/"], requests: 3, signal: AbortSignal.abort() }),
   ).rejects.toThrow();
 });

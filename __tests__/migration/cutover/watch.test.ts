@@ -7,7 +7,7 @@ import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptan
 import type { GuardianLedgerEntry } from "../../../scripts/migration/cutover/guardian-entry";
 import {
   WORKER_DOWNTIME_BUDGET,
-  computePostCutoverHealthProgress,
+  computePostCutoverMonitoringProgress,
 } from "../../../scripts/migration/cutover/watch-progress";
 import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/adapters/acceptance";
 import { reportAt } from "../../health/acceptance/support/worker-report";
@@ -148,7 +148,7 @@ test.each<readonly [string, Record<number, string>, number, number | undefined]>
       at: new Date(Number(second) * 1_000).toISOString(),
       ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
     }));
-    const { healthyMs, breach } = computePostCutoverHealthProgress(
+    const { healthyMs, breach } = computePostCutoverMonitoringProgress(
       entries.reverse(),
       { from: 1_000_000, to: 9_000_000 },
       [],

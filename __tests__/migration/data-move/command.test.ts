@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
-import { moveCommands } from "../../../scripts/migration/data-move/command";
+import { createDataMoveCommands } from "../../../scripts/migration/data-move/command";
 import { listMoveIds } from "../../../scripts/migration/data-move/journal";
-import type { MoveStatus } from "../../../scripts/migration/data-move/status";
+import type { DataMoveStatusSummary } from "../../../scripts/migration/data-move/status";
 import { parsed } from "../../command/support/parsed";
 import type { ClientsDouble } from "./support/clients-double";
 import { environment, Operator } from "./support/operator";
@@ -40,7 +40,7 @@ test("a move that stops reports how long legacy has been down, and how to resume
   clients.faults.importLoses = "trades";
   await operator.reads("an import that loses a row", "move");
   await operator.reads("", "move status");
-  const parsed = JSON.parse((await typed("move", "status", "--json")).out) as MoveStatus;
+  const parsed = JSON.parse((await typed("move", "status", "--json")).out) as DataMoveStatusSummary;
   expect(parsed).toMatchObject({ state: "open", failure: { step: "validate" } });
 
   // Another move is refused meanwhile, with any options.
@@ -140,7 +140,7 @@ test("--resume, undo and status each report that there is no move when none was 
 test("exits 2 when machines are unreachable, and starts nothing", async () => {
   Object.assign(clients.host, { inspect: () => Promise.reject(new Error("no route")) });
   await operator.reads("a host that is not reached", "move");
-  const unopened = moveCommands(() => environment, {
+  const unopened = createDataMoveCommands(() => environment, {
     variables: {},
     logError: () => undefined,
     clients: () => Promise.reject(new Error("CONSUL_HTTP_TOKEN is not set")),

@@ -1,5 +1,9 @@
 import fc from "../../support/properties";
-import { hasAssignment, restoreAssignments, replaceEnvValues } from "../../../scripts/migration/data-move/env-file";
+import {
+  isVariableSetInEnvFile,
+  restoreEnvFileVariables,
+  replaceEnvValues,
+} from "../../../scripts/migration/data-move/env-file";
 
 test("replacing a value in an env file keeps its comments, line order, line endings and other keys byte for byte", () => {
   const text =
@@ -15,11 +19,11 @@ test("a value with shell metacharacters is quoted", () => {
 
 test("replacing values in an env file does not add a key that the file lacks", () => {
   expect(replaceEnvValues("A=1\n", { B: "2" })).toBe("A=1\n");
-  expect([hasAssignment("#A=1", "A"), hasAssignment("export A=", "A"), hasAssignment("AA=1", "A")]).toEqual([
-    false,
-    true,
-    false,
-  ]);
+  expect([
+    isVariableSetInEnvFile("#A=1", "A"),
+    isVariableSetInEnvFile("export A=", "A"),
+    isVariableSetInEnvFile("AA=1", "A"),
+  ]).toEqual([false, true, false]);
 });
 
 const line = fc.oneof(
@@ -34,15 +38,15 @@ test("replacing a value in an env file and then restoring it gives the original 
       fc.string({ unit: "grapheme-ascii" }).filter((value) => !/[\r\n]/.test(value)),
       (lines, value) => {
         const text = lines.join("\n");
-        expect(restoreAssignments(replaceEnvValues(text, { CONVEX_URL: value }), text, ["CONVEX_URL"])).toBe(text);
+        expect(restoreEnvFileVariables(replaceEnvValues(text, { CONVEX_URL: value }), text, ["CONVEX_URL"])).toBe(text);
       },
     ),
   );
 });
 
 test("restoring a key's old assignment keeps lines that someone else has added to the env file, and throws if the key was removed", () => {
-  expect(restoreAssignments("NEW=1\nCONVEX_URL=http://new\n", "CONVEX_URL='http://old' # here\n", ["CONVEX_URL"])).toBe(
-    "NEW=1\nCONVEX_URL='http://old' # here\n",
-  );
-  expect(() => restoreAssignments("A=1\n", "CONVEX_URL=x\n", ["CONVEX_URL"])).toThrow(/CONVEX_URL.* from 1 to 0/);
+  expect(
+    restoreEnvFileVariables("NEW=1\nCONVEX_URL=http://new\n", "CONVEX_URL='http://old' # here\n", ["CONVEX_URL"]),
+  ).toBe("NEW=1\nCONVEX_URL='http://old' # here\n");
+  expect(() => restoreEnvFileVariables("A=1\n", "CONVEX_URL=x\n", ["CONVEX_URL"])).toThrow(/CONVEX_URL.* from 1 to 0/);
 });

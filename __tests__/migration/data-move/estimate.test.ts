@@ -7,12 +7,12 @@ import {
   estimateTradingHalt,
   type DataSize,
   type TradingHaltEstimate,
-  type MoveMeasurement,
+  type DataMoveSizeAndDurations,
 } from "../../../scripts/migration/data-move/estimate";
 import type { JournalEntry } from "../../../scripts/migration/data-move/journal";
 import { readEarlierMoveMeasurements } from "../../../scripts/migration/data-move/measurements";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
-import type { MoveStatus } from "../../../scripts/migration/data-move/status";
+import type { DataMoveStatusSummary } from "../../../scripts/migration/data-move/status";
 import type { ProcedureClaim } from "../../../scripts/procedure/claim-store";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
 import { MemoryJournal, options } from "./support/run-move";
@@ -94,7 +94,7 @@ test("running the two verification exports concurrently shortens the estimated t
 });
 
 test("a step's duration is estimated from its newest measurement, unless that was taken on far less data", () => {
-  const measurements: MoveMeasurement[] = [
+  const measurements: DataMoveSizeAndDurations[] = [
     { move: "tiny", size: convex(0.01), seconds: { import: 5 } },
     { move: "empty", size: convex(0), seconds: { import: 0 } },
     { move: "stopped early", size: convex(2), seconds: { trial: 1_000 } },
@@ -113,7 +113,7 @@ test("the trading halt estimate uses the trial export's duration, and the step d
   expect(stepOf((await dryRun(operator)).estimate, "export")!.basis).toBe("reference");
   await operator.reads("5 GB", "move", "--dry-run");
 
-  const first = JSON.parse((await operator.types("move", "--json")).out) as MoveStatus;
+  const first = JSON.parse((await operator.types("move", "--json")).out) as DataMoveStatusSummary;
   expect(stepOf(first.estimate!, "export")).toMatchObject({ basis: "trial", measuredBy: first.move });
   await operator.types("move", "undo", "--give-up-new-writes");
 

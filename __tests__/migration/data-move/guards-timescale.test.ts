@@ -1,6 +1,6 @@
 /** Tests the guards of a move that includes the database of TIMESCALE_URL, each with the defect that it must catch. */
 import {
-  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  STORE_TRADING_IN_POSTGRES_ENV_FLAG,
   POSTGRES_STORAGE_ENV_FLAGS,
 } from "../../../scripts/systems/legacy/variables";
 import { problems } from "./support/run-move";
@@ -175,7 +175,7 @@ describe("the database of TIMESCALE_URL", () => {
     const missing = "pg_dump is not on the legacy host";
     const clients = timescaleClients();
     Object.assign(clients.timescale!, { check: async () => [missing] });
-    expect(await problems(() => undefined, { switchesOn: [TRADING_IN_POSTGRES_ENV_VARIABLE] }, clients)).toEqual([
+    expect(await problems(() => undefined, { switchesOn: [STORE_TRADING_IN_POSTGRES_ENV_FLAG] }, clients)).toEqual([
       missing,
     ]);
   });
@@ -187,10 +187,10 @@ test("the move is refused unless legacy and the platform have the same Timescale
     POSTGRES_STORAGE_ENV_FLAGS.map((key) => [key]),
   );
   expect(
-    await problems(() => undefined, { switchesOn: [TRADING_IN_POSTGRES_ENV_VARIABLE] }, timescaleClients()),
+    await problems(() => undefined, { switchesOn: [STORE_TRADING_IN_POSTGRES_ENV_FLAG] }, timescaleClients()),
   ).toEqual([]);
   expect(await problems(() => undefined, {}, timescaleClients())).toEqual([
-    expect.stringContaining(TRADING_IN_POSTGRES_ENV_VARIABLE),
+    expect.stringContaining(STORE_TRADING_IN_POSTGRES_ENV_FLAG),
   ]);
 });
 

@@ -18,7 +18,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/adapters/host-convex";
+import { createConvexImportListerOnLegacyHost } from "../../../scripts/migration/data-move/adapters/host-convex";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
 import { runLegacyScript as run } from "../support/macos-tools";
 
@@ -251,9 +251,11 @@ describe("listing a Convex's imports from the legacy host", () => {
     await new Promise((done) => server.once("listening", done));
     try {
       const { port } = server.address() as AddressInfo;
-      const ids = await createRemoteConvexImportLister({ checkout, adminKey: async () => 'an "odd\\key|01ab', run })(
-        `http://127.0.0.1:${port}`,
-      );
+      const ids = await createConvexImportListerOnLegacyHost({
+        checkout,
+        adminKey: async () => 'an "odd\\key|01ab',
+        run,
+      })(`http://127.0.0.1:${port}`);
       return { ids, requested };
     } finally {
       await new Promise((done) => server.close(done));
@@ -287,7 +289,7 @@ describe("listing a Convex's imports from the legacy host", () => {
 
   test("throws when the Convex is unreachable", async () => {
     await expect(
-      createRemoteConvexImportLister({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9"),
+      createConvexImportListerOnLegacyHost({ checkout, adminKey: async () => "key", run })("http://127.0.0.1:9"),
     ).rejects.toThrow(/curl: \(7\)/);
   });
 });

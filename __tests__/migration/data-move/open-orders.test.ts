@@ -1,5 +1,5 @@
 /** Stuck and open orders in a data move. The machines are in memory. */
-import { UNSETTLED_AFTER_MS } from "../../../contracts/positions";
+import { ORDER_UNSETTLED_AFTER_MS } from "../../../contracts/positions";
 import { Duration } from "../../../contracts/units";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { LegacyOrder } from "../../../scripts/migration/data-move/clients";
@@ -25,7 +25,7 @@ const move = (clients: ClientsDouble): Promise<void> =>
 test.each([[[]], [["--dry-run"]]])(
   "the preflight refuses the move and names an order that has been pending too long, without halting trading (flags: %j)",
   async (flags) => {
-    const clients = withOrder({ ageMs: UNSETTLED_AFTER_MS });
+    const clients = withOrder({ ageMs: ORDER_UNSETTLED_AFTER_MS });
     const { code, out, said } = await new Operator(clients).types("move", ...flags);
     expect(out + said).toMatch(NAMES_TRADE_AND_RUNBOOK);
     expect([code, count(clients, "api.setKillSwitch"), count(clients, "api.reconcile")]).toEqual([1, 0, 0]);
@@ -33,7 +33,7 @@ test.each([[[]], [["--dry-run"]]])(
 );
 
 test("the preflight passes with a recently placed pending order, and fails if the pending orders cannot be read", async () => {
-  expect(await problems(() => undefined, {}, withOrder({ ageMs: UNSETTLED_AFTER_MS - 1 }))).toEqual([]);
+  expect(await problems(() => undefined, {}, withOrder({ ageMs: ORDER_UNSETTLED_AFTER_MS - 1 }))).toEqual([]);
   expect(
     await problems((clients) =>
       Object.assign(clients.trades, { pendingOrders: () => Promise.reject(new Error("down")) }),
@@ -44,7 +44,7 @@ test("the preflight passes with a recently placed pending order, and fails if th
 test("an order that gets stuck after the preflight also stops the move before the halt", async () => {
   const clients = withOrder({});
   Object.assign(clients.app, {
-    place: async () => void (clients.order = { ...clients.order, ageMs: UNSETTLED_AFTER_MS }),
+    place: async () => void (clients.order = { ...clients.order, ageMs: ORDER_UNSETTLED_AFTER_MS }),
   });
   await expect(move(clients)).rejects.toThrow(NAMES_TRADE_AND_RUNBOOK);
   expect(count(clients, "api.setKillSwitch")).toBe(0);

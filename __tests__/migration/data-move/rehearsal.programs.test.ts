@@ -18,7 +18,7 @@ import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import type { MoveSettings } from "../../../scripts/migration/data-move/step";
+import type { DataMoveSettings } from "../../../scripts/migration/data-move/step";
 import { validateImportedDataStep } from "../../../scripts/migration/data-move/steps/data";
 import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
 import type { DataMoveVerdictAndReport, DataMoveClients } from "../../../scripts/migration/data-move/clients";
@@ -26,7 +26,7 @@ import { createLegacyApiClient } from "../../../scripts/systems/app/trading";
 import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/adapters/app-source";
 import { createCachingSnapshotValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
 import { createConvexAdminClient } from "../../../scripts/migration/data-move/adapters/convex-side";
-import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/adapters/host-convex";
+import { createConvexImportListerOnLegacyHost } from "../../../scripts/migration/data-move/adapters/host-convex";
 import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
@@ -86,7 +86,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   let target: Process;
   let exchange: Server;
   let clients: DataMoveClients;
-  let settings: MoveSettings;
+  let settings: DataMoveSettings;
   let evidence: DataMoveVerdictAndReport = { verdict: undefined, record: undefined };
   const stop = new AbortController();
   const check = createCachingSnapshotValidator({});
@@ -202,7 +202,7 @@ describeWithBun("a move between two doubles of Convex", () => {
         { cache: join(folder, "cache"), variables: process.env },
       ),
       timescale: undefined,
-      importsFromHost: createRemoteConvexImportLister({
+      importsFromHost: createConvexImportListerOnLegacyHost({
         checkout,
         adminKey: async () => target.key(),
         run: runAt(folder),

@@ -1,5 +1,5 @@
 /** An undo after the thaw rewinds the trades, so it must leave a trading halt. The machines are in memory. */
-import { formatKillSwitchReason, CIRCUIT_BREAKER_REASON } from "../../../runtime/guardian/halt-record";
+import { formatKillSwitchReason, CIRCUIT_BREAKER_KILL_SWITCH_REASON } from "../../../runtime/guardian/halt-record";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { MemoryJournal, options, revive, undoThroughDeath } from "./support/run-move";
 import { ClientsDouble, NEW_URL } from "./support/clients-double";
@@ -82,7 +82,7 @@ test("an undo turns the kill switch in legacy's own database back on before it r
 
 test("an undo replaces a kill switch reason set by the app's circuit breaker with its own, so that the app does not resume trading itself", async () => {
   const { clients, journal } = await finishMove();
-  await clients.api.setKillSwitch("agent", { enabled: true, reason: CIRCUIT_BREAKER_REASON });
+  await clients.api.setKillSwitch("agent", { enabled: true, reason: CIRCUIT_BREAKER_KILL_SWITCH_REASON });
   await undoMove(options(clients, journal), true);
   await expectHalted(clients);
 });

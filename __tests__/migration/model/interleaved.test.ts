@@ -5,7 +5,7 @@
  * GVFX_ORDERS: how many orders are tried (default 200; CI tries 1000).
  */
 import fc from "../../support/properties";
-import type { StoredMove } from "../../../scripts/migration/data-move/stored-moves";
+import type { StoredDataMove } from "../../../scripts/migration/data-move/stored-moves";
 import { Machines } from "./support/machines";
 import { Processes, type Fate } from "./support/processes";
 
@@ -24,7 +24,7 @@ function perform(
   processes: Processes,
   { command, fate }: Typed,
   terminal: number,
-  kept: StoredMove[],
+  kept: StoredDataMove[],
 ): Promise<void> {
   return processes.start(terminal, fate, (process) => {
     switch (command) {
@@ -59,7 +59,7 @@ const GOES_ON: Readonly<Partial<Record<string, Command>>> = {
 async function play(terminals: readonly Terminal[], stretches: readonly number[], broken = false): Promise<string[]> {
   const machines = new Machines(broken);
   const processes = new Processes(stretches, machines.check);
-  const homes = terminals.map((): StoredMove[] => []);
+  const homes = terminals.map((): StoredDataMove[] => []);
   const type = async (terminal: Terminal, index: number): Promise<void> => {
     for (const typed of terminal) await perform(machines, processes, typed, index, homes[index]);
   };

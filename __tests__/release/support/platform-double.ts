@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../../../scripts/command/outcome";
 import type { MarketDataReportOrError } from "../../../scripts/data/backfill/worker-report";
 import type { CheckResult } from "../../../scripts/health/acceptance/result";
-import { checkMarketDataReport, listBaselineFailures } from "../../../scripts/release/market-data-checks";
+import { checkMarketDataReport, listPreReleaseFailingCheckIds } from "../../../scripts/release/market-data-checks";
 import type { ReleaseOperations } from "../../../scripts/release/operations";
 import { createReleaseHistoryStore, type AppImages } from "../../../scripts/systems/app/release-history";
 import { reportAt } from "../../health/acceptance/support/worker-report";
@@ -106,7 +106,7 @@ export class PlatformDouble {
       measureBaseline: async () =>
         this.at("baseline", () => ({
           errorRates: { api: Number(this.defectOf(this.jobs) === "fails requests") },
-          failingChecks: [...this.brokenChecks, ...listBaselineFailures(this.checkReport())],
+          failingChecks: [...this.brokenChecks, ...listPreReleaseFailingCheckIds(this.checkReport())],
         })),
       watchErrorRate: async ({ errorRates }) =>
         this.at("watch", () => {

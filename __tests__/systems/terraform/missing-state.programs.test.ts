@@ -1,6 +1,6 @@
 /** The real Terraform on a lost state, with and without gvfx. */
 import { existsSync, renameSync, writeFileSync } from "node:fs";
-import { findMissingState, setPlanRefusal } from "../../../constructs/state/missing-state";
+import { findMissingState, syncMissingStateGuardFile } from "../../../constructs/state/missing-state";
 import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 import { run } from "../../../scripts/systems/run";
@@ -36,7 +36,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack w
     renameSync(state, "backup");
     await expect(terraform.apply("foundation")).rejects.toThrow(problem("state-missing"));
 
-    setPlanRefusal(stack, findMissingState(env, "foundation"));
+    syncMissingStateGuardFile(stack, findMissingState(env, "foundation"));
     await run("terraform", ["validate"], { cwd: stack });
     await expect(run("terraform", ["apply", "-auto-approve"], { cwd: stack })).rejects.toThrow(state);
 

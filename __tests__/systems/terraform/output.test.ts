@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { createLogReporter } from "../../../scripts/procedure/reporter";
-import { allocateLogFile, MAX_LOG_FILES_PER_COMMAND } from "../../../scripts/systems/terraform/log-files";
+import { pruneLogsAndGetNewLogPath, MAX_LOG_FILES_PER_COMMAND } from "../../../scripts/systems/terraform/log-files";
 import { TerraformOutputSummarizer, PROGRESS_INTERVAL_MS } from "../../../scripts/systems/terraform/output-summary";
 
 let clock: Clock;
@@ -87,7 +87,7 @@ test("only the newest logs of each stack and command are kept", () => {
   try {
     const create = (command: string): string => {
       clock.tick(1_000);
-      const file = allocateLogFile("production", "app", command);
+      const file = pruneLogsAndGetNewLogPath("production", "app", command);
       writeFileSync(file, "");
       return basename(file);
     };

@@ -5,7 +5,7 @@
 import { loadShellScript } from "../../shell-script";
 
 /** A rule that replaces the value of each Nomad setting whose `path=value` matches. */
-export interface Rewrite {
+export interface ConfigRewriteRule {
   /** Pattern for `path=value`. It must contain no spaces, and be valid in both JavaScript and awk. */
   readonly match: RegExp;
   /** Replacement value, valid in both HCL and JSON, or "remove" to delete the setting with its key. */
@@ -13,7 +13,7 @@ export interface Rewrite {
 }
 
 /** Formats rewrite rules as the quoted RULES argument of the shell function `rewrite_config`. */
-export function formatRewrites(rules: readonly Rewrite[]): string {
+export function formatRewrites(rules: readonly ConfigRewriteRule[]): string {
   return `'${rules.map(({ match, value }) => `${match.source} ${value}`).join("\n")}'`;
 }
 
@@ -22,4 +22,7 @@ export function formatRewrites(rules: readonly Rewrite[]): string {
  * lower case, because Nomad ignores the case of keys, and a list is printed as `[a,b]`. `rewrite_config FILE RULES`
  * prints the file with values replaced.
  */
-export const CONFIG_READER = loadShellScript("constructs/cluster/adopt/config-reader.sh");
+export const CONFIG_READER_FUNCTIONS = loadShellScript("constructs/cluster/adopt/config-reader.sh");
+
+/** @deprecated Use {@link CONFIG_READER_FUNCTIONS}. */
+export { CONFIG_READER_FUNCTIONS as CONFIG_READER };

@@ -5,13 +5,13 @@
  */
 import { NODE_CLASS, NOMAD_DYNAMIC_PORTS } from "../../../contracts/services";
 import { loadShellScript } from "../../shell-script";
-import { formatRewrites, type Rewrite } from "./config-reader";
+import { formatRewrites, type ConfigRewriteRule } from "./config-reader";
 
 /**
  * A rule that overwrites a setting of the operator's Nomad agent during adoption, because it conflicts with the
  * platform's configuration.
  */
-export interface SettingOverride extends Rewrite {
+export interface SettingOverride extends ConfigRewriteRule {
   /** Why the setting is reset. Shown in the adoption plan. */
   readonly reason: string;
 }
@@ -70,7 +70,7 @@ const { min: FIRST_PORT, max: LAST_PORT } = NOMAD_DYNAMIC_PORTS;
 
 /**
  * Defines the shell functions `survey_settings`, which prints a "setting" line for each Nomad setting and a "problem"
- * line for each refused one, and `copy_config FILE`, which prints a file with SETTING_OVERRIDES applied. Requires CONFIG_READER
+ * line for each refused one, and `copy_config FILE`, which prints a file with SETTING_OVERRIDES applied. Requires CONFIG_READER_FUNCTIONS
  * and the other functions of ADOPTION_SURVEY_SCRIPT.
  */
 export const AGENT_SETTINGS_FUNCTIONS = loadShellScript("constructs/cluster/adopt/settings.sh", {

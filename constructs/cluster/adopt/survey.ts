@@ -5,9 +5,9 @@
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
-import { ADOPTION_STATE, adoptedConfigDir } from "../paths";
+import { ADOPTION_STATE_DIR, adoptedConfigDir } from "../paths";
 import { APP_JOB_SPEC_PATTERN, APP_JOB_ID, APP_JOBS_FIX, DUPLICATE_WORKER_WARNING } from "./app-jobs";
-import { CONFIG_READER } from "./config-reader";
+import { CONFIG_READER_FUNCTIONS } from "./config-reader";
 import { AGENT_SETTINGS_FUNCTIONS } from "./settings";
 
 /**
@@ -48,7 +48,7 @@ export function adoptionSettings(env: Environment, name: string, root: string = 
     nomad_data: root + nomad.dataDir,
     static_ports: [...Object.values(env.ports), ...(env.metrics ? [env.metrics.port] : [])].join(" "),
     nomad_version: versions.nomad.version,
-    kept: root + ADOPTION_STATE,
+    kept: root + ADOPTION_STATE_DIR,
     adopted_config: root + adoptedConfigDir(env),
     registry_file: credentials.delivery === "node-file" ? root + credentials.path : "",
     root,
@@ -82,13 +82,13 @@ const ADOPTION_CHECK_FUNCTIONS = loadShellScript("constructs/cluster/adopt/surve
  * Requires root, and the former agent's PID in `$former` (see `former_agent`).
  */
 export const ADOPTION_SURVEY_SCRIPT =
-  FORMER_AGENT_API_FUNCTIONS + CONFIG_READER + AGENT_SETTINGS_FUNCTIONS + ADOPTION_CHECK_FUNCTIONS;
+  FORMER_AGENT_API_FUNCTIONS + CONFIG_READER_FUNCTIONS + AGENT_SETTINGS_FUNCTIONS + ADOPTION_CHECK_FUNCTIONS;
 
 /**
  * Defines the shell function `refuse_unadoptable`, which exits with an error if the node's Nomad agent cannot be
  * adopted. Requires ADOPTION_SURVEY_SCRIPT and `fail`.
  */
-export const REFUSE_UNADOPTABLE = String.raw`
+export const ADOPTION_CHECK_FUNCTION = String.raw`
 refuse_unadoptable() {
   surveyed=$(survey) || fail "the existing Nomad cluster could not be inspected, so nothing was changed. Fix: npm run gvfx -- doctor"
   problems=$(printf '%s\n' "$surveyed" | awk -F '\t' '$1 == "problem" { printf "\n  %s. Fix: %s.", $2, $3 }')
@@ -98,3 +98,5 @@ refuse_unadoptable() {
 
 /** @deprecated Use {@link ADOPTION_SURVEY_SCRIPT}. */
 export { ADOPTION_SURVEY_SCRIPT as SURVEY };
+/** @deprecated Use {@link ADOPTION_CHECK_FUNCTION}. */
+export { ADOPTION_CHECK_FUNCTION as REFUSE_UNADOPTABLE };

@@ -20,7 +20,7 @@ const WATCHDOG = loadShellScript("constructs/cluster/adopt/watchdog.sh", {
 
 /**
  * Defines the shell function `switch_agents`, which replaces a node's Nomad agent with the platform's, and rolls back
- * on failure. Requires ADOPTION_SURVEY_SCRIPT, BUNDLE_FILES, KILL_AGENT, `assign` and the variables of `renderApplyScriptVariables`.
+ * on failure. Requires ADOPTION_SURVEY_SCRIPT, BUNDLE_INSTALL_FUNCTIONS, KILL_AGENT, `assign` and the variables of `renderApplyScriptVariables`.
  */
 export const AGENT_SWITCH_FUNCTIONS = loadShellScript("constructs/cluster/adopt/switch.sh", {
   WATCHDOG_UNIT,

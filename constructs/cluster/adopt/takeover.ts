@@ -21,7 +21,7 @@ const CONFIG_CARRY_OVER_FUNCTIONS = loadShellScript("constructs/cluster/adopt/ca
 
 /**
  * All shell functions that take over an existing Nomad agent: back up its files, copy its configuration, test the
- * merged configuration, and replace the agent. Requires ADOPTION_SURVEY_SCRIPT, BUNDLE_FILES and the variables of `renderApplyScriptVariables`.
+ * merged configuration, and replace the agent. Requires ADOPTION_SURVEY_SCRIPT, BUNDLE_INSTALL_FUNCTIONS and the variables of `renderApplyScriptVariables`.
  */
 export const AGENT_TAKEOVER_FUNCTIONS = [
   KILL_AGENT,

@@ -2,7 +2,10 @@
 import { loadShellScript } from "../../shell-script";
 
 /**
- * Defines the shell functions `add_consul_trust`, `apply_consul` and `await_existing_consul`. Requires BUNDLE_FILES,
+ * Defines the shell functions `add_consul_trust`, `apply_consul` and `await_existing_consul`. Requires BUNDLE_INSTALL_FUNCTIONS,
  * INSTALL_PROGRAMS and the variables of `renderApplyScriptVariables`.
  */
-export const CONSUL_AGENT = loadShellScript("constructs/cluster/apply/consul.sh");
+export const CONSUL_APPLY_FUNCTIONS = loadShellScript("constructs/cluster/apply/consul.sh");
+
+/** @deprecated Use {@link CONSUL_APPLY_FUNCTIONS}. */
+export { CONSUL_APPLY_FUNCTIONS as CONSUL_AGENT };

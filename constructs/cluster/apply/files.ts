@@ -11,7 +11,9 @@ export const BUNDLE_FILE_HEADER_PREFIX = "@@file";
  * Defines the shell functions that unpack and install a node's configuration bundle. A bundle is text: for each file, a
  * header line `@@file UNIT MODE GROUP PATH` followed by its content. Requires `$work`, `$bundle`, `$state` and `say`.
  */
-export const BUNDLE_FILES = loadShellScript("constructs/cluster/apply/files.sh");
+export const BUNDLE_INSTALL_FUNCTIONS = loadShellScript("constructs/cluster/apply/files.sh");
 
 /** @deprecated Use {@link BUNDLE_FILE_HEADER_PREFIX}. */
 export { BUNDLE_FILE_HEADER_PREFIX as FILE_MARK };
+/** @deprecated Use {@link BUNDLE_INSTALL_FUNCTIONS}. */
+export { BUNDLE_INSTALL_FUNCTIONS as BUNDLE_FILES };

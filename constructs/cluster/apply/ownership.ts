@@ -4,7 +4,7 @@
  */
 import { hasExistingConsul, type Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
-import { consulPaths, nomadPaths, ROLLOUT_STATE } from "../paths";
+import { consulPaths, nomadPaths, ROLLOUT_STATE_DIR } from "../paths";
 
 /**
  * Part of an error message: the operator's options for a Nomad or Consul installation that the platform did not create.
@@ -15,7 +15,7 @@ export const FOREIGN_AGENT_FIX =
   "If nothing needs this installation, stop its agents and move the listed units and files away";
 
 /**
- * Returns the shell variables for the script that finds unmanaged Nomad and Consul installations (FOREIGN_AGENTS).
+ * Returns the shell variables for the script that finds unmanaged Nomad and Consul installations (LIST_FOREIGN_AGENTS_FUNCTION).
  * @param root prefix of every path, for tests
  * @param name the node's name. If omitted, the node is assumed to have no existing Consul agent
  */
@@ -32,7 +32,7 @@ export function ownershipSettings(
       .map((path) => root + path)
       .join("\n");
   return {
-    state: root + ROLLOUT_STATE,
+    state: root + ROLLOUT_STATE_DIR,
     adopt: env.nomad.adopt ? "yes" : "no",
     existing_consul: name !== undefined && hasExistingConsul(env, name) ? "yes" : "no",
     consul_unit: root + consul.unit,
@@ -54,13 +54,13 @@ export function ownershipSettings(
  * Defines the read-only shell function `foreign_agents`, which prints one line for each Nomad or Consul process, unit
  * or file that the platform did not create. It requires root, and fails if it cannot list processes.
  */
-export const FOREIGN_AGENTS = loadShellScript("constructs/cluster/apply/ownership.sh");
+export const LIST_FOREIGN_AGENTS_FUNCTION = loadShellScript("constructs/cluster/apply/ownership.sh");
 
 /**
  * Shell fragment that exits with an error if the node has a Nomad or Consul installation that the platform did not
  * create. Otherwise it sets `$former` to the PID of the agent to adopt, if any. Requires `fail`.
  */
-export const REFUSE_FOREIGN_NODE = String.raw`${FOREIGN_AGENTS}
+export const FOREIGN_AGENT_CHECK_SCRIPT = String.raw`${LIST_FOREIGN_AGENTS_FUNCTION}
 found=$(foreign_agents) || fail "ps could not list the processes, so an existing cluster cannot be ruled out; nothing was changed. Fix: apt-get install -y procps"
 found=$(printf '%s' "$found" | awk '!seen[$0]++ { printf "%s%s", (NR > 1 ? ", " : ""), $0 }')
 [ -z "$found" ] || fail "has Nomad or Consul that the platform did not install: $found. A deploy would replace its binaries, units, keyring and CA, so nothing was changed. Fix: ${FOREIGN_AGENT_FIX}."
@@ -68,3 +68,8 @@ found=$(printf '%s' "$found" | awk '!seen[$0]++ { printf "%s%s", (NR > 1 ? ", " 
   fail "is listed as having its own Consul agent, but runs the platform's, which would lose its tokens. Fix: remove the node from consul.existingAgents and consul.servers"
 former=$(former_agent)
 `;
+
+/** @deprecated Use {@link LIST_FOREIGN_AGENTS_FUNCTION}. */
+export { LIST_FOREIGN_AGENTS_FUNCTION as FOREIGN_AGENTS };
+/** @deprecated Use {@link FOREIGN_AGENT_CHECK_SCRIPT}. */
+export { FOREIGN_AGENT_CHECK_SCRIPT as REFUSE_FOREIGN_NODE };

@@ -1,13 +1,13 @@
 /** Assembles the apply script, which installs one node's configuration files. It runs there as root, under /bin/sh. */
 import { posix } from "node:path";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { NOMAD_SERVER_SERVICE } from "../../../contracts/identity";
 import { CLUSTER_PORTS, PLATFORM_SERVICES } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
-import { adoptionSettings, REFUSE_UNADOPTABLE, ADOPTION_SURVEY_SCRIPT } from "../adopt/survey";
+import { adoptionSettings, ADOPTION_CHECK_FUNCTION, ADOPTION_SURVEY_SCRIPT } from "../adopt/survey";
 import { WATCHDOG_UNIT } from "../adopt/switch";
 import { AGENT_TAKEOVER_FUNCTIONS } from "../adopt/takeover";
 import { EGRESS_PROGRAM, EGRESS_UNIT } from "../egress";
@@ -15,15 +15,15 @@ import { dockerSettings, volumeFolder } from "../nomad-agent";
 import type { ClusterNode } from "../node";
 import { consulPaths, nomadPaths, PROGRAM_CACHE, NODE_BIN_DIR, BUNDLE_UPLOAD_DIR, SYSTEMD_UNIT_DIR } from "../paths";
 import { CONSUL_USER } from "../units";
-import { CONSUL_AGENT } from "./consul";
-import { BUNDLE_FILES } from "./files";
+import { CONSUL_APPLY_FUNCTIONS } from "./consul";
+import { BUNDLE_INSTALL_FUNCTIONS } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
 import { APPLY_MAIN_SCRIPT } from "./main";
-import { ownershipSettings, REFUSE_FOREIGN_NODE } from "./ownership";
+import { ownershipSettings, FOREIGN_AGENT_CHECK_SCRIPT } from "./ownership";
 import { QUORUM_CHECK_FUNCTIONS } from "./quorum";
 
 /** @deprecated Import from contracts/shell.ts. */
-export { quoted };
+export { quoteShellWord as quoted };
 
 /**
  * Rollout phase that the apply script runs: prepare an adoption, start a stopped server, or update one node in the
@@ -89,10 +89,10 @@ function formatListFunction(name: string, lines: readonly string[]): string {
 
 /** Formats each setting as a quoted shell assignment. */
 export function formatSettings(settings: Readonly<Record<string, string>>): string[] {
-  return Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`);
+  return Object.entries(settings).map(([name, value]) => `${name}=${quoteShellWord(value)}`);
 }
 
-/** Returns the first lines of the apply script. Terraform appends the node's settings and APPLY_BODY. */
+/** Returns the first lines of the apply script. Terraform appends the node's settings and APPLY_SCRIPT_BODY. */
 export function renderApplyScriptHeader(mode: ApplyMode): string {
   return `#!/bin/sh\nset -eu\nmode=${mode}`;
 }
@@ -183,7 +183,7 @@ export function renderApplyScriptVariables(
 }
 
 /** Shell fragment that defines `say` and `fail`, and re-executes the script as root. Requires `$node`. */
-export const AS_ROOT = loadShellScript("constructs/cluster/apply/as-root.sh");
+export const RUN_AS_ROOT_SCRIPT = loadShellScript("constructs/cluster/apply/as-root.sh");
 
 const TEMP_DIRECTORY_SETUP = String.raw`
 work=$(mktemp -d)
@@ -193,18 +193,18 @@ trap 'exit 1' HUP INT TERM
 `;
 
 /** The part of the apply script that is the same on every node. */
-export const APPLY_BODY = [
-  AS_ROOT,
+export const APPLY_SCRIPT_BODY = [
+  RUN_AS_ROOT_SCRIPT,
   TEMP_DIRECTORY_SETUP,
-  REFUSE_FOREIGN_NODE,
+  FOREIGN_AGENT_CHECK_SCRIPT,
   INSTALL_PROGRAMS,
-  BUNDLE_FILES,
+  BUNDLE_INSTALL_FUNCTIONS,
   QUORUM_CHECK_FUNCTIONS,
   loadShellScript("constructs/cluster/apply/jobs.sh"),
   loadShellScript("constructs/cluster/apply/tailscale.sh"),
-  CONSUL_AGENT,
+  CONSUL_APPLY_FUNCTIONS,
   ADOPTION_SURVEY_SCRIPT,
-  REFUSE_UNADOPTABLE,
+  ADOPTION_CHECK_FUNCTION,
   AGENT_TAKEOVER_FUNCTIONS,
   APPLY_MAIN_SCRIPT,
 ].join("");
@@ -213,3 +213,7 @@ export const APPLY_BODY = [
 export { renderApplyScriptHeader as applyHead };
 /** @deprecated Use {@link renderApplyScriptVariables}. */
 export { renderApplyScriptVariables as applySettings };
+/** @deprecated Use {@link RUN_AS_ROOT_SCRIPT}. */
+export { RUN_AS_ROOT_SCRIPT as AS_ROOT };
+/** @deprecated Use {@link APPLY_SCRIPT_BODY}. */
+export { APPLY_SCRIPT_BODY as APPLY_BODY };

@@ -3,7 +3,7 @@
 # otherwise refuses to start on one.
 #
 # Changing anything but a comment line restarts Postgres at the next deploy.
-permit="$(dirname "$PGDATA")/@@FIRST_BOOT_PERMIT@@"
+permit="$(dirname "$PGDATA")/@@VOLUME_INIT_PERMIT_FILE@@"
 if [ ! -s "$PGDATA/PG_VERSION" ] && @@PERMITTED@@; then
   # initdb writes PG_VERSION first, so the image's entrypoint would mistake an interrupted initdb for a database.
   # Run it in a staging directory, and rename that when it is complete.

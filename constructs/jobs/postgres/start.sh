@@ -15,7 +15,7 @@ require_same() {
 }
 collation=$(@@COLLATION_VERSION_COMMAND@@)
 require_same "major version" "$PGDATA/PG_VERSION" "$(@@MAJOR_VERSION_COMMAND@@)"
-require_same "collation version" "$PGDATA/@@COLLATION_FILE@@" "$collation"
+require_same "collation version" "$PGDATA/@@COLLATION_VERSION_FILE@@" "$collation"
 
 # pg_checksums must not run beside a server. Here, nothing can start one: Nomad runs this task only once at a time.
 # It marks the cluster last, so a failure or an interrupt leaves a working database without checksums.
@@ -44,8 +44,8 @@ SQL
   stale=$(sql -c "@@STALE_COLLATIONS_QUERY@@")
   if [ -n "$stale" ]; then
     echo "postgres: the indexes of $stale were built with another collation version. Fix: @@REINDEX_GUIDE@@" >&2
-  elif [ ! -s "$PGDATA/@@COLLATION_FILE@@" ]; then
-    echo "$collation" >"$PGDATA/@@COLLATION_FILE@@"
+  elif [ ! -s "$PGDATA/@@COLLATION_VERSION_FILE@@" ]; then
+    echo "$collation" >"$PGDATA/@@COLLATION_VERSION_FILE@@"
   fi
 ) &
 exec docker-entrypoint.sh "$@"

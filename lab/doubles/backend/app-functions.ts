@@ -1,5 +1,5 @@
 /** Doubles of the app's functions that runtime/app-preload calls. */
-import type { AppFunctions } from "../../../runtime/app-preload/app-functions";
+import type { AppMarketDataFunctions } from "../../../runtime/app-preload/app-functions";
 import { BingxClient } from "./bingx";
 import { fetchCandleRows, toIsoTime, writeFeedRows } from "./feeds";
 import { MarketStreamParser } from "./jobs/stream";
@@ -10,12 +10,12 @@ import type { BackendStore, StoredRow } from "./store";
 /** The app's default interval between polls. */
 const POLL_INTERVAL_MS = 60_000;
 
-interface AppFunctionDoubles extends AppFunctions {
+interface AppFunctionDoubles extends AppMarketDataFunctions {
   /** Returns the candles that the worker stores for a frame. The app's also returns the events of other topics. */
   parseBingxWsMessage(text: string, intervalMsByKey: ReadonlyMap<string, number>): StoredRow[];
 }
 
-export function createAppFunctions(settings: BackendSettings, store: BackendStore): AppFunctionDoubles {
+export function createAppFunctionDoubles(settings: BackendSettings, store: BackendStore): AppFunctionDoubles {
   const list = async <Row>(table: string, filter: object): Promise<Row[]> =>
     settings.sink === "none" ? [] : store.query(`${table}:listByRange`, { ...filter, order: "asc" });
   const write = async (feed: "candles" | "funding", rows: readonly StoredRow[]): Promise<void> => {

@@ -1,5 +1,5 @@
 /** Exports the doubles of the app's functions. bundle.json puts this file at the path of each of the app's modules. */
-import { createAppFunctions } from "./app-functions";
+import { createAppFunctionDoubles } from "./app-functions";
 import { openBackendStore } from "./open-store";
 import { readBackendSettings } from "./settings";
 
@@ -18,4 +18,4 @@ export const {
   shouldRunIngestion,
   toBingxSymbol,
   upsertBingxFundingRates,
-} = createAppFunctions(settings, openBackendStore(settings));
+} = createAppFunctionDoubles(settings, openBackendStore(settings));

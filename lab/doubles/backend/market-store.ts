@@ -2,7 +2,7 @@
  * Stores market data in the app's Postgres tables at TIMESCALE_URL, as the app does with TIMESCALE_MARKET_DATA_ENABLED.
  * Calls for other tables go to Convex.
  */
-import { FEED_RECORDS } from "../../../contracts/markets";
+import { FEED_DEFINITIONS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../convex/functions/feeds";
 import type { ArgumentValidator } from "../convex/functions/validate";
 import type { SqlExecutor } from "../convex/store/sql";
@@ -24,7 +24,7 @@ const WRITE_TIME_COLUMNS = ["created_at", "updated_at"];
 /** The app's market data tables, by name. Their columns match the Convex fields. */
 const TABLES = new Map(
   FEED_TABLES.map(({ table: name, group, last, also = [], row }): [string, Table] => {
-    const { time } = Object.values(FEED_RECORDS).find((record) => record.table === name)!;
+    const { time } = Object.values(FEED_DEFINITIONS).find((record) => record.table === name)!;
     const columns = Object.entries(row)
       .filter(([field]) => field !== "id" && !WRITE_TIME_COLUMNS.includes(field))
       .map(([field, validator]) => [field, postgresColumnType(field, validator)]);

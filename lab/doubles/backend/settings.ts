@@ -3,8 +3,8 @@
  * a value.
  */
 import { randomBytes } from "node:crypto";
-import { isOn, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
-import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
+import { isEnvFlagEnabled, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
+import { listServiceEnvEntries, validateEnv, type EnvSource } from "../../../contracts/env";
 import { isBackendFault, type BackendFault } from "./faults";
 import { readPairsFromEnv } from "./pairs";
 
@@ -71,7 +71,7 @@ const DEFAULT_INTERVALS = "1m";
 
 /** Returns one message per violation of the app's environment contract. Messages name the key but never its value. */
 export function findEnvViolations(service: "api" | "worker", env: ProcessEnv): string[] {
-  const given = entriesFor(service).flatMap(({ key, secret }): [string, EnvSource][] => {
+  const given = listServiceEnvEntries(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
     return value === undefined ? [] : [[key, secret ? { from: "secret" } : { from: "value", value }]];
   });
@@ -81,7 +81,7 @@ export function findEnvViolations(service: "api" | "worker", env: ProcessEnv): s
       ? error
       : error.replace(`"${value}"`, () => (value === "" ? "empty" : "set to something"));
   });
-  const emptySecrets = entriesFor(service)
+  const emptySecrets = listServiceEnvEntries(service)
     .filter(({ key, secret }) => secret && env[key] === "")
     .map(({ key }) => `${key} is empty: leave it out to unset it`);
   return [...contract, ...emptySecrets, ...findLabEnvViolations(env)];
@@ -106,15 +106,15 @@ export function readBackendSettings(service: "api" | "worker", env: ProcessEnv):
   const errors = findEnvViolations(service, env);
   if (errors.length > 0)
     throw new Error(`the environment breaks the app's contract:\n${errors.map((e) => `  ${e}`).join("\n")}`);
-  const defaults = new Map(entriesFor(service).map((entry) => [entry.key, entry.default]));
+  const defaults = new Map(listServiceEnvEntries(service).map((entry) => [entry.key, entry.default]));
   const text = (key: string, fallback = ""): string => env[key] ?? defaults.get(key) ?? fallback;
   const number = (key: string, fallback = 0): number => Number(text(key, String(fallback)));
   return {
     convexUrl: text("CONVEX_URL").replace(/\/$/, ""),
     postgres: { url: text("TIMESCALE_URL"), connections: number("TIMESCALE_POOL_MAX") },
     inPostgres: {
-      marketData: isOn(env[POSTGRES_STORAGE_FLAGS.marketData]),
-      trading: isOn(env[POSTGRES_STORAGE_FLAGS.trading]),
+      marketData: isEnvFlagEnabled(env[POSTGRES_STORAGE_FLAGS.marketData]),
+      trading: isEnvFlagEnabled(env[POSTGRES_STORAGE_FLAGS.trading]),
     },
     apiToken: env.API_TOKEN,
     port: number("PORT", 8787),
@@ -139,7 +139,7 @@ export function readBackendSettings(service: "api" | "worker", env: ProcessEnv):
     rlService: { url: text("RL_SERVICE_URL").replace(/\/$/, ""), timeoutMs: number("RL_SERVICE_TIMEOUT_MS") },
     monitorIntervalMinutes: number("DATA_SOURCE_MONITOR_INTERVAL_MIN"),
     runTimeoutMinutes: number("INGESTION_RUN_TIMEOUT_MIN"),
-    backfill: isOn(text("BINGX_MARKET_DATA_BACKFILL")),
+    backfill: isEnvFlagEnabled(text("BINGX_MARKET_DATA_BACKFILL")),
     backfillBatches: number("DATA_GAP_HEAL_MAX_BATCHES"),
     opsReadTimeoutMs: number("OPS_READ_TIMEOUT_MS", 4_000),
     metricsPort: number("METRICS_PORT"),

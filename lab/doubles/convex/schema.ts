@@ -1,9 +1,9 @@
-import { FEED_RECORDS } from "../../../contracts/markets";
+import { FEED_DEFINITIONS } from "../../../contracts/markets";
 
 /** The tables and indexes of the app's schema (convex/schema.ts). Other tables are created on their first write. */
 export const INDEXES_BY_TABLE: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   ...Object.fromEntries(
-    Object.values(FEED_RECORDS).map(({ table, time }) => [table, { [`by_pair_${time}`]: ["pair", time] }]),
+    Object.values(FEED_DEFINITIONS).map(({ table, time }) => [table, { [`by_pair_${time}`]: ["pair", time] }]),
   ),
   bingx_candles: { by_pair_interval_open_time: ["pair", "interval", "open_time"] },
   bingx_trades: { by_pair_trade_id: ["pair", "trade_id"], by_pair_executed_at: ["pair", "executed_at"] },

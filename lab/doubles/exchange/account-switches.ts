@@ -27,14 +27,14 @@ const positionSchema = z.strictObject({
 });
 
 export const accountChangesSchema = switchesSchema.extend({ positions: z.array(positionSchema) }).partial();
-export const keySchema = z.strictObject({ apiKey: z.string().min(1), secretKey: z.string().min(1) });
+export const apiKeySchema = z.strictObject({ apiKey: z.string().min(1), secretKey: z.string().min(1) });
 
-export type AccountSwitches = z.infer<typeof switchesSchema>;
+export type AccountBehavior = z.infer<typeof switchesSchema>;
 export type AccountChanges = z.infer<typeof accountChangesSchema>;
 export type AccountPosition = z.infer<typeof positionSchema>;
-export type ApiKey = z.infer<typeof keySchema>;
+export type ApiKey = z.infer<typeof apiKeySchema>;
 
-export const DEFAULT_SWITCHES: Readonly<AccountSwitches> = {
+export const DEFAULT_ACCOUNT_BEHAVIOR: Readonly<AccountBehavior> = {
   mode: "hedge",
   lenient: false,
   revoked: false,

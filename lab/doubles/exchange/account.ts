@@ -1,12 +1,12 @@
 /** Signed endpoints of the exchange double: one account, whose market orders are filled at once. */
 import {
-  DEFAULT_SWITCHES,
+  DEFAULT_ACCOUNT_BEHAVIOR,
   type AccountChanges,
   type AccountPosition,
-  type AccountSwitches,
+  type AccountBehavior,
   type ApiKey,
 } from "./account-switches";
-import { checkAuthentication, UNLISTED_ADDRESS, type SignedRequest } from "./authentication";
+import { checkAuthentication, IP_NOT_ALLOWED_ERROR_CODE, type SignedRequest } from "./authentication";
 import { LAB_EXCHANGE_KEY } from "./lab-key";
 import { OrderLog, readClientOrderId, serializeOrder, type Order } from "./orders";
 import { checkOrderParameters, Positions } from "./positions";
@@ -21,7 +21,7 @@ const NO_SUCH_ORDER = errorEnvelope(109421, "order not exist");
 /** The key defaults to {@link LAB_EXCHANGE_KEY}. */
 export type AccountOptions = Partial<ApiKey> & AccountChanges;
 
-export interface AccountReport extends AccountSwitches {
+export interface AccountReport extends AccountBehavior {
   readonly positions: AccountPosition[];
   /** Number of signed requests, by method and path. */
   readonly requests: Record<string, number>;
@@ -30,7 +30,7 @@ export interface AccountReport extends AccountSwitches {
 
 export class Account {
   readonly orders = new OrderLog();
-  readonly switches: AccountSwitches = { ...DEFAULT_SWITCHES };
+  readonly switches: AccountBehavior = { ...DEFAULT_ACCOUNT_BEHAVIOR };
   private readonly keys: ApiKey[];
   private readonly positions = new Positions();
   private readonly requests = new RequestCounts();
@@ -105,7 +105,7 @@ export class Account {
 
   private authenticate(request: SignedRequest, nowMs: number): ResponseEnvelope | undefined {
     const refusal = checkAuthentication(request, this.keys, this.switches, nowMs);
-    if (refusal?.code === UNLISTED_ADDRESS) this.orders.countUnlistedAddress(request.source);
+    if (refusal?.code === IP_NOT_ALLOWED_ERROR_CODE) this.orders.countUnlistedAddress(request.source);
     return refusal;
   }
 

@@ -1,15 +1,15 @@
 /** HTTP request handler of the exchange double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import * as z from "zod";
 import { Account, type AccountOptions } from "./account";
-import { accountChangesSchema, keySchema } from "./account-switches";
-import { DEFAULT_BEHAVIOR, mergeBehavior, type Behavior } from "./behavior";
+import { accountChangesSchema, apiKeySchema } from "./account-switches";
+import { DEFAULT_BEHAVIOR, mergeBehavior, type ExchangeBehavior } from "./behavior";
 import { ConnectionLog } from "./connections";
-import { ErrorBans } from "./error-bans";
+import { RepeatedErrorBanTracker } from "./error-bans";
 import { RequestIdCounter, RequestCounts } from "./request-counts";
 import type { OrderLog } from "./orders";
 import { TRADINGVIEW_PROFILE_PATH, renderTradingViewProfile } from "./profile";
 import { RateLimiter } from "./rate-limiter";
-import { banEnvelope, errorEnvelope, findMarketDataEndpoint, type ResponseEnvelope } from "./rest";
+import { buildRateLimitBanResponse, errorEnvelope, findMarketDataEndpoint, type ResponseEnvelope } from "./rest";
 
 const DOUBLE_HEADERS = { "x-gvfx-double": "exchange" };
 const SERVER_TIME_PATH = "/openApi/swap/v2/server/time";
@@ -28,7 +28,7 @@ export class ExchangeDouble {
   readonly ids = new RequestIdCounter();
   readonly record = new ConnectionLog();
   readonly rates = new RateLimiter();
-  readonly errorBans = new ErrorBans();
+  readonly errorBans = new RepeatedErrorBanTracker();
   private currentBehavior = DEFAULT_BEHAVIOR;
   /** Whether the worker double should place its periodic orders, which the app's worker never does. */
   private workerOrdersEnabled = true;
@@ -49,12 +49,12 @@ export class ExchangeDouble {
     this.orders = this.account.orders;
   }
 
-  get behavior(): Behavior {
+  get behavior(): ExchangeBehavior {
     return this.currentBehavior;
   }
 
   /** Changes the given switches, also for open streams. @throws Error if one is invalid */
-  configure(changes: Partial<Behavior>): void {
+  configure(changes: Partial<ExchangeBehavior>): void {
     this.currentBehavior = mergeBehavior(this.currentBehavior, changes);
   }
 
@@ -108,7 +108,7 @@ export class ExchangeDouble {
     const bannedUntil = this.rates.check(source, path, nowMs, this.behavior);
     if (outage !== null && outage < 1_000) return new Response("<html></html>", { status: outage });
     if (outage !== null) return jsonResponse(errorEnvelope(outage, "System busy, please retry later"));
-    if (bannedUntil !== undefined) return jsonResponse(banEnvelope(bannedUntil));
+    if (bannedUntil !== undefined) return jsonResponse(buildRateLimitBanResponse(bannedUntil));
     return jsonResponse(this.errorBans.check(source, path, nowMs, this.behavior, answer()));
   }
 
@@ -129,7 +129,7 @@ export class ExchangeDouble {
       case "PUT /lab/account":
         return this.handleAccountChange(request, accountChangesSchema, (changes) => this.account.configure(changes));
       case "POST /lab/keys":
-        return this.handleAccountChange(request, keySchema, (key) => this.account.addKey(key));
+        return this.handleAccountChange(request, apiKeySchema, (key) => this.account.addKey(key));
       case "GET /lab/worker-orders":
         return jsonResponse(this.workerOrdersEnabled);
       case "DELETE /lab/worker-orders":

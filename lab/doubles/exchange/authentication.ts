@@ -1,9 +1,9 @@
 /** BingX's checks of a signed request: the key, the signature, the sender's address and the timestamp. */
 import { createHmac } from "node:crypto";
-import type { AccountSwitches, ApiKey } from "./account-switches";
+import type { AccountBehavior, ApiKey } from "./account-switches";
 import { errorEnvelope, type ResponseEnvelope } from "./rest";
 
-export const UNLISTED_ADDRESS = 100419;
+export const IP_NOT_ALLOWED_ERROR_CODE = 100419;
 const DEFAULT_RECV_WINDOW_MS = 5_000;
 
 export interface SignedRequest {
@@ -24,7 +24,7 @@ export interface SignedRequest {
 export function checkAuthentication(
   { params, apiKey, source }: SignedRequest,
   keys: readonly ApiKey[],
-  { revoked, allowedAddresses, clockOffsetMs }: AccountSwitches,
+  { revoked, allowedAddresses, clockOffsetMs }: AccountBehavior,
   nowMs: number,
 ): ResponseEnvelope | undefined {
   const known = revoked ? [] : keys.filter((key) => key.apiKey === apiKey);
@@ -33,7 +33,7 @@ export function checkAuthentication(
   if (!known.some(({ secretKey }) => isSignedWith(secretKey, params)))
     return errorEnvelope(100001, "Signature verification failed");
   if (allowedAddresses && !allowedAddresses.includes(source))
-    return errorEnvelope(UNLISTED_ADDRESS, `your current request IP ${source} does not match IP whitelist`);
+    return errorEnvelope(IP_NOT_ALLOWED_ERROR_CODE, `your current request IP ${source} does not match IP whitelist`);
   const skewMs = Math.abs(nowMs + clockOffsetMs - Number(params.get("timestamp") ?? Number.NaN));
   return skewMs <= (Number(params.get("recvWindow")) || DEFAULT_RECV_WINDOW_MS)
     ? undefined

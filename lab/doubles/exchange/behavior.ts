@@ -57,9 +57,9 @@ const behaviorSchema = z.strictObject({
   worstAskFirst: z.boolean(),
 });
 
-export type Behavior = Readonly<z.infer<typeof behaviorSchema>>;
+export type ExchangeBehavior = Readonly<z.infer<typeof behaviorSchema>>;
 
-export const DEFAULT_BEHAVIOR: Behavior = {
+export const DEFAULT_BEHAVIOR: ExchangeBehavior = {
   latencyMs: 0,
   exclusiveEndTime: false,
   limitedHistory: false,
@@ -86,7 +86,7 @@ export const DEFAULT_BEHAVIOR: Behavior = {
  * Returns `current` with the switches in `changes` replaced.
  * @throws Error that names every invalid switch
  */
-export function mergeBehavior(current: Behavior, changes: unknown): Behavior {
+export function mergeBehavior(current: ExchangeBehavior, changes: unknown): ExchangeBehavior {
   const { data, error } = behaviorSchema.partial().safeParse(changes);
   if (data) return { ...current, ...Object.fromEntries(Object.entries(data).filter(([, to]) => to !== undefined)) };
   const problems = error.issues.map(({ path, message }) => `${path.join(".") || "input"}: ${message}`);

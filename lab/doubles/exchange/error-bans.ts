@@ -1,10 +1,10 @@
 /** Counts each client's refused requests by endpoint, and bans the endpoint after too many. */
-import type { Behavior } from "./behavior";
+import type { ExchangeBehavior } from "./behavior";
 import { errorEnvelope, type ResponseEnvelope } from "./rest";
 
 const WINDOW_MS = 900_000;
 
-export class ErrorBans {
+export class RepeatedErrorBanTracker {
   /** Number of bans that errors have started. */
   started = 0;
   private readonly endpoints = new Map<string, { times: number[]; bannedUntil: number; code: number }>();
@@ -14,7 +14,7 @@ export class ErrorBans {
     source: string,
     path: string,
     nowMs: number,
-    { errorLimit }: Behavior,
+    { errorLimit }: ExchangeBehavior,
     answer: ResponseEnvelope,
   ): ResponseEnvelope {
     if (errorLimit === null) return answer;

@@ -1,12 +1,12 @@
 /** Selects the candles that the exchange double serves for a request. */
-import type { Behavior } from "./behavior";
+import type { ExchangeBehavior } from "./behavior";
 import { DAY_MS, openTimeAt, type Interval } from "./intervals";
 import { candleAt, type Candle } from "./market";
 
 /** Days of history that were measured for BTC-USDT. The other intervals' are unknown, or longer than the double's. */
 const MEASURED_HISTORY_DAYS: Partial<Record<Interval, number>> = { "1m": 632, "5m": 90, "15m": 250, "1h": 820 };
 
-export interface Series {
+export interface CandleSeriesKey {
   readonly symbol: string;
   readonly interval: Interval;
 }
@@ -19,11 +19,11 @@ export interface RequestedRange {
 }
 
 /** Returns the hole that contains a candle, if there is one. */
-export function findHole(
-  { symbol, interval }: Series,
+export function findCandleHistoryGap(
+  { symbol, interval }: CandleSeriesKey,
   openTime: number,
-  { holes }: Behavior,
-): Behavior["holes"][number] | undefined {
+  { holes }: ExchangeBehavior,
+): ExchangeBehavior["holes"][number] | undefined {
   return holes.find(
     (hole) =>
       (hole.symbol ?? symbol) === symbol &&
@@ -34,16 +34,24 @@ export function findHole(
 }
 
 /** Returns the latest time that a range includes. */
-export const lastIncludedTime = ({ to }: RequestedRange, nowMs: number, { exclusiveEndTime }: Behavior): number =>
-  to === undefined ? nowMs : Math.min(nowMs, exclusiveEndTime ? to - 1 : to);
+export const lastIncludedTime = (
+  { to }: RequestedRange,
+  nowMs: number,
+  { exclusiveEndTime }: ExchangeBehavior,
+): number => (to === undefined ? nowMs : Math.min(nowMs, exclusiveEndTime ? to - 1 : to));
 
-function historyStart(interval: Interval, nowMs: number, { limitedHistory, candlesFrom }: Behavior): number {
+function historyStart(interval: Interval, nowMs: number, { limitedHistory, candlesFrom }: ExchangeBehavior): number {
   const days = limitedHistory === true ? MEASURED_HISTORY_DAYS : limitedHistory || {};
   return Math.max(candlesFrom, nowMs - (days[interval] ?? Infinity) * DAY_MS);
 }
 
 /** Returns up to `limit` candles that open in the range, newest first. The newest may be unfinished. */
-export function listCandles(series: Series, range: RequestedRange, nowMs: number, behavior: Behavior): Candle[] {
+export function listCandles(
+  series: CandleSeriesKey,
+  range: RequestedRange,
+  nowMs: number,
+  behavior: ExchangeBehavior,
+): Candle[] {
   const { symbol, interval } = series;
   const firstOpenFrom = (atMs: number): number => openTimeAt(interval, atMs - 1, 1);
   const oldest = firstOpenFrom(Math.max(range.from ?? 0, historyStart(interval, nowMs, behavior)));
@@ -55,7 +63,7 @@ export function listCandles(series: Series, range: RequestedRange, nowMs: number
   const candles: Candle[] = [];
   let openTime = keepsOldest ? oldest : newest;
   while (candles.length < range.limit && oldest <= openTime && openTime <= newest) {
-    const hole = findHole(series, openTime, behavior);
+    const hole = findCandleHistoryGap(series, openTime, behavior);
     if (hole) {
       openTime = keepsOldest ? firstOpenFrom(hole.to) : openTimeAt(interval, hole.from - 1);
     } else {

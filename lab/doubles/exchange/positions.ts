@@ -1,11 +1,11 @@
 /** The positions of the exchange double's account, and BingX's rules for the orders that change them. */
-import type { AccountPosition, AccountSwitches } from "./account-switches";
+import type { AccountPosition, AccountBehavior } from "./account-switches";
 import { priceAt, TRADING_SYMBOLS } from "./market";
 import type { Order } from "./orders";
 import { errorEnvelope, type ResponseEnvelope } from "./rest";
 
 type Side = AccountPosition["side"];
-type Rules = Pick<AccountSwitches, "mode" | "lenient">;
+type Rules = Pick<AccountBehavior, "mode" | "lenient">;
 
 /** Absorbs the rounding of binary fractions. */
 const round = (size: number): number => Number(size.toFixed(9));

@@ -1,5 +1,5 @@
 /** Measures the rate of each client's market data requests, and applies the rate limit and bans. */
-import type { Behavior } from "./behavior";
+import type { ExchangeBehavior } from "./behavior";
 
 const LIMITS = {
   "500-per-10s": { requests: 500, windowMs: 10_000, perEndpoint: false, peak: "per10Seconds" },
@@ -21,7 +21,7 @@ export class RateLimiter {
   private refused = 0;
 
   /** Counts a request. @returns the end of the ban if the request is refused */
-  check(source: string, path: string, nowMs: number, behavior: Behavior): number | undefined {
+  check(source: string, path: string, nowMs: number, behavior: ExchangeBehavior): number | undefined {
     let bannedUntil = behavior.bannedUntil;
     let exceeded = false;
     for (const [name, limit] of Object.entries(LIMITS)) {

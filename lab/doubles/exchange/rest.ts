@@ -1,5 +1,5 @@
 /** REST market data endpoints of BingX's swap API. README.md gives the source of each format. */
-import type { Behavior } from "./behavior";
+import type { ExchangeBehavior } from "./behavior";
 import { lastIncludedTime, listCandles, type RequestedRange } from "./history";
 import { HOUR_MS, INTERVALS, isInterval } from "./intervals";
 import {
@@ -28,7 +28,7 @@ export interface ResponseEnvelope {
 
 export const successEnvelope = (data: unknown): ResponseEnvelope => ({ code: 0, msg: "", data });
 export const errorEnvelope = (code: number, msg: string): ResponseEnvelope => ({ code, msg });
-export const banEnvelope = (untilMs: number): ResponseEnvelope =>
+export const buildRateLimitBanResponse = (untilMs: number): ResponseEnvelope =>
   errorEnvelope(
     100410,
     "code:100410:The endpoint trigger frequency limit rule is currently in the disabled period " +
@@ -50,9 +50,9 @@ const refusedSymbolError = (symbol: string, code: number): ResponseEnvelope => {
   return { code, msg: code === 109415 ? paused : `${symbol} is unavailable`, data: {} };
 };
 
-type Endpoint = (params: URLSearchParams, nowMs: number, behavior: Behavior) => ResponseEnvelope;
+type Endpoint = (params: URLSearchParams, nowMs: number, behavior: ExchangeBehavior) => ResponseEnvelope;
 type SymbolEndpoint = (symbol: string, ...request: Parameters<Endpoint>) => ResponseEnvelope;
-type RowBuilder = (symbol: string, nowMs: number, behavior: Behavior) => object;
+type RowBuilder = (symbol: string, nowMs: number, behavior: ExchangeBehavior) => object;
 
 const MAX_FUNDING_RATES = 1_000;
 const DEPTH_LIMITS = [5, 10, 20, 50, 100, 500, 1_000];

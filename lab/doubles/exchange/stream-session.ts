@@ -1,5 +1,5 @@
 /** The protocol of one WebSocket connection. It has no socket, timer or Bun API, so a simulated clock can drive it. */
-import type { Behavior } from "./behavior";
+import type { ExchangeBehavior } from "./behavior";
 import { parseClientMessage, parseTopic, type MarketDataTopic, type WorkerHeartbeat } from "./stream";
 
 const MAX_TOPICS = 200;
@@ -17,7 +17,7 @@ export class StreamSession {
    * @param send sends one frame. BingX compresses each with gzip, which is left to this function.
    */
   constructor(
-    private readonly exchange: { readonly behavior: Behavior } | Behavior,
+    private readonly exchange: { readonly behavior: ExchangeBehavior } | ExchangeBehavior,
     private readonly send: (text: string) => void,
     nowMs: number,
   ) {

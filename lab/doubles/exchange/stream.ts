@@ -1,6 +1,6 @@
 /** WebSocket market data: topics, frame formats and send intervals. README.md gives the source of each. */
-import { DEFAULT_BEHAVIOR, type Behavior } from "./behavior";
-import { findHole, type Series } from "./history";
+import { DEFAULT_BEHAVIOR, type ExchangeBehavior } from "./behavior";
+import { findCandleHistoryGap, type CandleSeriesKey } from "./history";
 import { isInterval, openTimeAt } from "./intervals";
 import {
   candleAt,
@@ -23,15 +23,15 @@ const FAST_DEPTH_SYMBOLS = ["BTC-USDT", "ETH-USDT"];
 export interface MarketDataTopic {
   readonly dataType: string;
   /** Returns the milliseconds between frames. They are due at multiples of it. */
-  everyMs(behavior: Behavior): number;
+  everyMs(behavior: ExchangeBehavior): number;
   /** Returns the frame for a given time. @param sinceMs time of the previous frame */
-  message(atMs: number, behavior?: Behavior, sinceMs?: number): object;
+  message(atMs: number, behavior?: ExchangeBehavior, sinceMs?: number): object;
   /** Returns the frames to send at a given time: usually that one. */
-  frames(atMs: number, behavior: Behavior, sinceMs: number): object[];
+  frames(atMs: number, behavior: ExchangeBehavior, sinceMs: number): object[];
 }
 
 /** Returns a frame's fields, except for `code` and `dataType`. */
-type PayloadBuilder = (symbol: string, atMs: number, behavior: Behavior, sinceMs: number) => object;
+type PayloadBuilder = (symbol: string, atMs: number, behavior: ExchangeBehavior, sinceMs: number) => object;
 
 function createTopic(
   dataType: string,
@@ -115,9 +115,9 @@ const depthPayload =
     return { ts: at, data: { bids, asks: asks.reverse() } };
   };
 
-function createKlineTopic(dataType: string, series: Series): MarketDataTopic {
+function createKlineTopic(dataType: string, series: CandleSeriesKey): MarketDataTopic {
   const { symbol, interval } = series;
-  const payload = (openTime: number, at: number, { klineTime }: Behavior): object => {
+  const payload = (openTime: number, at: number, { klineTime }: ExchangeBehavior): object => {
     const { open, high, low, close, volume, closeTime } = candleAt(symbol, openTime, interval, at);
     const [c, o, h, l] = [close, open, high, low].map((price) => formatPrice(symbol, price));
     const T = { open: openTime, close: closeTime, "last-millisecond": closeTime - 1 }[klineTime];
@@ -128,7 +128,7 @@ function createKlineTopic(dataType: string, series: Series): MarketDataTopic {
     frames(at, behavior, since) {
       const [previous, current] = [openTimeAt(interval, since), openTimeAt(interval, at)];
       return (behavior.closingKlineFrame && previous < current ? [previous, current] : [current])
-        .filter((openTime) => !findHole(series, openTime, behavior))
+        .filter((openTime) => !findCandleHistoryGap(series, openTime, behavior))
         .map((openTime) => ({ code: 0, dataType, ...payload(openTime, at, behavior) }));
     },
   };

@@ -2,14 +2,14 @@
  * The frontend double's settings. It rejects values that violate the app's environment contract, whereas the app falls
  * back to defaults.
  */
-import { entriesFor, validateEnv, type EnvSource } from "../../../contracts/env";
+import { listServiceEnvEntries, validateEnv, type EnvSource } from "../../../contracts/env";
 import type { AppService } from "../../../contracts/services";
 
 type ProcessEnv = Readonly<Record<string, string | undefined>>;
 
 /** Returns one message per violation of the app's environment contract for a service. */
 export function findEnvContractViolations(service: AppService, env: ProcessEnv): string[] {
-  const given = entriesFor(service).flatMap(({ key, secret }): [string, EnvSource][] => {
+  const given = listServiceEnvEntries(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
     if (value === undefined) return [];
     return [[key, secret ? { from: "secret" } : { from: "value", value }]];

@@ -4,8 +4,8 @@
  */
 import { POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { APP_SERVICES, DEFAULT_PORTS } from "../../../contracts/services";
-import { catalogBuildArguments, catalogEnv, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { entriesFor } from "../../../contracts/env";
+import { catalogBuildArguments, marketCatalogToEnvVars, DEFAULT_CATALOG } from "../../../contracts/markets";
+import { listServiceEnvEntries } from "../../../contracts/env";
 import { findEnvContractViolations } from "../frontend/environment";
 
 type EnvValues = Readonly<Record<string, string>>;
@@ -45,7 +45,7 @@ const BACKEND_DEFAULTS: EnvValues = {
   // Set explicitly, because the app defaults to the real exchange.
   BINGX_BASE_URL: "http://127.0.0.1:8080",
   BINGX_WS_URL: "ws://127.0.0.1:8080/ws",
-  ...catalogEnv(DEFAULT_CATALOG),
+  ...marketCatalogToEnvVars(DEFAULT_CATALOG),
 };
 
 /**
@@ -72,9 +72,9 @@ export function buildLegacyEnvironment(
   };
   const portOverride = (key: string, [variable]: readonly [string, number], value: number): EnvValues =>
     container[variable] === undefined ? {} : { [key]: String(value) };
-  const frontendKeys = new Set(entriesFor("frontend").map((e) => e.key));
+  const frontendKeys = new Set(listServiceEnvEntries("frontend").map((e) => e.key));
   const backendKeys = new Set(
-    APP_SERVICES.filter((s) => s !== "frontend").flatMap((s) => entriesFor(s).map((e) => e.key)),
+    APP_SERVICES.filter((s) => s !== "frontend").flatMap((s) => listServiceEnvEntries(s).map((e) => e.key)),
   );
   const pick = (belongs: (key: string) => boolean): EnvValues =>
     Object.fromEntries(Object.entries(app).filter(([key]) => belongs(key)));

@@ -3,14 +3,14 @@
  * (docs/decisions/0036-paging.md).
  */
 
-export const OPEN_PAGES_PATH = "/pages";
+export const OPEN_PAGES_HTTP_PATH = "/pages";
 /** ID of the alert that groups an outage's causes and symptoms. Each is listed and silenced under its own ID. */
-export const OUTAGE_PAGE = "outage";
+export const OUTAGE_PAGE_ID = "outage";
 
 export type Severity = "critical" | "warning";
 
 /** Severity and magnitude (`level`) of an alert condition. The condition escalates if either rises. */
-export interface ConditionSeverityLevel {
+export interface AlertSeverityAndMagnitude {
   readonly severity: Severity;
   readonly level: number;
 }
@@ -39,7 +39,7 @@ export interface AlertMessage {
 }
 
 /** An open alert's latest message and its history, from which later notifications are formatted. */
-export interface PageRecord extends AlertMessage {
+export interface AlertMessageWithHistory extends AlertMessage {
   /** When the alert's earliest condition began. */
   readonly since: number;
   /** Number of times that the alert has fired or escalated. */
@@ -51,12 +51,15 @@ export interface PageRecord extends AlertMessage {
 export interface PageOptions {
   readonly kind: string;
   /** Formats one message for several alert conditions. @default their summaries, and the first one's `facts` */
-  readonly format?: (conditions: readonly AlertCondition[], page: PageRecord) => Partial<AlertMessage>;
+  readonly format?: (conditions: readonly AlertCondition[], page: AlertMessageWithHistory) => Partial<AlertMessage>;
   /**
    * Returns the resolution message if there is evidence that a condition which is no longer reported has ended.
    * Otherwise the condition stays open, because a failed check does not prove recovery.
    */
-  readonly describeRecovery?: (key: string, page: PageRecord) => string | Partial<AlertMessage> | undefined;
+  readonly describeRecovery?: (
+    key: string,
+    page: AlertMessageWithHistory,
+  ) => string | Partial<AlertMessage> | undefined;
   /** How long a condition must be absent before it resolves, so that a crash loop causes only one alert. */
   readonly resolveAfterMs?: number;
   /** Whether the alert's conditions share a cause, so that the first to fire is sent together with the pending ones. */
@@ -70,14 +73,17 @@ export interface OpenPage {
   readonly severity: string;
   readonly summary: string;
   /** Severity and level of the alert's conditions, by condition ID. */
-  readonly conditions: Readonly<Record<string, ConditionSeverityLevel>>;
+  readonly conditions: Readonly<Record<string, AlertSeverityAndMagnitude>>;
   /** When the silence expires. Set while all of the alert's conditions are silenced. */
   readonly silencedUntil?: string;
 }
 
 export const formatConditionId = (page: string, key: string): string => (key ? `${page}:${key}` : page);
 
-export const isAtMostAsSevere = (rank: ConditionSeverityLevel, limit: ConditionSeverityLevel | undefined): boolean =>
+export const isAtMostAsSevere = (
+  rank: AlertSeverityAndMagnitude,
+  limit: AlertSeverityAndMagnitude | undefined,
+): boolean =>
   limit !== undefined && rank.level <= limit.level && (limit.severity === "critical" || rank.severity === "warning");
 
 /** Returns a key for a failure's cause, without the IDs, times and figures that differ between its occurrences. */

@@ -1,5 +1,5 @@
 /** Migrates open alerts (pages) from the storage format of releases up to 1.2.0. */
-import { OUTAGE_PAGE, type Severity } from "./conditions";
+import { OUTAGE_PAGE_ID, type Severity } from "./conditions";
 import type { StoredPage } from "./page";
 
 export interface OldFormatPagingState {
@@ -39,5 +39,5 @@ export function migrateOldFormatPages({ pages = [], outage, halt }: OldFormatPag
   const { kind, since, paged: history } = outage;
   const conditions = history.map((key) => ({ key, rank: { severity: common.severity, level: 0 }, isSent: true }));
   const summary = `Outage: ${history.join(", ")}. Fix: run gvfx status`;
-  return [...converted, { ...common, id: OUTAGE_PAGE, kind, since, history, summary, conditions }];
+  return [...converted, { ...common, id: OUTAGE_PAGE_ID, kind, since, history, summary, conditions }];
 }

@@ -4,8 +4,8 @@ import {
   type AlertCondition,
   type AlertMessage,
   type PageOptions,
-  type PageRecord,
-  type ConditionSeverityLevel,
+  type AlertMessageWithHistory,
+  type AlertSeverityAndMagnitude,
 } from "./conditions";
 
 /**
@@ -19,12 +19,12 @@ const FORGET_UNCONFIRMED_AFTER_MS = 3_600_000;
 /** Time for a restarted guardian to detect its stored alert conditions again. Prometheus resends alerts within 90 s. */
 const REDISCOVERY_MS = 180_000;
 
-export interface TrackedCondition {
+export interface TrackedAlertCondition {
   readonly key: string;
   /**
    * The worst severity and level that the condition has sustained for its `delayMs`. Set once the condition has fired.
    */
-  rank?: ConditionSeverityLevel;
+  rank?: AlertSeverityAndMagnitude;
   /** Whether a message for the current `rank` has been queued. */
   isSent?: boolean;
   isRecovered?: boolean;
@@ -37,29 +37,32 @@ export interface TrackedCondition {
   isCurrent?: boolean;
 }
 
-export interface StoredPage extends PageRecord {
+export interface StoredPage extends AlertMessageWithHistory {
   readonly id: string;
   /** When the destination last accepted a notification about this alert. */
   readonly deliveredAt: number;
   /** The alert's firing conditions. If absent (unknown), the conditions reported next count as already sent. */
-  readonly conditions?: readonly Omit<TrackedCondition, "seenAt">[];
+  readonly conditions?: readonly Omit<TrackedAlertCondition, "seenAt">[];
 }
 
-const rankOf = ({ severity, level = 0 }: AlertCondition): ConditionSeverityLevel => ({ severity, level });
+const rankOf = ({ severity, level = 0 }: AlertCondition): AlertSeverityAndMagnitude => ({ severity, level });
 
 export class Page {
   readonly id: string;
-  record: PageRecord;
+  record: AlertMessageWithHistory;
   deliveredAt: number;
   queuedAt = -Infinity;
   options: PageOptions;
-  conditions: TrackedCondition[];
+  conditions: TrackedAlertCondition[];
   private hasUnknownConditions: boolean;
 
   constructor({ id, deliveredAt, conditions, ...record }: StoredPage, now: number) {
     [this.id, this.record, this.deliveredAt, this.options] = [id, record, deliveredAt, { kind: record.kind }];
     this.hasUnknownConditions = !conditions;
-    const rank: ConditionSeverityLevel = { severity: record.severity === "warning" ? "warning" : "critical", level: 0 };
+    const rank: AlertSeverityAndMagnitude = {
+      severity: record.severity === "warning" ? "warning" : "critical",
+      level: 0,
+    };
     this.conditions = (conditions ?? [{ key: "", rank, isSent: true }]).map((it) => ({ ...it, seenAt: now }));
   }
 
@@ -82,7 +85,7 @@ export class Page {
   }
 
   /** Fires a pending alert condition, or escalates a firing one, so that a notification is sent. */
-  confirm(tracked: TrackedCondition, now: number): void {
+  confirm(tracked: TrackedAlertCondition, now: number): void {
     const { report, rank, pendingSince } = tracked;
     if (!report || pendingSince === undefined) return;
     if (!this.conditions.some((it) => it.rank) && this.record.revision === 0)
@@ -110,7 +113,7 @@ export class Page {
   }
 
   /** Builds the message for `conditions`. If none of them is currently reported, reuses the alert's last message. */
-  describe(conditions: readonly TrackedCondition[]): AlertMessage {
+  describe(conditions: readonly TrackedAlertCondition[]): AlertMessage {
     const isCritical = conditions.some(({ rank, report }) => (rank ?? report)?.severity === "critical");
     const severity = isCritical ? "critical" : "warning";
     const reports = conditions.flatMap(({ report, isCurrent }) => (report && isCurrent ? [report] : []));
@@ -121,7 +124,7 @@ export class Page {
   }
 
   /** Builds the notification for `conditions`, with newly fired or escalated ones first, and marks them all as sent. */
-  announce(conditions: readonly TrackedCondition[], now: number): AlertMessage {
+  announce(conditions: readonly TrackedAlertCondition[], now: number): AlertMessage {
     const message = this.describe(conditions.toSorted((a, b) => Number(Boolean(a.isSent)) - Number(Boolean(b.isSent))));
     const { since, revision, history } = this.record;
     const keys = [...new Set([...history, ...conditions.map(({ key }) => key)])].slice(-MAX_HISTORY);

@@ -1,6 +1,6 @@
 /** The operator's silences. `gvfx alerts silence` writes them, and the guardian only reads them. */
 import { tryParseJson } from "../../shared/http";
-import type { OpenPage, ConditionSeverityLevel } from "./conditions";
+import type { OpenPage, AlertSeverityAndMagnitude } from "./conditions";
 
 export const SILENCES_VARIABLE = "gvfx/guardian/silences";
 
@@ -13,7 +13,7 @@ export interface Silence {
    * The silenced conditions, by ID. Any other condition of the same alert, or a more severe one, still sends a
    * notification.
    */
-  readonly conditions: Readonly<Record<string, ConditionSeverityLevel>>;
+  readonly conditions: Readonly<Record<string, AlertSeverityAndMagnitude>>;
 }
 
 /** The response to GET /pages. */

@@ -2,20 +2,20 @@
  * Turns alert conditions into notifications (fired, escalated, reminder, resolved). All of the guardian's alerts go
  * through this module.
  */
-import type { PageUpdate } from "../../shared/alert-formats";
+import type { PageStateChange } from "../../shared/alert-formats";
 import { formatDuration } from "../../shared/format";
 import type { ClockAndLogger } from "../clock-and-logger";
 import {
   formatConditionId,
   isAtMostAsSevere,
-  OUTAGE_PAGE,
+  OUTAGE_PAGE_ID,
   type AlertCondition,
   type AlertMessage,
   type OpenPage,
   type PageOptions,
 } from "./conditions";
 import { Inhibitor, type PlannedDisruption } from "./inhibition";
-import { Page, type StoredPage, type TrackedCondition } from "./page";
+import { Page, type StoredPage, type TrackedAlertCondition } from "./page";
 import { isSilenceActive, type Silence } from "./silences";
 
 const WARNING_REPEAT_MS = 86_400_000;
@@ -32,7 +32,7 @@ const REMINDER_LENGTH = 1_400;
 const LISTED_AFTER_RECOVERY_MS = 10_000;
 
 export interface MessageSink {
-  send(message: AlertMessage, update?: PageUpdate): void;
+  send(message: AlertMessage, update?: PageStateChange): void;
   /** Returns whether a notification about this alert awaits delivery. */
   isQueued(id: string): boolean;
 }
@@ -88,7 +88,7 @@ export class PageStore {
   }
 
   /** Sends a one-time notification of an event. It opens no alert, so it needs no resolution. */
-  notify(message: AlertMessage, update?: PageUpdate): void {
+  notify(message: AlertMessage, update?: PageStateChange): void {
     this.sink.send(message, update);
   }
 
@@ -136,7 +136,7 @@ export class PageStore {
   }
 
   /** Records that a notification was delivered, which restarts the reminder interval of the alerts that it covers. */
-  recordDelivery({ change, pages }: Partial<PageUpdate>): void {
+  recordDelivery({ change, pages }: Partial<PageStateChange>): void {
     if (change === "resolved" || change === "update") return;
     for (const page of pages?.flatMap(({ id }) => this.pages.get(id) ?? []) ?? []) page.deliveredAt = this.now();
   }
@@ -171,12 +171,12 @@ export class PageStore {
       const open = page.conditions.filter(
         ({ rank, isRecovered, seenAt }) => rank && (!isRecovered || Math.abs(now - seenAt) < LISTED_AFTER_RECOVERY_MS),
       );
-      const identify = ({ key }: TrackedCondition): string => formatConditionId(page.id, key);
-      return (page.id === OUTAGE_PAGE ? open.map((it) => [it]) : open.length > 0 ? [open] : []).map((conditions) => {
+      const identify = ({ key }: TrackedAlertCondition): string => formatConditionId(page.id, key);
+      return (page.id === OUTAGE_PAGE_ID ? open.map((it) => [it]) : open.length > 0 ? [open] : []).map((conditions) => {
         const { severity, summary } = page.describe(conditions);
         const ends = conditions.map((it) => this.findSilence(page, it, now)?.until ?? "").sort();
         return {
-          ...(page.id === OUTAGE_PAGE
+          ...(page.id === OUTAGE_PAGE_ID
             ? { id: identify(conditions[0]), severity, summary: conditions[0].report?.summary ?? summary }
             : { id: page.id, severity, summary }),
           conditions: Object.fromEntries(conditions.flatMap((it) => (it.rank ? [[identify(it), it.rank]] : []))),
@@ -199,7 +199,7 @@ export class PageStore {
       if (!this.pages.get(page.id)?.record.revision) this.pages.set(page.id, new Page(page, this.now()));
   }
 
-  private isDue({ id }: Page, { key, report, isCurrent, pendingSince }: TrackedCondition, now: number): boolean {
+  private isDue({ id }: Page, { key, report, isCurrent, pendingSince }: TrackedAlertCondition, now: number): boolean {
     if (!report || !isCurrent || pendingSince === undefined) return false;
     const clearMs = this.inhibitor.measureClearTime(formatConditionId(id, key), now);
     // Count a condition's age only from this guardian's start, because it may have been inhibited before.
@@ -217,18 +217,18 @@ export class PageStore {
     this.send([page], page.record.revision === 1 ? "new" : "worse", message);
   }
 
-  private send(pages: readonly Page[], change: PageUpdate["change"], message: AlertMessage): void {
+  private send(pages: readonly Page[], change: PageStateChange["change"], message: AlertMessage): void {
     this.sink.send(message, { change, pages: pages.map(({ id, record }) => ({ id, revision: record.revision })) });
   }
 
   /** Returns the open conditions that are neither recovered, inhibited nor silenced. */
-  private listAudible(page: Page, now: number): TrackedCondition[] {
+  private listAudible(page: Page, now: number): TrackedAlertCondition[] {
     return page.conditions.filter(
       (it) => it.rank && !it.isRecovered && !this.isHidden(page.id, it.key, now) && !this.findSilence(page, it, now),
     );
   }
 
-  private findSilence({ id }: Page, { key, rank }: TrackedCondition, now: number): Silence | undefined {
+  private findSilence({ id }: Page, { key, rank }: TrackedAlertCondition, now: number): Silence | undefined {
     return this.silences.find(
       (silence) =>
         rank && isSilenceActive(silence, now) && isAtMostAsSevere(rank, silence.conditions[formatConditionId(id, key)]),

@@ -1,7 +1,7 @@
 /**
  * `npm run bench:sqlite -- IMAGE 15MiB 30MiB`: for each size, imports that amount of candle data into a Convex
  * container backed by SQLite. It then exports the data twice, with the default page size and as a single page, and
- * prints the figures that calibrate SQLITE_LOAD_COST_PER_ROW in scripts/data/convex/reference-figures.ts.
+ * prints the figures that calibrate SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW in scripts/data/convex/reference-figures.ts.
  */
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { renderDrillCasesTable } from "../../drill/cases-table";
 import { DRILL_SUMMARY_PATH, JSON_FORMAT_VERSION, type SummarizedDrillReport } from "../../drill/report/json";
 import { renderDrillSummary } from "../../drill/report/markdown";
-import { replaceMarkedTables } from "./worker";
+import { replaceTablesBetweenMarkers } from "./worker";
 
 export const DRILL_PAGE_PATH = "docs/reference/drill.md";
 
@@ -26,7 +26,7 @@ export function readLastDrillResults(file = DRILL_SUMMARY_PATH): SummarizedDrill
 }
 
 export function renderDrillPage(page: string, record: SummarizedDrillReport | undefined): string {
-  return replaceMarkedTables(
+  return replaceTablesBetweenMarkers(
     page,
     { cases: renderDrillCasesTable(), ...(record && { results: renderDrillSummary(record) }) },
     DRILL_PAGE_PATH,

@@ -16,7 +16,7 @@ interface ComponentRow {
   readonly addresses: readonly string[];
 }
 
-export const FOUNDATION_COMPONENT_ROWS: readonly ComponentRow[] = [
+export const FOUNDATION_STACK_DOCS_TABLE_ROWS: readonly ComponentRow[] = [
   {
     component: "Tailnet policy: tags, grants, tests; merged into yours at plan time",
     addresses: [
@@ -148,7 +148,7 @@ export const FOUNDATION_COMPONENT_ROWS: readonly ComponentRow[] = [
 ];
 
 /** Lists the addresses of a stack's resources, data sources and outputs, sorted. */
-export function listStackAddresses(stack: TerraformStackJson): string[] {
+export function listStackTerraformAddresses(stack: TerraformStackJson): string[] {
   const of = (prefix: string, types: TerraformStackJson["resource"]) =>
     Object.entries(types ?? {}).flatMap(([type, names]) =>
       Object.keys(names).map((name) => `${prefix}${type}.${name}`),
@@ -164,17 +164,17 @@ export function listStackAddresses(stack: TerraformStackJson): string[] {
  * Terraform address prefixes, each with its row of the component table. Sorted longest first, so that the most specific
  * prefix matches.
  */
-const ROWS_BY_PREFIX = FOUNDATION_COMPONENT_ROWS.flatMap((row) =>
+const ROWS_BY_PREFIX = FOUNDATION_STACK_DOCS_TABLE_ROWS.flatMap((row) =>
   row.addresses.map((prefix) => ({ row, prefix })),
 ).sort((a, b) => b.prefix.length - a.prefix.length);
 
 /** Returns the Terraform addresses that belong to a row of the component table, by longest matching prefix. */
-export function listComponentAddresses(row: ComponentRow, all: readonly string[]): string[] {
+export function listComponentTerraformAddresses(row: ComponentRow, all: readonly string[]): string[] {
   return all.filter((address) => ROWS_BY_PREFIX.find(({ prefix }) => address.startsWith(prefix))?.row === row);
 }
 
 export function renderFoundationPage(stack: TerraformStackJson): string {
-  const all = listStackAddresses(stack);
+  const all = listStackTerraformAddresses(stack);
   return [
     "# What foundation contains",
     "",
@@ -184,9 +184,9 @@ export function renderFoundationPage(stack: TerraformStackJson): string {
     "",
     "| component | Terraform address |",
     "|---|---|",
-    ...FOUNDATION_COMPONENT_ROWS.map(
+    ...FOUNDATION_STACK_DOCS_TABLE_ROWS.map(
       (row) =>
-        `| ${row.component} | ${listComponentAddresses(row, all)
+        `| ${row.component} | ${listComponentTerraformAddresses(row, all)
           .map((address) => `\`${address}\``)
           .join("<br>")} |`,
     ),

@@ -2,14 +2,14 @@
  * Updates the headline figures in README.md from docs/reference/measured.md. The rest of the README is not generated.
  */
 import { readFileSync } from "node:fs";
-import { replaceMarkedTables } from "./worker";
+import { replaceTablesBetweenMarkers } from "./worker";
 
 export const README_PAGE_PATH = "README.md";
 const MEASUREMENTS = "docs/reference/measured.md";
 
 export function renderReadmePage(): string {
   const figures = renderHeadlineFigures(readFileSync(MEASUREMENTS, "utf8"));
-  return replaceMarkedTables(readFileSync(README_PAGE_PATH, "utf8"), { figures }, README_PAGE_PATH);
+  return replaceTablesBetweenMarkers(readFileSync(README_PAGE_PATH, "utf8"), { figures }, README_PAGE_PATH);
 }
 
 /**

@@ -7,23 +7,23 @@ import { ENV_CONTRACT } from "../../../contracts/env";
 import { LONG_ROUTES, WRITE_ROUTES_BY_SERVICE } from "../../../contracts/http";
 import { servicesOf, vaultRole } from "../../../contracts/identity";
 import { kvPaths } from "../../../contracts/kv";
-import { SECRETS, secretVariable } from "../../../contracts/secrets";
+import { SECRETS, getSecretVariablePath } from "../../../contracts/secrets";
 import {
   APP_SERVICES,
   CLUSTER_PORTS,
   GATEWAY_SERVICES,
   JOBS,
-  SECTION_STATES,
+  APP_SECTION_ACCESS_STATES,
   serviceName,
   TRAFFIC_TARGETS,
-  WORKER_OWNERS,
+  WORKER_OWNER_VALUES,
 } from "../../../contracts/services";
 import {
-  CUTOVER_VARIABLES,
-  MARKET_READERS,
-  MARKET_VARIABLE,
-  TUNED_SERVICES,
-  tuningVariable,
+  CUTOVER_LEDGER_PATH_PREFIX,
+  SERVICES_READING_MARKET_CATALOG,
+  MARKET_CATALOG_VARIABLE_PATH,
+  TUNABLE_SERVICES,
+  getTuningVariablePath,
 } from "../../../contracts/variables";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
@@ -87,10 +87,10 @@ export function renderContractsPage(env: Environment): string {
     "",
     "| key | values | meaning |",
     "|---|---|---|",
-    `| \`${kv.workerOwner}\` | ${formatCodeList(WORKER_OWNERS)} | who may run the worker |`,
+    `| \`${kv.workerOwner}\` | ${formatCodeList(WORKER_OWNER_VALUES)} | who may run the worker |`,
     `| \`${kv.workerLease}\` | a session lock | who holds the lease |`,
     `| \`${kv.traffic}\` | ${formatCodeList(TRAFFIC_TARGETS)} | where the gateway routes requests |`,
-    `| \`${kv.sections}\` | ${formatCodeList(SECTION_STATES)} | whether the section routes are open |`,
+    `| \`${kv.sections}\` | ${formatCodeList(APP_SECTION_ACCESS_STATES)} | whether the section routes are open |`,
     `| \`${kv.tradingHalt}\` | JSON with \`state\`, \`since\` and \`reason\` | the last [trading halt](../guides/trading.md#halt-and-resume-trading). Any value but a resumed record halts |`,
     `| \`${kv.releases}\` | JSON | the app's [release history](../guides/release.md#what-is-stored) |`,
     `| \`${kv.evidence}/…\` | a verdict | evidence for a cutover gate |`,
@@ -99,10 +99,10 @@ export function renderContractsPage(env: Environment): string {
     "",
     "| path | read by |",
     "|---|---|",
-    `| \`${MARKET_VARIABLE}\` | ${MARKET_READERS.join(", ")} |`,
-    ...TUNED_SERVICES.map((service) => `| \`${tuningVariable(service)}\` | ${service} |`),
-    `| \`${CUTOVER_VARIABLES}/…\` | the cutover's ledger |`,
-    `| \`${secretVariable("…")}\` | without Vault, the readers of each [secret](#secrets) |`,
+    `| \`${MARKET_CATALOG_VARIABLE_PATH}\` | ${SERVICES_READING_MARKET_CATALOG.join(", ")} |`,
+    ...TUNABLE_SERVICES.map((service) => `| \`${getTuningVariablePath(service)}\` | ${service} |`),
+    `| \`${CUTOVER_LEDGER_PATH_PREFIX}/…\` | the cutover's ledger |`,
+    `| \`${getSecretVariablePath("…")}\` | without Vault, the readers of each [secret](#secrets) |`,
     "",
     "## Secrets",
     "",

@@ -8,7 +8,7 @@ import { WORKER_FAILOVER_GUARANTEES } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { LEASE_TIMING_INEQUALITIES, inequalityMarginMs } from "../../../environments/singleton/inequalities";
-import type { TimingMarginId } from "../../drill/analysis-margins";
+import type { FailoverTimeMetricId } from "../../drill/analysis-margins";
 import type { TimingGuaranteeId } from "../../drill/result";
 import { WORKER_SETTING_ROWS } from "./worker-settings";
 
@@ -42,7 +42,7 @@ export function readDrillTimingMargins(file = DRILL_REPORT_PATH): Margins {
  * end event and limit.
  */
 const MEASURED_INTERVALS: Readonly<
-  Record<Exclude<TimingMarginId, TimingGuaranteeId>, readonly [string, string, string]>
+  Record<Exclude<FailoverTimeMetricId, TimingGuaranteeId>, readonly [string, string, string]>
 > = {
   "dead-after": ["the last successful renewal is sent", "all processes are confirmed dead", "`lease.deadAfter`"],
   "take-over": [
@@ -114,7 +114,7 @@ function formatMarkdownTable(head: readonly string[], rows: readonly (readonly s
  * Returns the page with the text between each table's markers replaced.
  * @throws Error if the page lacks the markers of a table
  */
-export function replaceMarkedTables(
+export function replaceTablesBetweenMarkers(
   page: string,
   tables: Readonly<Record<string, string>>,
   file = WORKER_PAGE_PATH,
@@ -132,7 +132,7 @@ export function replaceMarkedTables(
 
 /** @param example the environment whose values the tables show. The lab uses the same values. */
 export function renderWorkerPage(example: Environment): string {
-  return replaceMarkedTables(
+  return replaceTablesBetweenMarkers(
     readFileSync(WORKER_PAGE_PATH, "utf8"),
     renderWorkerPageTables([{ ...example, name: "example" }], readDrillTimingMargins()),
   );

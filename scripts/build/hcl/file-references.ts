@@ -4,7 +4,7 @@ import { join, relative } from "node:path";
 import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/runtime-bundle.cjs";
 import { chartLibraryFiles } from "../../../constructs/metrics/dashboard-files";
 import { SOURCE_ROOT } from "../../../environments/source-root";
-import type { FileExpressionsByTemplate } from "./job";
+import type { HclFileCallsByTemplateText } from "./job";
 import { quoteHclString } from "./syntax";
 
 /**
@@ -17,7 +17,7 @@ const fileCall = (path: string): string => `file(${quoteHclString(relative(proce
  * Maps the text of each bundled program and metrics page asset to the HCL expression that loads it.
  * @param out the folder to write the bundles to if the platform's own folder is read-only
  */
-export function collectFileReferences(out: string): FileExpressionsByTemplate {
+export function collectFileReferences(out: string): HclFileCallsByTemplateText {
   const references = new Map(Object.values(chartLibraryFiles()).map(referenceAsset));
   for (const name of Object.keys(BUNDLES) as BundleName[]) {
     const { text, file } = loadBundle(SOURCE_ROOT, name);

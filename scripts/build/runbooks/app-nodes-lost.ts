@@ -3,11 +3,11 @@ import {
   DATA_PLANE_JOBS,
   JOBS,
   listDeployedJobNames,
-  listAppWriters,
-  servicesOf,
+  listAppDataWriterJobs,
+  listJobConsulServices,
   SYSTEM_JOBS,
 } from "../../../contracts/services";
-import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import { getBackupNode, type Environment } from "../../../environments/schema";
 import {
   firstDeployCredentialsInstruction,
   restoreFromS3Step,
@@ -23,12 +23,12 @@ import { inlineCode } from "./shell";
  * jobs keep the deployment that Nomad started on the replacement machines.
  */
 function listUnrestoredJobs(env: Environment): string[] {
-  const excluded = [...DATA_PLANE_JOBS, ...listAppWriters(env), ...SYSTEM_JOBS];
-  return listDeployedJobNames(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));
+  const excluded = [...DATA_PLANE_JOBS, ...listAppDataWriterJobs(env), ...SYSTEM_JOBS];
+  return listDeployedJobNames(env).filter((job) => listJobConsulServices(job).length > 0 && !excluded.includes(job));
 }
 
 export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
-  const { name, volumesRoot } = nodeWithoutData(env);
+  const { name, volumesRoot } = getBackupNode(env);
   return {
     name: "app-nodes-lost",
     title: "Both app nodes are lost",

@@ -1,6 +1,6 @@
 /** Pure functions that judge the stored rows of one pair and feed against the environment's `coverage` limits. */
 import type { CandleSpan } from "../../../contracts/market-data-report";
-import { FEED_RECORDS, FEEDS, hasPair, type Feed } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, FEEDS, hasPair, type Feed } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
 import { formatDuration, pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
@@ -11,7 +11,7 @@ import { analyzeCandleSeries, analyzeTimeSeries, type CoverageTimeWindow } from 
 export type CoverageSettings = Environment["coverage"];
 
 /** A row dated further in the future than this indicates a wrong clock, which makes gaps impossible to measure. */
-export const MAX_ROW_TIME_IN_FUTURE_MS = 60_000;
+export const ROW_CLOCK_SKEW_TOLERANCE_MS = 60_000;
 /** Maximum number of reasons listed for one pair and feed. Further reasons would be repetitive. */
 const MAX_REASONS = 6;
 
@@ -27,7 +27,7 @@ export function computeCoverageWindow(
   now: number,
   interval?: string,
 ): CoverageTimeWindow {
-  const from = now - (FEED_RECORDS[feed].past ? history : live).milliseconds;
+  const from = now - (FEED_DEFINITIONS[feed].past ? history : live).milliseconds;
   return { now, from: interval === undefined ? from : Math.min(from, now - 2 * intervalMs(interval)) };
 }
 
@@ -107,7 +107,7 @@ export function assessFeedCoverage(
 
 function describeClockSkew({ newest }: SeriesCoverage, now: number): string | undefined {
   const ahead = newest === undefined ? 0 : Date.parse(newest) - now;
-  return ahead > MAX_ROW_TIME_IN_FUTURE_MS
+  return ahead > ROW_CLOCK_SKEW_TOLERANCE_MS
     ? `its newest row is dated ${newest}, ${formatDuration(ahead)} ahead of the clock where Convex runs: either a clock or the row's timestamp is wrong`
     : undefined;
 }

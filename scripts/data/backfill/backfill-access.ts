@@ -1,12 +1,12 @@
 /** Connects the operator's machine to the app's API and market data, for a backfill or a coverage check. */
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
-import { entriesFor } from "../../../contracts/env";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
+import { listServiceEnvEntries } from "../../../contracts/env";
 import { ingestedPairs } from "../../../contracts/markets";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
-import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
+import { resolveLegacyOrNomadServiceUrls, type CutoverSide } from "../../systems/sides";
 import { readSecretValue } from "../../systems/secrets";
 import { createConvexAccess } from "../../systems/convex/access";
 import { createIngestionClient, type IngestionClient } from "../../systems/app/ingestion";
@@ -51,7 +51,7 @@ export function createBackfillConnections(
     convex.adminKey(),
   );
   const pairs = ingestedPairs(markets);
-  const stored = inPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)
+  const stored = isStoredInPostgres(tuning.worker, POSTGRES_STORAGE_FLAGS.marketData)
     ? createPostgresMarketDataReader(connectToMarketDataDatabase(connection, side, signal), pairs, inConvex)
     : inConvex;
   return {
@@ -74,7 +74,7 @@ export function createBackfillConnections(
  */
 export function resolveAppApiUrls(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;
-  return resolveCutoverSideUrls(connection, side, {
+  return resolveLegacyOrNomadServiceUrls(connection, side, {
     what: "the app's api",
     nomad: env.ports.api,
     legacy: env.legacy.ports.api,
@@ -118,8 +118,10 @@ export async function readApiToken(connection: Connection, side: CutoverSide): P
 }
 
 /** Returns the app's timeout for an unfinished ingestion run: the deployed setting, or the app's default. */
-export function ingestionRunTimeout(env: Environment): Duration {
+export function resolveIngestionRunTimeout(env: Environment): Duration {
   const key = "INGESTION_RUN_TIMEOUT_MIN";
-  const minutes = Number(env.tuning.api[key] ?? entriesFor("api").find((entry) => entry.key === key)?.default ?? "30");
+  const minutes = Number(
+    env.tuning.api[key] ?? listServiceEnvEntries("api").find((entry) => entry.key === key)?.default ?? "30",
+  );
   return Duration.minutes(minutes);
 }

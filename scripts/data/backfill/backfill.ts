@@ -11,7 +11,7 @@ import { waitForIngestOutcome, type IngestionRunPollingOptions } from "./run-pol
 import { intervalMs } from "../../../contracts/candle-interval";
 import type { PairBackfillOutcome, PairBackfillResult } from "./journal";
 import type { CandleTimeRange, MarketDataReader } from "./market-data";
-import { candlesCoverWindowStart, shiftCandleOpenTime } from "./series";
+import { hasNoLeadingCandleGap, shiftCandleOpenTime } from "./series";
 
 /** Number of candles that the app fetches from the exchange per request. */
 const CANDLES_PER_BATCH = 500;
@@ -176,7 +176,7 @@ async function findUncoveredIntervals(
     const isFresh =
       newest !== undefined &&
       now - shiftCandleOpenTime(interval, newest, 1) <= settings.maxSilence.candles.milliseconds;
-    if (isFresh && candlesCoverWindowStart(interval, oldest, from)) continue;
+    if (isFresh && hasNoLeadingCandleGap(interval, oldest, from)) continue;
     const candles = ((oldest ?? now) - from) / intervalMs(interval);
     needed.set(interval, { batches: Math.max(1, Math.ceil(candles / CANDLES_PER_BATCH)), isFresh });
   }

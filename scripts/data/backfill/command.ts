@@ -9,13 +9,13 @@ import { createCommandActionFactory, type CommandContext } from "../../systems/c
 import type { CommandIo } from "../../command/io";
 import { parseDuration, parsePositiveInteger } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
-import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
+import { withClaim, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { explainConvexError } from "../convex/error-hints";
 import { pluralize } from "../../command/format";
 import { backfillMarketData, type BackfillOptions } from "./backfill";
-import { createBackfillConnections, ingestionRunTimeout, type BackfillConnections } from "./backfill-access";
+import { createBackfillConnections, resolveIngestionRunTimeout, type BackfillConnections } from "./backfill-access";
 import { openJournal, type PairBackfillResult } from "./journal";
 import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
@@ -118,7 +118,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
         .default(DEFAULT_MAX_CALLS),
     )
     .option("--fresh", "start over instead of resuming an unfinished backfill", false)
-    .addOption(continueWithoutClaimOption())
+    .addOption(createContinueWithoutClaimOption())
     .addHelpText("after", BACKFILL_HELP)
     .action(
       run(
@@ -143,7 +143,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
               settings: env.coverage,
               maxBatches,
               maxCalls,
-              runTimeout: ingestionRunTimeout(env),
+              runTimeout: resolveIngestionRunTimeout(env),
               workerInterval: Duration.minutes(readNumericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN")),
               progress,
               say,

@@ -6,9 +6,9 @@
  */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
-import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { ConvexQueryClient } from "../../systems/convex/queries";
-import { INGEST_LOCK_PSEUDO_FEED, type CandleTimeRange, type IngestionRun, type MarketDataReader } from "./market-data";
+import { INGEST_LOCK_FEED_NAME, type CandleTimeRange, type IngestionRun, type MarketDataReader } from "./market-data";
 
 /** Rows per page: a quarter of Convex's read limit per function, so that wide rows fit too. */
 const PAGE_SIZE = 4_000;
@@ -86,10 +86,10 @@ export function createConvexMarketDataReader(
   const listed = async (feed: TimedFeed, pair: string, start: string): Promise<number[]> =>
     rowsSchema
       .parse(await calls.query(`${FEEDS[feed]}:listByRange`, { pair, start, limit: rowsPerPage, order: "asc" }))
-      .map((row) => parseRowTime(row[FEED_RECORDS[feed].time], FEEDS[feed], FEED_RECORDS[feed].time));
+      .map((row) => parseRowTime(row[FEED_DEFINITIONS[feed].time], FEEDS[feed], FEED_DEFINITIONS[feed].time));
 
   const scanned = async (feed: TimedFeed, pair: string, from: number): Promise<number[]> => {
-    const field = FEED_RECORDS[feed].time;
+    const field = FEED_DEFINITIONS[feed].time;
     const filters = [
       { field: "pair", op: "eq", value: pair },
       { field, op: "gte", value: toIsoTime(from) },
@@ -135,7 +135,7 @@ export function createConvexMarketDataReader(
       return { oldest, newest: newest && parseRowTime(newest.open_time, FEEDS.candles, "open_time") };
     },
     async times(feed, pair, from) {
-      if (FEED_RECORDS[feed].listed) return readAllPages(from, rowsPerPage, (start) => listed(feed, pair, start));
+      if (FEED_DEFINITIONS[feed].listed) return readAllPages(from, rowsPerPage, (start) => listed(feed, pair, start));
       if (!large.has(feed)) {
         try {
           return await scanned(feed, pair, from);
@@ -155,7 +155,7 @@ export function createConvexMarketDataReader(
       const { data } = runsSchema.parse(
         await calls.query("ingestion_runs:list", {
           source_type: "bingx",
-          feed: INGEST_LOCK_PSEUDO_FEED,
+          feed: INGEST_LOCK_FEED_NAME,
           page_size: RUNS_PAGE_SIZE,
         }),
       );
@@ -208,7 +208,7 @@ async function readRecentTimesByPair(
   from: number,
   adminKey: string,
 ): Promise<ReadonlyMap<string, readonly number[]>> {
-  const [table, field] = [FEEDS[feed], FEED_RECORDS[feed].time];
+  const [table, field] = [FEEDS[feed], FEED_DEFINITIONS[feed].time];
   const byPair = new Map<string, number[]>();
   for (let cursor: string | null = null; ;) {
     const { page, isDone, continueCursor }: z.infer<typeof pageSchema> = pageSchema.parse(

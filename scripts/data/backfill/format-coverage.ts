@@ -1,6 +1,6 @@
 /** Formats the coverage report for the terminal. */
 import type { Environment } from "../../../environments/schema";
-import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
+import { FEED_NAMES, FEED_DEFINITIONS } from "../../../contracts/markets";
 import { formatColumns, formatDuration, pluralize } from "../../command/format";
 import { type PairFeedCoverage, type CoverageReport, type CoverageVerdict } from "./report";
 import { findExchangeFault, listExchangeFaults, type MarketDataReportOrError } from "./worker-report";
@@ -66,7 +66,7 @@ export function formatCoverageGapAdvice({ cells }: CoverageReport, worker: Marke
   const failed = cells.filter(({ verdict }) => verdict === "fail");
   const faults = new Set(failed.flatMap(({ pair }) => findExchangeFault(listExchangeFaults(worker), pair) ?? []));
   const causes = [...faults].map(({ pair = "any pair", message }) => `The worker gets no data for ${pair}: ${message}`);
-  if (!failed.some(({ feed }) => FEED_RECORDS[feed].past)) return causes;
+  if (!failed.some(({ feed }) => FEED_DEFINITIONS[feed].past)) return causes;
   return [
     ...causes,
     ...(worker instanceof Error

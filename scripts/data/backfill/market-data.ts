@@ -5,7 +5,7 @@ import { resolvePair, type Feed } from "../../../contracts/markets";
  * Pseudo-feed that the app uses as its ingest lock. While an ingestion run of this feed is active, any other ingest
  * call does nothing and returns an empty list.
  */
-export const INGEST_LOCK_PSEUDO_FEED = "__bingx_cycle_lock__";
+export const INGEST_LOCK_FEED_NAME = "__bingx_cycle_lock__";
 
 export interface IngestionRun {
   readonly id: string;

@@ -9,7 +9,7 @@ import { Unreachable } from "../../systems/http";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { worstVerdict } from "../../command/verdict";
 import {
-  MAX_ROW_TIME_IN_FUTURE_MS,
+  ROW_CLOCK_SKEW_TOLERANCE_MS,
   assessCandleCoverage,
   assessFeedCoverage,
   computeCoverageWindow,
@@ -62,7 +62,7 @@ export async function measureCoverage(
       unreachable = 0;
       // Ignore rows that arrived during the measurement, so that all pairs are judged at the same instant.
       const present = now + elapsed();
-      return times.filter((time) => time <= now || time > present + MAX_ROW_TIME_IN_FUTURE_MS);
+      return times.filter((time) => time <= now || time > present + ROW_CLOCK_SKEW_TOLERANCE_MS);
     } catch (error) {
       signal?.throwIfAborted();
       if (error instanceof Unreachable) unreachable += 1;

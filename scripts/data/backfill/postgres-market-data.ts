@@ -2,7 +2,7 @@
  * Reads market data from the Postgres database that the app's TIMESCALE_URL names. Each query opens a new connection to
  * the data node, so all pairs are fetched in one query.
  */
-import { FEED_RECORDS, FEEDS } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, FEEDS } from "../../../contracts/markets";
 import type { MarketDataReader } from "./market-data";
 import type { SqlDatabase } from "../../systems/legacy/psql";
 
@@ -43,7 +43,7 @@ export function createPostgresMarketDataReader(
     times.catch(() => cache.delete(series));
     return times;
   };
-  const candles = FEED_RECORDS.candles.time;
+  const candles = FEED_DEFINITIONS.candles.time;
   return {
     address,
     lockRuns,
@@ -58,14 +58,14 @@ export function createPostgresMarketDataReader(
     },
     async newestTimes(pair, interval, windows) {
       const columns = windows.map(({ feed, maxAgeMs }) => {
-        const { time } = FEED_RECORDS[feed];
+        const { time } = FEED_DEFINITIONS[feed];
         const series = `pair = ${sqlLiteral(pair)}${feed === "candles" ? ` AND interval = ${sqlLiteral(interval)}` : ""}`;
         return `(SELECT ${epochMsSql(`max(${time})`)} FROM ${FEEDS[feed]} WHERE ${series} AND ${time} >= now() - interval '${maxAgeMs} ms')`;
       });
       // If any feed's table is missing, the whole query yields no row, and the caller must read the feeds separately.
       return (await queryOrEmpty(`SELECT ${columns.join(", ")}`)).map(parseTimes).at(0);
     },
-    times: async (feed, pair, from) => (await since(from, FEEDS[feed], FEED_RECORDS[feed].time)).get(pair) ?? [],
+    times: async (feed, pair, from) => (await since(from, FEEDS[feed], FEED_DEFINITIONS[feed].time)).get(pair) ?? [],
   };
 }
 

@@ -28,7 +28,7 @@ export function shiftCandleOpenTime(interval: string, open: number, count: numbe
 /**
  * Returns whether a series whose oldest candle opens at `oldest` has no candles missing between `from` and that one.
  */
-export const candlesCoverWindowStart = (interval: string, oldest: number | undefined, from: number): boolean =>
+export const hasNoLeadingCandleGap = (interval: string, oldest: number | undefined, from: number): boolean =>
   oldest !== undefined && shiftCandleOpenTime(interval, oldest, -1) < from;
 
 /**

@@ -7,7 +7,7 @@ import {
   BACKUP_COMPRESSED_SIZE_RATIO,
   IMPORT_DISK_BYTES_COEFFICIENTS,
   POSTGRES_COPY_WRITE_AMPLIFICATION,
-  estimateCostForDataSize,
+  estimateSecondsOrBytesFromDataSize,
 } from "./reference-figures";
 import { type ConvexDataSize } from "./size";
 
@@ -38,7 +38,7 @@ interface FileSystemDemand {
   readonly neededBytes: number;
 }
 
-export interface ImportCapacity {
+export interface ImportDiskSpaceEstimate {
   readonly fileSystems: readonly FileSystemDemand[];
   /** WAL that the import is expected to write. */
   readonly walBytes: number;
@@ -50,12 +50,18 @@ export interface ImportCapacity {
  * Computes the disk space that an import needs on each file system, and the WAL that it writes.
  * @param erasesConvex whether Convex's database is emptied first, which frees its space
  */
-export function planImportCapacity(whole: ImportSize, usage: StorageUsage, erasesConvex = false): ImportCapacity {
+export function estimateImportDiskSpace(
+  whole: ImportSize,
+  usage: StorageUsage,
+  erasesConvex = false,
+): ImportDiskSpaceEstimate {
   const size = { ...whole, ...whole.imported };
-  const archive = whole.imported ? estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.snapshot, whole) : 0;
+  const archive = whole.imported
+    ? estimateSecondsOrBytesFromDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.snapshot, whole)
+    : 0;
   const { disks, maxSlotWalBytes } = usage;
   const written = (what: "database" | "wal"): number =>
-    estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS[what], size) +
+    estimateSecondsOrBytesFromDataSize(IMPORT_DISK_BYTES_COEFFICIENTS[what], size) +
     POSTGRES_COPY_WRITE_AMPLIFICATION[what] * (size.postgresBytes ?? 0);
   const wal = written("wal");
   const growth = written("database") - (erasesConvex ? usage.convexDatabaseBytes : 0);
@@ -69,7 +75,9 @@ export function planImportCapacity(whole: ImportSize, usage: StorageUsage, erase
     [disks.postgres, growth + Math.min(wal, maxSlotWalBytes + CHECKPOINT_WAL_BYTES)],
     [
       disks.objectstore,
-      archive + fileBytes + STORED_SNAPSHOTS * estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.snapshot, size),
+      archive +
+        fileBytes +
+        STORED_SNAPSHOTS * estimateSecondsOrBytesFromDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.snapshot, size),
     ],
     [disks.backup, archive + stream + repository],
     [disks.allocations, postgresAfter + usage.objectBytes + fileBytes],
@@ -95,7 +103,7 @@ function sumByFileSystem(demands: readonly (readonly [FolderFreeSpace, number])[
 const formatDemand = ({ node, paths, freeBytes, neededBytes }: FileSystemDemand): string =>
   `${node} needs ${formatBytes(neededBytes)} for ${paths.join(" and ")}, and has ${formatBytes(freeBytes)} free`;
 
-export const findCapacityProblems = ({ fileSystems }: ImportCapacity): string[] =>
+export const findCapacityProblems = ({ fileSystems }: ImportDiskSpaceEstimate): string[] =>
   fileSystems
     .filter(({ freeBytes, neededBytes }) => freeBytes < neededBytes)
     .map(
@@ -106,7 +114,7 @@ export const findCapacityProblems = ({ fileSystems }: ImportCapacity): string[] 
 export const describeFreeSpaceReadError = (error: Error): string =>
   `the nodes' free disk space cannot be read (${error.message}), so the import might fill a disk. Fix: check SSH to both app nodes, and that Postgres runs`;
 
-export function formatCapacity({ fileSystems, walBytes, mayBreakWalChain }: ImportCapacity): string[] {
+export function formatCapacity({ fileSystems, walBytes, mayBreakWalChain }: ImportDiskSpaceEstimate): string[] {
   const walWarning = [
     `The import writes about ${formatBytes(walBytes)} of WAL, more than dataPlane.backup.maxSlotWal retains.`,
     "  If the backup's stream falls that far behind, the WAL chain breaks and you are paged. A base backup follows either way.",

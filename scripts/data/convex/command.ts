@@ -6,7 +6,7 @@ import { createCommandActionFactory, type CommandContext } from "../../systems/c
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
-import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
+import { withClaim, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { validateSnapshot } from "../snapshot/validate";
@@ -17,12 +17,12 @@ import { ConvexFailure } from "../../systems/convex/api";
 import { createConvexAccess } from "../../systems/convex/access";
 import { explainConvexError } from "./error-hints";
 import { exportSnapshot } from "./export";
-import { backUpAfterImport, formatImportBackup } from "./import-backup";
+import { backUpAfterImport, formatPostImportBackupResult } from "./import-backup";
 import { requireImportCapacity } from "./import-guard";
-import { withImportMode } from "./import-mode";
+import { withPostgresImportMode } from "./import-mode";
 import { connectToPlatformStorage, type PlatformStorage } from "./platform-storage";
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
-import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
+import { RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
 import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
 import { createAcceptLowMemoryOption, requireSafeSqliteTableScan } from "./sqlite-export";
 import {
@@ -132,7 +132,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       false,
     )
     .option("--by-cli", "upload with the convex CLI, which cannot resume an interrupted upload", false)
-    .addOption(continueWithoutClaimOption())
+    .addOption(createContinueWithoutClaimOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
@@ -169,7 +169,8 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const storage = to === "nomad" ? openStorage(connection, signal) : undefined;
         const stream = storage && (await requireImportCapacity(storage, instance, report, { yes, say }));
         const recordFolder = localDataPath(env, "imports");
-        const load = <T>(work: () => Promise<T>): Promise<T> => (storage ? withImportMode(storage, say, work) : work());
+        const load = <T>(work: () => Promise<T>): Promise<T> =>
+          storage ? withPostgresImportMode(storage, say, work) : work();
         const { imported, runs } = await withClaim({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
             ? await load(() => importSnapshotWithCli(instance, cli, file, { mayReplace, progress }))
@@ -195,7 +196,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
             [
               formatComparison(against, to),
               ...(runs ? [formatClosedRuns(runs)] : []),
-              ...(backup ? formatImportBackup(backup) : []),
+              ...(backup ? formatPostImportBackupResult(backup) : []),
             ].join("\n"),
         );
         return against.problems.length > 0 || (runs?.withoutId.length ?? 0) > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
@@ -205,7 +206,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
   const closeRuns = new Command("close-runs")
     .description("mark running ingestion runs as abandoned; stop the worker first, or its current run is marked too")
     .addOption(side("--on <side>", "which side's Convex"))
-    .addOption(continueWithoutClaimOption())
+    .addOption(createContinueWithoutClaimOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", `${CREDENTIALS_HELP}\n\nExit status: 0 all closed, 1 some could not be closed, 2 error.`)
     .action(
@@ -278,7 +279,7 @@ function formatClosedRuns({ closed, withoutId }: ClosedIngestionRuns): string {
       ? `\n${withoutId.length} runs stay open, because they have no id that the app can close them by: ${withoutId.slice(0, 5).join(", ")}`
       : "";
   if (closed === 0 && left === "") return "No ingestion run had to be closed.";
-  return `Ingestion runs closed: ${closed}. They were still marked as running ("${CLOSED_RUN_ERROR_SUMMARY}").${left}`;
+  return `Ingestion runs closed: ${closed}. They were still marked as running ("${RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY}").${left}`;
 }
 
 const CREDENTIALS_HELP = `

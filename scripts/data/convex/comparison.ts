@@ -12,7 +12,7 @@ import type { ConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "./export";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import { isTooLargeToQuery } from "./query-limit";
-import { isRunClosedByImport, INGESTION_RUNS_TABLE } from "./runs";
+import { isIngestionRunClosedByImport, INGESTION_RUNS_TABLE } from "./runs";
 import { checkStoredFiles } from "./stored-files";
 import { listDifferingFields, parseExportedDocument, type ConvexDocument } from "../../systems/convex/values";
 
@@ -145,7 +145,7 @@ export async function compareSnapshotWithInstance(
   return { tables, files: { inSnapshot, inInstance, whole, bytes }, artifacts, closedRuns, problems };
 }
 
-export const describeUnsampledTables = (tables: readonly TableComparison[], side: string): string[] =>
+export const describeCountOnlyTableComparisons = (tables: readonly TableComparison[], side: string): string[] =>
   tables
     .filter(({ countedOnly }) => countedOnly)
     .map(
@@ -205,7 +205,8 @@ async function compareSample(
       if (!left.delete(id)) continue;
       const [before, now] = [parseExportedDocument(line.toString("utf8")), sample.get(id)!];
       const fields = listDifferingFields(before, now);
-      if (fields.length > 0 && table === INGESTION_RUNS_TABLE && isRunClosedByImport(before, now)) closedRuns++;
+      if (fields.length > 0 && table === INGESTION_RUNS_TABLE && isIngestionRunClosedByImport(before, now))
+        closedRuns++;
       else if (fields.length > 0)
         report({
           place: `${table} ${id}`,

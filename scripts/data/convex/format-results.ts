@@ -1,7 +1,7 @@
 /** Formats the output of the Convex data commands. */
 import type { SnapshotProblem, SnapshotValidationReport } from "../snapshot/types";
 import { formatCount, formatColumns } from "../../command/format";
-import { describeUnsampledTables, type ComparisonReport } from "./comparison";
+import { describeCountOnlyTableComparisons, type ComparisonReport } from "./comparison";
 import type { ImportTargetContents } from "../../systems/convex/import";
 
 /** Formats rows as a table, with the first column left-aligned and the others right-aligned. */
@@ -62,7 +62,7 @@ export function formatComparison(
   const found = problems.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
   return [
     formatCountTable(rows),
-    ...describeUnsampledTables(tables, side),
+    ...describeCountOnlyTableComparisons(tables, side),
     `files: ${formatCount(files.inSnapshot)} in the snapshot, ${formatCount(files.inInstance)} at ${side}; ` +
       `${formatCount(files.whole)} fetched and intact, ${formatCount(files.bytes)} bytes`,
     `model artefacts: ${formatCount(artifacts.whole)} whole${

@@ -80,7 +80,7 @@ const WAL_CHAIN_MESSAGES: Readonly<Record<ImportBackupResult["walChain"], string
     "Whether the WAL chain is intact is UNKNOWN: it could not be confirmed that the backup received all of the import's WAL.",
 };
 
-export const formatImportBackup = ({ walChain, baseBackup, reason }: ImportBackupResult): string[] => [
+export const formatPostImportBackupResult = ({ walChain, baseBackup, reason }: ImportBackupResult): string[] => [
   WAL_CHAIN_MESSAGES[walChain],
   baseBackup === null
     ? `NO BASE BACKUP of the imported data is confirmed: ${reason}. Fix: check that gvfx data backups lists one; see docs/guides/backup.md#troubleshooting`

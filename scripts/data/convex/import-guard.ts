@@ -2,9 +2,9 @@
 import { UserError } from "../../command/errors";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import type { SnapshotValidationReport } from "../snapshot/types";
-import { describeFreeSpaceReadError, findCapacityProblems, formatCapacity, planImportCapacity } from "./capacity";
+import { describeFreeSpaceReadError, findCapacityProblems, formatCapacity, estimateImportDiskSpace } from "./capacity";
 import type { PlatformStorage } from "./platform-storage";
-import { computeDataSize, readIndexCounts } from "./size";
+import { computeDataSize, readIndexCountPerTable } from "./size";
 
 interface ImportGuardOptions {
   /** Continue if the nodes cannot be inspected, so that an import is possible while the backup node is down. */
@@ -26,14 +26,14 @@ export async function requireImportCapacity(
   // Skip the disk space check if an import is already running: it is too late to refuse it, and the space that it has
   // used would be counted twice.
   if ((await instance.imports()).some(({ state }) => state === "in_progress")) return undefined;
-  const size = computeDataSize(tables, files, await readIndexCounts(instance));
+  const size = computeDataSize(tables, files, await readIndexCountPerTable(instance));
   const inspected = await Promise.all([storage.usage(), storage.backupState()]).catch((error: Error) => {
     if (!yes) throw new UserError(`Nothing was imported: ${describeFreeSpaceReadError(error)}; or add --yes`);
     say(describeFreeSpaceReadError(error));
   });
   if (!inspected) return undefined;
   const [usage, { stream }] = inspected;
-  const capacity = planImportCapacity(size, usage);
+  const capacity = estimateImportDiskSpace(size, usage);
   const problems = findCapacityProblems(capacity);
   if (problems.length > 0) throw new UserError(`Nothing was imported: ${problems.join("\n")}`);
   for (const line of formatCapacity(capacity)) say(line);

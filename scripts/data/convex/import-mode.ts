@@ -28,7 +28,7 @@ export function buildImportModeSql(on: boolean): string {
  * Runs a bulk load with Postgres's `max_wal_size` raised (import mode). A failure to raise or reset it is only a
  * warning, so that trading is not halted for longer.
  */
-export async function withImportMode<T>(
+export async function withPostgresImportMode<T>(
   storage: PostgresImportModeControl,
   say: (line: string) => void,
   load: () => Promise<T>,
@@ -49,11 +49,14 @@ export async function withImportMode<T>(
   } finally {
     clearInterval(timer);
     await entered;
-    await leaveImportMode(storage, say);
+    await leavePostgresImportMode(storage, say);
   }
 }
 
-export function leaveImportMode(storage: PostgresImportModeControl, say: (line: string) => void): Promise<void> {
+export function leavePostgresImportMode(
+  storage: PostgresImportModeControl,
+  say: (line: string) => void,
+): Promise<void> {
   return storage
     .setImportMode(false)
     .catch((error: unknown) =>

@@ -2,7 +2,7 @@
  * Accesses, over SSH, the storage that Convex on Nomad uses: the nodes' disks, its Postgres database and its backups.
  */
 import { z } from "zod";
-import { CONVEX_ROLE, convexDatabase } from "../../../constructs/jobs/postgres";
+import { CONVEX_ROLE, toConvexDatabaseName } from "../../../constructs/jobs/postgres";
 import { loadShellScript } from "../../../constructs/shell-script";
 import {
   CURRENT_STREAM_FILE,
@@ -12,10 +12,10 @@ import {
 } from "../../../contracts/backup-stream";
 import { imageReference } from "../../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, type JobName } from "../../../contracts/services";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
 import { readImageLock } from "../../../environments/files";
-import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import { getBackupNode, type Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
 import { omitCredentialVariables } from "../../systems/credentials";
 import { imageLockPath } from "../../systems/image-lock";
@@ -97,17 +97,22 @@ const volumePath = ({ volumesRoot }: AppNode, job: JobName): string => `${volume
 export function connectToPlatformStorage(connection: Connection, signal?: AbortSignal): PlatformStorage {
   const { env } = connection;
   const dataNode = env.nodes.find(({ name }) => name === env.dataPlane.node)!;
-  const backupNode = nodeWithoutData(env);
+  const backupNode = getBackupNode(env);
   const backupVolume = volumePath(backupNode, JOBS.backup);
-  const importUntil = quoted(`${backupVolume}/${STREAMS_FOLDER}/${IMPORT_LAG_DEADLINE_FILE}`);
-  const database = convexDatabase(env.dataPlane.convexInstance);
+  const importUntil = quoteShellWord(`${backupVolume}/${STREAMS_FOLDER}/${IMPORT_LAG_DEADLINE_FILE}`);
+  const database = toConvexDatabaseName(env.dataPlane.convexInstance);
   const run = ({ name }: AppNode, script: string): Promise<string[]> =>
     runScript(connection.machine(name), wrapRemoteShellScript(script), {
       variables: omitCredentialVariables(connection.variables),
       signal,
     });
   const query = async (node: AppNode, name: "disk" | "used", path: string): Promise<string> =>
-    (await run(node, loadShellScript("scripts/data/convex/inspect-disks.sh", { QUERY: `${name} ${quoted(path)}` })))[0];
+    (
+      await run(
+        node,
+        loadShellScript("scripts/data/convex/inspect-disks.sh", { QUERY: `${name} ${quoteShellWord(path)}` }),
+      )
+    )[0];
   const parseCount = (text: string | undefined, what: string): number => {
     const parsed = count.safeParse(text);
     if (!parsed.success) throw new Error(`${what} was reported as "${text ?? ""}", which is not a number`);
@@ -158,7 +163,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     },
     async backupState() {
       const script = loadShellScript("scripts/data/convex/inspect-backup.sh", {
-        VOLUME: quoted(backupVolume),
+        VOLUME: quoteShellWord(backupVolume),
         STREAMS_FOLDER,
         CURRENT_STREAM_FILE,
         ENDED_FILE: STREAM_FILES.ended,
@@ -167,7 +172,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
       return backupStateSchema.parse(parseFields(await run(backupNode, script)));
     },
     async requestBaseBackup() {
-      await run(backupNode, `rm -f ${importUntil}; touch ${quoted(`${backupVolume}/base-due`)}`);
+      await run(backupNode, `rm -f ${importUntil}; touch ${quoteShellWord(`${backupVolume}/base-due`)}`);
       try {
         const nomad = connection.nomad("operator");
         // Check for a running backup first, because Nomad ignores prohibit_overlap when a periodic job is forced.
@@ -180,15 +185,17 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     },
     async eraseConvex() {
       const script = loadShellScript("scripts/data/convex/erase-convex.sh", {
-        NAMESPACE: quoted(env.nomad.namespace),
+        NAMESPACE: quoteShellWord(env.nomad.namespace),
         CONVEX_JOB: JOBS.convex,
         FIND_POSTGRES: buildPostgresContainerLookupScript(volumePath(dataNode, JOBS.postgres)),
-        DATABASE: quoted(database),
+        DATABASE: quoteShellWord(database),
         ROLE: CONVEX_ROLE,
         OBJECTSTORE_JOB: JOBS.objectstore,
         OBJECTSTORE_TASK: "minio",
         OBJECTSTORE_PORT: DEFAULT_PORTS.objectstore,
-        CLIENT_IMAGE: quoted(imageReference(env.images.minioClient, readImageLock(imageLockPath(env)).minioClient)),
+        CLIENT_IMAGE: quoteShellWord(
+          imageReference(env.images.minioClient, readImageLock(imageLockPath(env)).minioClient),
+        ),
         FILES_BUCKET: CONVEX_BUCKETS.S3_STORAGE_FILES_BUCKET,
       });
       const { files = "no reason given" } = parseFields(await run(dataNode, script));

@@ -19,7 +19,7 @@ type Cost = Readonly<
  */
 const SLOWDOWN_END_DOCUMENTS = 6e6;
 
-export function estimateCostForDataSize(
+export function estimateSecondsOrBytesFromDataSize(
   { perDocumentByte = 0, perDocument = 0, perDocumentSquared = 0, perIndexEntry = 0, perFileByte = 0 }: Cost,
   { convexBytes, fileBytes, documents, indexEntries }: ConvexDataSize,
 ): number {
@@ -48,7 +48,7 @@ export const CONVEX_DURATION_COEFFICIENTS = {
 } as const satisfies Record<string, Cost>;
 
 /** Seconds per byte to copy or to compare the app's Postgres tables. `copy` includes one comparison. */
-export const POSTGRES_SECONDS_PER_BYTE = { copy: 120 / GB, compare: 45 / GB } as const;
+export const POSTGRES_MOVE_SECONDS_PER_BYTE = { copy: 120 / GB, compare: 45 / GB } as const;
 
 /**
  * Fixed part of a data move's trading halt: turning the kill switch on and off, stopping and starting the app's
@@ -85,4 +85,4 @@ export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
  * Larger documents take more. `pagedBytes` applies instead of `bytes` to a paginated export, because each page reloads
  * the table and the process does not return the freed memory.
  */
-export const SQLITE_LOAD_COST_PER_ROW = { seconds: 16e-6, bytes: 3_000, pagedBytes: 18_000 } as const;
+export const SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW = { seconds: 16e-6, bytes: 3_000, pagedBytes: 18_000 } as const;

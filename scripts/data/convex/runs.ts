@@ -9,7 +9,7 @@ import { listDifferingFields, type ConvexDocument } from "../../systems/convex/v
 
 export const INGESTION_RUNS_TABLE = "ingestion_runs";
 /** The error_summary written to each run that the import closes. */
-export const CLOSED_RUN_ERROR_SUMMARY = "closed by data import";
+export const RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY = "closed by data import";
 /**
  * Status given to an ingestion run that an import closes. With "failed", the app would stop querying the exchange for
  * five minutes.
@@ -51,7 +51,7 @@ export async function closeRunningIngestionRuns(instance: ConvexInstance): Promi
       new_count: Number(row.new_count ?? 0),
       updated_count: Number(row.updated_count ?? 0),
       error_count: Number(row.error_count ?? 0),
-      error_summary: CLOSED_RUN_ERROR_SUMMARY,
+      error_summary: RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY,
       ...Object.fromEntries(
         OPTIONAL_RUN_FIELDS.flatMap((name): [string, Value][] =>
           typeof row[name] === "number" ? [[name, row[name]]] : [],
@@ -64,12 +64,12 @@ export async function closeRunningIngestionRuns(instance: ConvexInstance): Promi
 }
 
 /** Returns whether a run differs from its version in the snapshot only by having been closed after the import. */
-export function isRunClosedByImport(before: ConvexDocument, now: ConvexDocument): boolean {
+export function isIngestionRunClosedByImport(before: ConvexDocument, now: ConvexDocument): boolean {
   return (
     before.status === "running" &&
     // Earlier releases closed runs with the status "failed".
     [ABANDONED_RUN_STATUS, "failed"].includes(String(now.status)) &&
-    now.error_summary === CLOSED_RUN_ERROR_SUMMARY &&
+    now.error_summary === RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY &&
     listDifferingFields(before, now).every(
       (field) =>
         CLOSED_FIELDS.has(field) ||

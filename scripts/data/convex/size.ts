@@ -30,7 +30,7 @@ const deployedSchema = z.object({
 });
 
 /** Reads the index counts of the deployed schema. Without a schema, tables have only the built-in indexes. */
-export async function readIndexCounts(instance: Pick<ConvexInstance, "system">): Promise<IndexCounter> {
+export async function readIndexCountPerTable(instance: Pick<ConvexInstance, "system">): Promise<IndexCounter> {
   const { active } = z
     .object({ active: z.string().nullish() })
     .parse(await instance.system("_system/frontend/getSchemas:default", {}));
@@ -78,7 +78,7 @@ export async function estimateDataSize(
   }
   let fileBytes = 0;
   for await (const { size } of instance.files()) fileBytes += size;
-  return computeDataSize(tables, { bytes: fileBytes }, await readIndexCounts(instance));
+  return computeDataSize(tables, { bytes: fileBytes }, await readIndexCountPerTable(instance));
 }
 
 function serializedSize(document: ConvexDocument): number {

@@ -8,7 +8,7 @@ import { UserError } from "../../command/errors";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import { EXPORT_PAGE_SIZE_VARIABLE, type SqliteConvexBackend } from "../../systems/legacy/convex-backend";
 import { formatBytes, formatDuration } from "../../command/format";
-import { SQLITE_LOAD_COST_PER_ROW } from "./reference-figures";
+import { SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW } from "./reference-figures";
 
 /**
  * Maximum time that an export may spend reloading rows. Convex on SQLite reloads the rest of a table for every page.
@@ -50,7 +50,7 @@ export async function planSqliteExport(
   }, 0);
   const neededBytes =
     rows > backend.exportPageSize
-      ? rows * SQLITE_LOAD_COST_PER_ROW.pagedBytes
+      ? rows * SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW.pagedBytes
       : computeOnePageBytes(rows, backend, backend.singleArena ? 1 : exports);
   return { ...backend, largestTable: { name, rows }, neededBytes, reloadedRows };
 }
@@ -60,7 +60,7 @@ export async function planSqliteExport(
  * @param copies how many copies of the table stay in memory, because glibc does not reuse what earlier exports freed
  */
 const computeOnePageBytes = (rows: number, { mac }: SqliteConvexBackend, copies: number): number =>
-  rows * SQLITE_LOAD_COST_PER_ROW.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
+  rows * SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
 
 /**
  * Returns the memory available to an export. With a single malloc arena, that includes the memory that Convex has
@@ -90,7 +90,7 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
         `Fix: ${describeMemoryFix(plan, restart)}. ${START_MEMORY_NOTE}. ` +
         `To take the risk, give \`data move\` or \`data export\` the option --accept-low-memory`,
     );
-  const reloadMs = reloadedRows * SQLITE_LOAD_COST_PER_ROW.seconds * 1_000;
+  const reloadMs = reloadedRows * SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW.seconds * 1_000;
   if (reloadMs > MAX_RELOAD_TIME.milliseconds)
     problems.push(
       `legacy's Convex is on SQLite and exports ${exportPageSize} rows at a time, loading the rest of the table for each page: ` +

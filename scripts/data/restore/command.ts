@@ -11,7 +11,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
-import { DAMAGE_KINDS } from "./verify/damage";
+import { RESTORED_DATA_DEFECT_KINDS } from "./verify/damage";
 import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./actions/follow-up-actions";
 import { printLiveDatabaseFingerprint } from "./actions/fingerprint-action";
 import { printBackupList } from "./actions/list-action";
@@ -101,7 +101,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .addOption(
         new Option(
           "--accept-damage <kinds>",
-          `restore despite these kinds of damage, and list the damage found: ${DAMAGE_KINDS.join(",")}`,
+          `restore despite these kinds of damage, and list the damage found: ${RESTORED_DATA_DEFECT_KINDS.join(",")}`,
         )
           .argParser((value: string, earlier: readonly string[] = []) => [...earlier, value])
           .conflicts(["rehearse", "undo", "start", "discardOld"]),

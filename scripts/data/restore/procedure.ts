@@ -7,8 +7,8 @@ import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lo
 import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
-import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsToResumeTrading } from "./actions/advice";
-import { formatAcceptDamageOption, type RestoredDataDefect, type DamageKind } from "./verify/damage";
+import { describeRestoreFailure, SHUTDOWN_STEPS_BEFORE_VOLUME_SWAP, listStepsToResumeTrading } from "./actions/advice";
+import { formatAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "./verify/damage";
 import { findRestoredServerProblems } from "./verify/fingerprint";
 import type {
   DatabaseVerificationResult,
@@ -23,14 +23,14 @@ import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from ".
  * Id of the claim (lock in Consul) that an in-place restore takes. All restores share one id, because there is only one
  * data plane to restore.
  */
-export const RESTORE_CLAIM_LOCK_ID = "restore";
+export const RESTORE_CONSUL_LOCK_ID = "restore";
 /**
  * End state of an unfinished restore that left no volume partly swapped. It permits a deploy of the data plane, but not
  * of the app, because that would start the worker.
  */
-export const HALF_DONE_DATA_PLANE_DEPLOYABLE: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
+export const UNFINISHED_RESTORE_END_STATE: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
 
-export interface StepRecord {
+export interface RestoreStepResult {
   readonly step: string;
   readonly seconds: number;
   /** Short summary of the step's result. */
@@ -39,7 +39,7 @@ export interface StepRecord {
 
 export interface RestoreResult {
   readonly outcome: "done" | "not-proven" | "failed" | "interrupted";
-  readonly steps: readonly StepRecord[];
+  readonly steps: readonly RestoreStepResult[];
   readonly files: RestoredFilesVerificationResult | undefined;
   readonly stream?: BackupStreamVerificationResult;
   readonly fingerprint: DatabaseVerificationResult | undefined;
@@ -87,7 +87,7 @@ export async function runRestore(
   const found: VerificationResults = { files: undefined, fingerprint: undefined, problems: [], damage: [] };
   // The step records are used only in the report. An interrupted restore is resumed from the marker files on the node
   // instead.
-  const records: StepRecord[] = [];
+  const records: RestoreStepResult[] = [];
   let began = 0;
   const record = (step: string, note: string): void =>
     void records.push({ step, seconds: Math.round(performance.now() - began) / 1_000, note });
@@ -110,7 +110,7 @@ export async function runRestore(
     // Even a successful in-place restore ends in the state "half-done", because the app's jobs are still stopped.
     endState(failed) {
       if (!isHalfDone()) return { state: "unchanged" };
-      return !failed || reached("start-jobs") ? HALF_DONE_DATA_PLANE_DEPLOYABLE : { state: "half-done" };
+      return !failed || reached("start-jobs") ? UNFINISHED_RESTORE_END_STATE : { state: "half-done" };
     },
   };
   const reporter = createProgressBarReporter(progress, (error) =>
@@ -138,7 +138,7 @@ export async function runRestore(
     if (request.mode === "rehearse" && step !== "remove" && !notProven)
       await operations.remove().catch(() => undefined);
     // If neither this run nor an earlier one renamed a volume, restart the stopped jobs on the old data.
-    if (STEPS_BEFORE_VOLUME_SWAP.includes(step) && !plan.begun)
+    if (SHUTDOWN_STEPS_BEFORE_VOLUME_SWAP.includes(step) && !plan.begun)
       restarted = await restartJobs(plan, operations, progress);
     const override =
       notProven && error.kind
@@ -191,7 +191,7 @@ interface VerificationResults {
 
 async function performStep(
   step: RestoreStep,
-  accepted: readonly DamageKind[],
+  accepted: readonly RestoredDataDefectKind[],
   operations: RestoreOperations,
   found: VerificationResults,
   { convexDatabase, beforeSwap }: RestoreRunOptions,
@@ -206,7 +206,7 @@ async function performStep(
     return note;
   };
   /** Records data defects if `--accept-damage` allows their kind. Otherwise throws VerificationFailed. */
-  const tolerate = (kind: DamageKind, problems: readonly string[] = []): void => {
+  const tolerate = (kind: RestoredDataDefectKind, problems: readonly string[] = []): void => {
     if (problems.length > 0 && !accepted.includes(kind)) throw new VerificationFailed(problems, kind);
     for (const what of problems) found.damage.push({ kind, what });
   };

@@ -1,8 +1,8 @@
 /** Gives a restore access to the nodes, the backup key, the pinned images and Nomad from the operator's machine. */
 import { existsSync } from "node:fs";
 import { imageReference, type ImageLock, type ImageRole } from "../../../contracts/images";
-import { secretsOf } from "../../../contracts/secrets";
-import { listAppWriters } from "../../../contracts/services";
+import { buildSecretCatalog } from "../../../contracts/secrets";
+import { listAppDataWriterJobs } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
 import { readSecretValue } from "../../systems/secrets";
@@ -14,7 +14,7 @@ import { imageLockPath } from "../../systems/image-lock";
 import { gvfxInvocation } from "../../command/invocation";
 import type { TradingHaltState } from "../../trading/state";
 import { haltTradingAfterRestore, storeTradingHaltInConsul } from "./swap/halt";
-import { NomadDataJobControl, type DataJobControl } from "./swap/jobs";
+import { NomadRestoreJobClient, type RestoreJobClient } from "./swap/jobs";
 import type { ResticRepository } from "./node/repository";
 import type { BackupRepositoryLocation } from "./types";
 
@@ -33,7 +33,7 @@ export interface RestoreClients {
   repository(from: BackupRepositoryLocation): Promise<ResticRepository>;
   objectstore(): Promise<{ readonly rootUser: string; readonly rootPassword: string }>;
   /** Returns a client that stops and starts the Nomad jobs. @throws Error if there is no Nomad token */
-  jobs(): DataJobControl;
+  jobs(): RestoreJobClient;
   /** Stores a trading halt in Consul. @returns a warning if it could not be stored */
   recordHalt(now: Date): Promise<string | undefined>;
   /** Halts trading through both the kill switch and the gateways, without using the app's API. */
@@ -80,12 +80,13 @@ export function createRestoreClients(connection: Connection): RestoreClients {
       rootUser: await secret("MINIO_ROOT_USER"),
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
-    jobs: () => new NomadDataJobControl(connection.nomad("operator"), gvfxInvocation(env.name), listAppWriters(env)),
+    jobs: () =>
+      new NomadRestoreJobClient(connection.nomad("operator"), gvfxInvocation(env.name), listAppDataWriterJobs(env)),
     recordHalt: (now) => storeTradingHaltInConsul(connection, now),
     haltTrading: (now) => haltTradingAfterRestore(connection, now),
     sshVariables: Object.fromEntries(
       Object.entries(omitCredentialVariables(connection.variables)).filter(
-        ([name]) => !secretsOf(env).some(({ field }) => field === name),
+        ([name]) => !buildSecretCatalog(env).some(({ field }) => field === name),
       ),
     ),
   };

@@ -4,7 +4,7 @@
  */
 import { runScript } from "../../systems/ssh";
 import type { RestoreOperations } from "./operations";
-import { buildRunCleanupScript } from "./node/owner";
+import { buildRestoreRunCleanupScript } from "./node/owner";
 import type { SshDependencies } from "./node/ssh-target";
 import { createFetchOperations } from "./fetch/fetch-operations";
 import { createVerifyOperations } from "./verify/verify-operations";
@@ -25,7 +25,7 @@ export function createSshRestoreOperations(dependencies: SshDependencies): Resto
         source?.kind === "fetch" && source.from.kind === "local" ? [target, machine(source.from.node)] : [target];
       const runs = run.takenOver === undefined ? [run.id] : [run.id, run.takenOver];
       await Promise.all(
-        nodes.map((node) => runScript(node, buildRunCleanupScript(runs), { variables }).catch(() => undefined)),
+        nodes.map((node) => runScript(node, buildRestoreRunCleanupScript(runs), { variables }).catch(() => undefined)),
       );
     },
   };

@@ -1,7 +1,7 @@
 /** The types of a restore: recovery points, facts about nodes and jobs, requests and plans. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
-import { formatAcceptDamageOption, type RestoredDataDefect, type DamageKind } from "./verify/damage";
+import { formatAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "./verify/damage";
 
 /** One backup that can be restored. */
 export interface RestorePoint {
@@ -10,13 +10,13 @@ export interface RestorePoint {
   /** When the backup run began storing the snapshot. The data is slightly older: the manifest has the exact time. */
   readonly time: Date;
   /** The stream to replay after the base backup. Absent if only the base backup is restored. */
-  readonly replay?: BackupStreamReplay;
+  readonly replay?: BackupStreamReplayRange;
   /** The kinds of data corruption that `--accept-damage` allows. Absent if the data must be intact. */
-  readonly accept?: readonly DamageKind[];
+  readonly accept?: readonly RestoredDataDefectKind[];
 }
 
 /** The part of a stream (WAL and object versions) that is applied to a base backup to reach a later time. */
-export interface BackupStreamReplay {
+export interface BackupStreamReplayRange {
   /** The stream's id. */
   readonly stream: string;
   /**

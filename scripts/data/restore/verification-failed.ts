@@ -1,5 +1,5 @@
 /** The error of a restore that fails a check. */
-import type { DamageKind } from "./verify/damage";
+import type { RestoredDataDefectKind } from "./verify/damage";
 
 /** Thrown when a verification step finds that the backup is damaged or incomplete. */
 export class VerificationFailed extends Error {
@@ -9,7 +9,7 @@ export class VerificationFailed extends Error {
    */
   constructor(
     readonly problems: readonly string[],
-    readonly kind?: DamageKind,
+    readonly kind?: RestoredDataDefectKind,
   ) {
     super(
       `${problems.length} ${problems.length === 1 ? "item does" : "items do"} not match the backup; the first: ${problems[0]}`,

@@ -34,11 +34,11 @@ const MAX_THREADS = 3;
  */
 export function createLineBlockChecker(bytes: number): LineBlockChecker {
   return bytes < MIN_BYTES_FOR_THREADS
-    ? new MainThreadChecker()
-    : new ThreadPoolChecker(Math.min(MAX_THREADS, Math.max(2, availableParallelism() - 1)));
+    ? new MainThreadLineBlockChecker()
+    : new ThreadPoolLineBlockChecker(Math.min(MAX_THREADS, Math.max(2, availableParallelism() - 1)));
 }
 
-export class MainThreadChecker implements LineBlockChecker {
+export class MainThreadLineBlockChecker implements LineBlockChecker {
   readonly maxPendingBlocks = 1;
   private checker = new DocumentLineChecker();
 
@@ -58,7 +58,7 @@ export type ValidationThreadResponse =
   { readonly result: LineBlockResult; readonly buffer: ArrayBuffer } | { readonly totals: LineCheckerTotals };
 export type ValidationThreadRequest = { readonly buffer: ArrayBuffer; readonly length: number } | null;
 
-export class ThreadPoolChecker implements LineBlockChecker {
+export class ThreadPoolLineBlockChecker implements LineBlockChecker {
   readonly maxPendingBlocks: number;
   private readonly threads: CheckerThread[];
   private next = 0;

@@ -2,7 +2,7 @@
 import { silentProgress, type ProgressStep } from "../../command/progress";
 import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
-import { IdFingerprint, DocumentIdHashTable } from "./id-table";
+import { DocumentIdHash, DocumentIdHashTable } from "./id-table";
 import { forEachLine } from "./lines";
 import { STORAGE_TABLE } from "./members";
 import { openSnapshot, type OpenedSnapshot } from "./open";
@@ -157,12 +157,12 @@ class TableDiffer {
   private async forEachDocument(
     snapshot: OpenedSnapshot,
     hash: MultisetDigest,
-    onDocument: (fingerprint: IdFingerprint, id: () => string) => void,
+    onDocument: (fingerprint: DocumentIdHash, id: () => string) => void,
   ): Promise<void> {
     const member = snapshot.member(this.table);
     if (member === undefined) return;
     const scanner = new DocumentScanner();
-    const fingerprint = new IdFingerprint();
+    const fingerprint = new DocumentIdHash();
     const { step, signal } = this.options;
     const onLine = (buffer: Buffer, start: number, end: number, line: number): void => {
       if (!scanner.scan(buffer, start, end) || scanner.idStart === -1)

@@ -34,7 +34,7 @@ interface DocumentIdHashTableOptions {
 const firstProbeSlot = (high: number, low: number): number => low ^ (high >>> 3);
 
 /** A 64-bit hash of a document id. `low` is never 0, because 0 marks an empty slot. */
-export class IdFingerprint {
+export class DocumentIdHash {
   high = 0;
   low = 1;
 

@@ -3,7 +3,7 @@
  * their totals afterwards.
  */
 import { MultisetDigest } from "./digest";
-import { IdFingerprint } from "./id-table";
+import { DocumentIdHash } from "./id-table";
 import { forEachLineInBlock, type LineBlock } from "./lines";
 import type { FieldIntAndFloatCounts } from "./number-kinds";
 import { MAX_LISTED_PROBLEMS_PER_KIND } from "./problems";
@@ -38,7 +38,7 @@ const [MIN_ID_LENGTH, MAX_ID_LENGTH] = [31, 37];
 export class DocumentLineChecker {
   private readonly digest = new MultisetDigest();
   private readonly scanner = new DocumentScanner();
-  private readonly fingerprint = new IdFingerprint();
+  private readonly fingerprint = new DocumentIdHash();
   private ids = new Uint32Array(2 * 4_096);
 
   check(block: LineBlock): LineBlockResult {

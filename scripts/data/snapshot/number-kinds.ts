@@ -25,11 +25,13 @@ export interface FieldIntAndFloatCounts {
  * Returns whether a field has int64s and fractional floats but no integral float, which indicates a rewrite by a JSON
  * tool.
  */
-export const isRewrittenByJsonTool = ({ int64, wholeFloats, brokenFloats }: FieldIntAndFloatCounts): boolean =>
+export const hasLostFloatDecimalPoints = ({ int64, wholeFloats, brokenFloats }: FieldIntAndFloatCounts): boolean =>
   int64 > 0 && brokenFloats > 0 && wholeFloats === 0;
 
 /** Merges the per-field counts of several checkers. */
-export function mergeFieldCounts(counts: readonly (readonly FieldIntAndFloatCounts[])[]): FieldIntAndFloatCounts[] {
+export function mergeIntAndFloatCounts(
+  counts: readonly (readonly FieldIntAndFloatCounts[])[],
+): FieldIntAndFloatCounts[] {
   return [...groupBy(counts.flat(), ({ field }) => field)].map(([field, parts]) => {
     const sum = (kind: Exclude<keyof FieldIntAndFloatCounts, "field">): number =>
       parts.reduce((n, part) => n + part[kind], 0);

@@ -4,7 +4,7 @@
  */
 import type { ArchiveMember } from "./archive";
 import { readZipMemberContents } from "./contents";
-import { IdFingerprint, DocumentIdHashTable } from "./id-table";
+import { DocumentIdHash, DocumentIdHashTable } from "./id-table";
 import { forEachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
 import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
@@ -61,9 +61,9 @@ export class DuplicateIdDetector {
   private async forEachId(
     reading: ValidationContext,
     members: readonly ArchiveMember[],
-    onId: (fingerprint: IdFingerprint, id: () => string, place: () => string, member: ArchiveMember) => void,
+    onId: (fingerprint: DocumentIdHash, id: () => string, place: () => string, member: ArchiveMember) => void,
   ): Promise<void> {
-    const fingerprint = new IdFingerprint();
+    const fingerprint = new DocumentIdHash();
     for (const member of members) {
       const scanner = new DocumentScanner();
       await readMemberOrReportCorruption(reading, member, () =>

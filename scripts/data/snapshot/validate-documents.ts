@@ -5,7 +5,7 @@ import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import type { LineBlockResult } from "./line-checker";
 import { splitIntoLineBlocks } from "./lines";
-import { isRewrittenByJsonTool, mergeFieldCounts } from "./number-kinds";
+import { hasLostFloatDecimalPoints, mergeIntAndFloatCounts } from "./number-kinds";
 import type { DuplicateIdDetector } from "./unique-ids";
 import { readMemberOrReportCorruption, type ValidationContext, MODIFIED_SNAPSHOT_ADVICE } from "./validation-context";
 
@@ -68,7 +68,7 @@ export async function validateDocuments(
   for (const { sum } of totals) digest.addSum(sum);
   for (const { field, int64, brokenFloats } of acceptMixedNumbers
     ? []
-    : mergeFieldCounts(totals.map(({ numbers }) => numbers)).filter(isRewrittenByJsonTool)) {
+    : mergeIntAndFloatCounts(totals.map(({ numbers }) => numbers)).filter(hasLostFloatDecimalPoints)) {
     problems.add(member.name, {
       place: `${member.name}, field ${field}`,
       what: `${int64} of its numbers are int64 and ${brokenFloats} are floats with a fraction, but none is a whole float such as 1.0: a JSON tool has dropped the decimal points`,

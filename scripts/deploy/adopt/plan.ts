@@ -1,10 +1,10 @@
 /** Plans how the platform takes over (adopts) an existing Nomad cluster. Only inspects the nodes, over SSH. */
 import { adoptionSettings, ADOPTION_SURVEY_SCRIPT } from "../../../constructs/cluster/adopt/survey";
-import { FOREIGN_AGENTS, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
+import { LIST_FOREIGN_AGENTS_FUNCTION, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
 import { formatSettings } from "../../../constructs/cluster/apply/script";
 import type { Environment } from "../../../environments/schema";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
-import { findReplacedSettings, formatReplacedSetting, type ReplacedSetting } from "./replaced-settings";
+import { findReplacedSettings, formatReplacedSetting, type ReplacedNomadAgentSetting } from "./replaced-settings";
 
 interface AdoptionProblem {
   /** Comma-separated names of the nodes that report the problem. */
@@ -25,7 +25,7 @@ interface PreAdoptionNomadAgent {
    * True if an unfinished takeover already replaced the Nomad agent on some servers, so that the original cluster
    * cannot be inspected.
    */
-  readonly replaced: readonly ReplacedSetting[];
+  readonly replaced: readonly ReplacedNomadAgentSetting[];
 }
 
 export interface AdoptionPlan {
@@ -75,7 +75,7 @@ export function buildInspectNomadAgentScript(env: Environment, name: string, roo
     "set -eu",
     "export LC_ALL=C",
     ...formatSettings({ ...ownershipSettings(env, root, name), ...adoptionSettings(env, name, root) }),
-    FOREIGN_AGENTS,
+    LIST_FOREIGN_AGENTS_FUNCTION,
     ADOPTION_SURVEY_SCRIPT,
     "former=$(former_agent)",
     'if [ "$(id -u)" -ne 0 ]; then problem "$(id -un) may not use sudo without a password" "Allow it in /etc/sudoers.d"',

@@ -7,7 +7,7 @@ import type { Environment } from "../../../environments/schema";
 /** A Nomad setting's dotted path and value, as the shell function `list_config` prints them. */
 type NomadAgentSetting = readonly [path: string, value: string];
 
-export interface ReplacedSetting {
+export interface ReplacedNomadAgentSetting {
   readonly path: string;
   readonly from: string;
   /** The value after the adoption. Empty if Nomad's default applies. */
@@ -31,9 +31,9 @@ export function findReplacedSettings(
   env: Environment,
   name: string,
   settings: readonly NomadAgentSetting[],
-): ReplacedSetting[] {
+): ReplacedNomadAgentSetting[] {
   const platform = readPlatformSettings(env, name);
-  return settings.flatMap(([path, from]): ReplacedSetting[] => {
+  return settings.flatMap(([path, from]): ReplacedNomadAgentSetting[] => {
     // Skip unset values, and `client.enabled = true`: the platform never disables an existing Nomad client.
     if (UNSET_VALUES.includes(from) || (path === "client.enabled" && from === "true")) return [];
     const reset = SETTING_OVERRIDES.find(({ match }) => match.test(`${path}=${from}`));
@@ -50,7 +50,7 @@ export function findReplacedSettings(
   });
 }
 
-export function formatReplacedSetting({ path, from, to, reason }: ReplacedSetting): string {
+export function formatReplacedSetting({ path, from, to, reason }: ReplacedNomadAgentSetting): string {
   const change = to === "" ? "is removed" : to === REDACTED_SETTING_VALUE ? "is replaced" : `becomes ${to}`;
   return `${path} = ${from} ${change}${reason ? `: ${reason}` : ""}`;
 }

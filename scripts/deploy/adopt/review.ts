@@ -9,7 +9,7 @@ import { formatAdoptionPlan, planAdoption } from "./plan";
  * Returns the adoption plan as text, or undefined if there is nothing to adopt.
  * @throws UserError if the cluster cannot be adopted
  */
-export async function describeClusterAdoptionOrThrow(
+export async function describeNomadAdoptionPlan(
   connection: Connection,
   signal?: AbortSignal,
 ): Promise<string | undefined> {

@@ -3,12 +3,17 @@
  * changes are destructive. Has no side effects.
  */
 import { protectedResource } from "../../../constructs/guardrails/protected";
-import { APP_SERVICE_JOB, JOBS } from "../../../contracts/services";
-import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contracts/variables";
+import { JOB_NAME_BY_APP_SERVICE, JOBS } from "../../../contracts/services";
+import { MARKET_CATALOG_VARIABLE_PATH, TUNABLE_SERVICES, getTuningVariablePath } from "../../../contracts/variables";
 import { isRecord, parseJson } from "../../command/json";
 import { joinWithAnd } from "../preview/descriptions";
 import { z } from "zod";
-import { describeRolloutEffect, describeJobChanges, describeCommaListChange, type JsonObject } from "./job-changes";
+import {
+  describeRolloutEffect,
+  describeJobChanges,
+  describeCommaSeparatedListChange,
+  type JsonObject,
+} from "./job-changes";
 import { describePostgresIncompatibility, type ImageSourceByDigest } from "./image-changes";
 import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
@@ -46,7 +51,10 @@ export interface StackPlanDescription {
 }
 
 /** Paths of the Nomad variables whose values may be shown, because the guardrails keep secrets out of them. */
-const NON_SECRET_VARIABLES: ReadonlySet<string> = new Set([MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)]);
+const NON_SECRET_VARIABLES: ReadonlySet<string> = new Set([
+  MARKET_CATALOG_VARIABLE_PATH,
+  ...TUNABLE_SERVICES.map(getTuningVariablePath),
+]);
 
 /**
  * Describes each change in a stack's Terraform plan, with warnings for the operator.
@@ -81,11 +89,15 @@ function describeNeededRelease({ action, type, address, before, after }: Planned
   if (action !== "update") return [];
   const pairs = ({ items }: JsonObject): unknown =>
     isRecord(items) && [items.MARKET_GOLD_PAIRS, items.MARKET_CRYPTO_PAIRS];
-  if (type === "nomad_variable" && after.path === MARKET_VARIABLE && !isSameJson(pairs(before), pairs(after)))
+  if (
+    type === "nomad_variable" &&
+    after.path === MARKET_CATALOG_VARIABLE_PATH &&
+    !isSameJson(pairs(before), pairs(after))
+  )
     return [
       "the trading pairs are built into the frontend's image, so it shows the old ones until a release. Fix: gvfx release",
     ];
-  const isApp = Object.values(APP_SERVICE_JOB).some((job) => address === `nomad_job.${job}`);
+  const isApp = Object.values(JOB_NAME_BY_APP_SERVICE).some((job) => address === `nomad_job.${job}`);
   return isApp && findImageChange(parseJobspec(before), parseJobspec(after))
     ? [
         "a deploy starts the app's new image without its Convex functions, and without a release's checks. Fix: gvfx release",
@@ -255,7 +267,7 @@ function describeVariableChanges({ before, after }: PlannedChange): string[] {
     if (was[key] === undefined) return [`${key} is new: ${formatRedactedValue(is[key])}`];
     if (is[key] === undefined) return [`${key} is removed (was ${formatRedactedValue(was[key])})`];
     const list = [was[key], is[key]].some((value) => String(value).includes(","))
-      ? describeCommaListChange(String(was[key]), String(is[key]))
+      ? describeCommaSeparatedListChange(String(was[key]), String(is[key]))
       : undefined;
     return [list === undefined ? `${key} ${formatValueChange(was[key], is[key])}` : `${key} ${list}`];
   });

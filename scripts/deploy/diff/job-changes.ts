@@ -298,7 +298,7 @@ function isInPlaceChange(before: JsonObject, after: JsonObject): boolean {
 }
 
 /** Describes the items added to and removed from a comma-separated list, or reports that it was reordered. */
-export function describeCommaListChange(before: string, after: string): string | undefined {
+export function describeCommaSeparatedListChange(before: string, after: string): string | undefined {
   const [was, is] = [before, after].map((text) => text.split(",").filter((member) => member !== ""));
   const added = is.filter((member) => !was.includes(member));
   const removed = was.filter((member) => !is.includes(member));

@@ -1,5 +1,5 @@
 /** Describes a changed template: its settings, and the secrets and variables that it reads. */
-import { secretVariable } from "../../../contracts/secrets";
+import { getSecretVariablePath } from "../../../contracts/secrets";
 import { pluralize } from "../../command/format";
 import { isRecord, parseJson } from "../../command/json";
 import { joinWithAnd } from "../preview/descriptions";
@@ -10,7 +10,8 @@ import { formatValueChange } from "./value-changes";
 const SETTINGS_FILE = /^local\/.*\.(json|cfg|conf|map|env|sh)$/;
 const MAX_SETTINGS_PER_FILE = 10;
 
-const variableName = (path: string): string => `${path.startsWith(secretVariable("")) ? "secret" : "variable"} ${path}`;
+const variableName = (path: string): string =>
+  `${path.startsWith(getSecretVariablePath("")) ? "secret" : "variable"} ${path}`;
 
 /** Finds the keys of Vault secrets and Nomad variables that a part of a template uses. */
 function findReferencedKeys(text: string): string[] {

@@ -9,7 +9,7 @@ import {
   type LockedImage,
 } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
-import { imageLock } from "../../../environments/files";
+import { readEnvironmentImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { imageLockPath, updateImageLock } from "../../systems/image-lock";
@@ -45,7 +45,7 @@ export function formatImageBuildCommands(gvfx: string): string {
  * @throws ProblemError that lists every image that cannot be pinned; in that case none is pinned
  */
 export async function pinMissingImages(env: Environment, openRegistry: RegistryClientFactory): Promise<string[]> {
-  const lock = imageLock(env);
+  const lock = readEnvironmentImageLock(env);
   const roles = imageRolesOf(env).filter((role) => lock[role].digest === null);
   if (roles.length === 0) return [];
   const name = (role: ImageRole): string => `${env.images[role]}:${selectImageTagToPin(role, lock)}`;

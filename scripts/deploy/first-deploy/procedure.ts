@@ -8,7 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import { createRecoveryKitCommandLine } from "../../keys/kit/status";
+import { formatKitCreateCommand } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
 import { describeDotenvSettingDifferences, initSecrets, type OperatorSuppliedSecrets } from "../../keys/secrets/init";
 import { readSecretPaths, type SecretPathReadResult } from "../../keys/secrets/state";
@@ -26,7 +26,7 @@ import { deployOneStack, type DeployStacksOptions } from "../stacks";
 import { pinMissingImages, type RegistryClientFactory } from "./pin-images";
 import { firstDeployMarkerPath } from "./progress";
 import { untaintProtectedJobs } from "./protected-jobs";
-import { collectSecrets } from "./secrets";
+import { promptForMissingSecrets } from "./secrets";
 import { permitVolumeInitialization, type VolumeInitializationClients } from "./volumes";
 
 /**
@@ -99,7 +99,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
       `Commit ${imageLockPath(env)} and ${env.nomad.caFile}.`,
-      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${createRecoveryKitCommandLine(env)}`,
+      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${formatKitCreateCommand(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${DISABLE_VOLUME_INIT_INSTRUCTION}.`] : []),
       ...(differences.length > 0
         ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]
@@ -160,7 +160,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
         const stored = await readStored();
         if (typeof stored === "string")
           return `they are checked after foundation, because Nomad cannot be read yet: ${stored}`;
-        secrets = await collectSecrets(env, stored, secrets);
+        secrets = await promptForMissingSecrets(env, stored, secrets);
         return "no required secret is missing";
       },
     },

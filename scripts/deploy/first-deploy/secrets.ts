@@ -16,7 +16,7 @@ import { missingSecretsByJob, computeSecretsState, type SecretPathReadResult } f
  * @returns `input` with the answers added, so that it needs no further prompt
  * @throws ProblemError that lists the secrets which are still missing
  */
-export async function collectSecrets(
+export async function promptForMissingSecrets(
   env: Environment,
   stored: ReadonlyMap<string, SecretPathReadResult>,
   input: OperatorSuppliedSecrets,

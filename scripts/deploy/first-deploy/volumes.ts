@@ -3,9 +3,9 @@ import { volumeFolder } from "../../../constructs/cluster/nomad-agent";
 import { kvPaths } from "../../../contracts/kv";
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
-import { FIRST_BOOT_PERMIT, firstBootKey, hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
+import { VOLUME_INIT_PERMIT_FILE, getVolumeInitConsulKey, hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
@@ -22,7 +22,7 @@ export interface VolumeInitializationClients {
   readonly knownJobs: () => Promise<readonly string[]>;
 }
 
-export function createFirstBootClients(
+export function createVolumeInitializationClients(
   connection: Connection,
   terraform: Pick<Terraform, "deployed">,
 ): VolumeInitializationClients {
@@ -74,7 +74,7 @@ export async function permitVolumeInitialization(
   const [empty, withData] = [inState("empty"), inState("data")];
   if (withData.length === volumes.length) return `the volumes on ${node} have data, which is kept`;
 
-  const key = firstBootKey(env.nomad.namespace);
+  const key = getVolumeInitConsulKey(env.nomad.namespace);
   const consul = systems.consul();
   const recorded = await consul.read(key);
   const blank = [...inState("permitted"), ...empty];
@@ -90,7 +90,7 @@ export async function permitVolumeInitialization(
     ((empty.length > 0 || !resumed) && (await findDeployedStatelessJob(systems)));
   if (evidence) throw lostVolumeError(env, blank, evidence);
   const writePermit = (folder: string): string =>
-    `echo $(($(date +%s) + ${PERMIT_VALIDITY.seconds})) >${quoted(`${folder}/${FIRST_BOOT_PERMIT}`)}`;
+    `echo $(($(date +%s) + ${PERMIT_VALIDITY.seconds})) >${quoteShellWord(`${folder}/${VOLUME_INIT_PERMIT_FILE}`)}`;
   await systems.onDataNode(["set -e", ...blank.map(writePermit)].join("\n"));
   if (!recorded) await consul.write(key, `${node}, ${new Date().toISOString()}`, undefined);
   return `${blank.join(" and ")} on ${node} will be initialized once, without data`;
@@ -106,9 +106,9 @@ async function inspectVolumes(
     VOLUMES.map(
       ({ job, hasData }, at) =>
         // Report an inaccessible volume as unreadable: without root, the Postgres folder would appear empty.
-        `if ! cd ${quoted(folders[at])} || [ ! -w . ] || { [ -e pgdata ] && [ ! -x pgdata ]; }; then echo ${job}=unreadable
+        `if ! cd ${quoteShellWord(folders[at])} || [ ! -w . ] || { [ -e pgdata ] && [ ! -x pgdata ]; }; then echo ${job}=unreadable
 elif [ ${hasData} ]; then echo ${job}=data
-elif [ -e ${FIRST_BOOT_PERMIT} ]; then echo ${job}=permitted
+elif [ -e ${VOLUME_INIT_PERMIT_FILE} ]; then echo ${job}=permitted
 else echo ${job}=empty; fi`,
     ).join("\n"),
   );

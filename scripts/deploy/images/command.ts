@@ -13,8 +13,8 @@ import {
   type ImageRole,
   type LockedImage,
 } from "../../../contracts/images";
-import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
-import { imageLock, readImageLock } from "../../../environments/files";
+import { CONTAINER_KEYS, getContainerSpec } from "../../../contracts/services";
+import { readEnvironmentImageLock, readImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -133,7 +133,8 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
         const tag = tagOf(absolute(source!), { allowDirty, now: task.now() });
         const built = new Map<ImageRole, string>();
         for (const role of only) built.set(role, await findBuiltImage(engine, task.env.images[role], tag));
-        const isPinned = (digest: unknown): boolean => only.some((role) => imageLock(task.env)[role].digest === digest);
+        const isPinned = (digest: unknown): boolean =>
+          only.some((role) => readEnvironmentImageLock(task.env)[role].digest === digest);
         const pushed = await pushBuiltImages(built, isPinned, options);
         pin(task, await keepDigestsOfUnchangedImages(task.env, pushed, options));
       }),
@@ -223,7 +224,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
 
 function parseRoleAndTag(text: string): { readonly role: ImageRole; readonly tag: string } {
   const container = CONTAINER_KEYS.find((key) => key === text);
-  const [role, tag = container && containerOf(container).tag, ...rest] = text.split("=");
+  const [role, tag = container && getContainerSpec(container).tag, ...rest] = text.split("=");
   if (!tag || rest.length > 0)
     throw new Error(`"${text}" is not in the form role=tag; write for example postgres=17-bookworm`);
   if (!(IMAGE_ROLES as readonly string[]).includes(role))

@@ -2,11 +2,11 @@
  * Keeps an image's digest while its build inputs are unchanged, so that a commit restarts only the jobs that it
  * changes.
  */
-import { imageLock } from "../../../environments/files";
+import { readEnvironmentImageLock } from "../../../environments/files";
 import type { ImageRole, LockedImage } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
 import { INPUTS_LABEL } from "../../../images/inputs.cjs";
-import { formatImageSource } from "../../systems/app/release-history";
+import { formatImageLockSourceField } from "../../systems/app/release-history";
 import type { PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
 
@@ -19,7 +19,7 @@ export async function keepDigestsOfUnchangedImages(
   pushed: ReadonlyMap<ImageRole, LockedImage>,
   { registry, platform, say }: PushOptions,
 ): Promise<Map<ImageRole, LockedImage>> {
-  const [lock, entries] = [imageLock(env), new Map(pushed)];
+  const [lock, entries] = [readEnvironmentImageLock(env), new Map(pushed)];
   for (const [role, { digest, source }] of pushed) {
     const pinned = lock[role];
     if (pinned.digest === null || pinned.digest === digest) continue;
@@ -29,7 +29,10 @@ export async function keepDigestsOfUnchangedImages(
     const inputs = await readInputs(digest!);
     if (inputs === undefined || inputs !== (await readInputs(pinned.digest))) continue;
     say(`${role}: the image's build inputs are unchanged, so its pinned digest is kept`);
-    entries.set(role, { digest: pinned.digest, source: formatImageSource(pinned.source?.split(" ")[0], source!) });
+    entries.set(role, {
+      digest: pinned.digest,
+      source: formatImageLockSourceField(pinned.source?.split(" ")[0], source!),
+    });
   }
   return entries;
 }

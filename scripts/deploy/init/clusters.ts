@@ -3,7 +3,7 @@ import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { isTailnetAddress, machineName } from "../../../environments/schema/fields";
 import { Size } from "../../../contracts/units";
-import { DEFAULT_RESERVED } from "../../../environments/schema/defaults";
+import { DEFAULT_RESERVED_RESOURCES } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";
 import type { ConsulAgent, NodeFacts, NomadAgent } from "../../systems/node-agents";
 import { findDevicesByNameOrAddress } from "./devices";
@@ -47,7 +47,7 @@ export function findConsulServers(nodes: readonly DiscoveredNode[]): string[] | 
  * Builds the environment's `consul` section.
  * @param agents every Consul agent that was queried, including those on the nodes
  */
-export function buildConsulSection(
+export function buildEnvironmentConsulConfig(
   nodes: readonly DiscoveredNode[],
   servers: readonly string[],
   agents: readonly ConsulAgent[],
@@ -114,9 +114,9 @@ export function findNomadReservationsAboveDefaults({
   const larger = (mib: number, usual: string): string | undefined =>
     mib > Size.parse(usual).mib ? `${mib}MiB` : undefined;
   const reserved = {
-    cpuMhz: CPU > DEFAULT_RESERVED.cpuMhz ? CPU : undefined,
-    memory: larger(MemoryMB, DEFAULT_RESERVED.memory),
-    disk: larger(DiskMB, DEFAULT_RESERVED.disk),
+    cpuMhz: CPU > DEFAULT_RESERVED_RESOURCES.cpuMhz ? CPU : undefined,
+    memory: larger(MemoryMB, DEFAULT_RESERVED_RESOURCES.memory),
+    disk: larger(DiskMB, DEFAULT_RESERVED_RESOURCES.disk),
   };
   return Object.values(reserved).some(Boolean) ? reserved : undefined;
 }

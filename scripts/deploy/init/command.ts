@@ -21,7 +21,7 @@ import { runScript } from "../../systems/ssh";
 import { checkPrerequisites, type RunProgram } from "../preview/prerequisites";
 import { discoverEnvironment, type DiscoverySources } from "./discover";
 import { sshKeyscan } from "./host-keys";
-import { raiseMemoryLimitsToFitNodes } from "./memory";
+import { computeMemoryLimitOverrides } from "./memory";
 import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./overrides";
 import { InitQuestionnaire, INIT_QUESTIONS, type InitAnswers, type TerminalPrompt } from "./questions";
 import { downloadText } from "./releases";
@@ -118,7 +118,7 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     const images = RUNS_IN_SOURCE_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
     const build = (changes: readonly EnvironmentFieldOverride[]): EnvironmentFile =>
       applyOverrides({ ...found, images }, changes);
-    const limits = raiseMemoryLimitsToFitNodes(validate(name, build(overrides)), memoryMib);
+    const limits = computeMemoryLimitOverrides(validate(name, build(overrides)), memoryMib);
     const file = build([...limits, ...overrides]);
     const environment = validate(name, file);
     const source = renderEnvironmentFileCode(

@@ -14,7 +14,7 @@ import { SshFailure, type SshTarget } from "../../systems/ssh";
 import {
   requireSameValueOnNodes,
   listRequiredConsulChanges,
-  buildConsulSection,
+  buildEnvironmentConsulConfig,
   findConsulServers,
   findNomadCluster,
   findNomadReservationsAboveDefaults,
@@ -26,7 +26,7 @@ import { findDevice, formatDevices } from "./devices";
 import { confirmHostKeys, formatHostKeys, readHostKey, type HostKeyScanner } from "./host-keys";
 import {
   buildCheckoutInspectionScript,
-  FIND_CHECKOUTS_SCRIPT,
+  FIND_LEGACY_APP_CHECKOUTS_SCRIPT,
   parseLegacyCheckoutFacts,
   parseCheckoutFolders,
   type LegacyCheckoutFacts,
@@ -35,7 +35,7 @@ import { chooseMachines } from "./machines";
 import {
   buildConsulServerQueryScript,
   buildNodeInspectionScript,
-  parseConsulServer,
+  parseConsulServerQueryOutput,
   parseNodeFacts,
   type ConsulAgent,
 } from "../../systems/node-agents";
@@ -190,7 +190,7 @@ async function discoverConsul(
   }
   const agents = nodes.flatMap(({ consul }) => consul ?? []);
   if (!agents.some(({ Config }) => Config.Server)) {
-    const server = parseConsulServer(
+    const server = parseConsulServerQueryOutput(
       from.name,
       await runDiscoveryScript(context, from, buildConsulServerQueryScript(servers, context.variables)),
     );
@@ -201,7 +201,7 @@ async function discoverConsul(
       );
     agents.push(server);
   }
-  const section = buildConsulSection(nodes, servers, agents);
+  const section = buildEnvironmentConsulConfig(nodes, servers, agents);
   say(`Consul: datacenter ${section.datacenter}, servers ${servers.join(", ")}`);
   if (section.address && !context.consulCa && !findOverride(context.overrides, ["consul", "address"]))
     throw new UserError(
@@ -249,7 +249,7 @@ async function discoverCheckout(
   const { interview, note, say } = context;
   let folder = interview.flags.legacyCheckout;
   if (folder === undefined) {
-    const found = parseCheckoutFolders(await onLegacy(FIND_CHECKOUTS_SCRIPT));
+    const found = parseCheckoutFolders(await onLegacy(FIND_LEGACY_APP_CHECKOUTS_SCRIPT));
     if (found.length !== 1) say(`Checkouts of the app on ${target.name}: ${found.join(", ") || "none found"}`);
     folder = found.length === 1 ? found[0] : await interview.askOptional("legacyCheckout");
   }

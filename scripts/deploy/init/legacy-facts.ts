@@ -2,7 +2,7 @@
  * Finds the app's checkout on the legacy host, and reads the settings that the data migration needs. No password leaves
  * that host.
  */
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { LEGACY_PID_FILES } from "../../../environments/schema/legacy-commands";
 import { wrapToRunInCheckout } from "../../systems/legacy/shell";
@@ -10,7 +10,7 @@ import { wrapToRunInCheckout } from "../../systems/legacy/shell";
 const CHECKOUT_MARKER_FILE = "scripts/daemonize-backend.sh";
 
 /** Shell script that prints `running <folder>` or `idle <folder>` for each checkout below the user's home. */
-export const FIND_CHECKOUTS_SCRIPT = wrapToRunInCheckout(
+export const FIND_LEGACY_APP_CHECKOUTS_SCRIPT = wrapToRunInCheckout(
   ".",
   String.raw`find "$HOME/" -maxdepth 5 \( -name node_modules -o -name Library -o -name '.?*' \) -prune -o -path '*/${CHECKOUT_MARKER_FILE}' -print 2>/dev/null |
 while IFS= read -r file; do
@@ -28,7 +28,7 @@ export function parseCheckoutFolders(lines: readonly string[]): string[] {
 export function buildCheckoutInspectionScript(folder: string): string {
   return wrapToRunInCheckout(
     ".",
-    String.raw`cd ${quoted(folder)} 2>/dev/null || exit 0
+    String.raw`cd ${quoteShellWord(folder)} 2>/dev/null || exit 0
 echo "folder $(pwd)"
 [ ! -f ${CHECKOUT_MARKER_FILE} ] || echo "app yes"
 if [ -e .git ]; then

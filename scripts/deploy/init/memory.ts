@@ -10,7 +10,7 @@ import type { EnvironmentFieldOverride } from "./overrides";
  * Returns the environment file overrides that raise the app's memory limits.
  * @param totalsMib memory of each app node, or undefined if unreadable; then no limit is raised
  */
-export function raiseMemoryLimitsToFitNodes(
+export function computeMemoryLimitOverrides(
   env: Environment,
   totalsMib: readonly (number | undefined)[],
 ): EnvironmentFieldOverride[] {

@@ -4,7 +4,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Command } from "commander";
-import { imageLock } from "../../../environments/files";
+import { readEnvironmentImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -57,7 +57,7 @@ async function runPreview(task: CommandContext, terminal: TerminalTextOptions, a
   ]);
   const model = platformModel(
     environment,
-    imageLock(environment),
+    readEnvironmentImageLock(environment),
     readSynthesizedStacks(synthesizeInPlace(environment)),
   );
   mkdirSync(dirname(PREVIEW_PAGE_PATH), { recursive: true });

@@ -3,7 +3,7 @@
  * for presence.
  */
 import { execFile } from "node:child_process";
-import { imageLock } from "../../../environments/files";
+import { readEnvironmentImageLock } from "../../../environments/files";
 import { findPlaceholders, hasClusterPlaceholders, type PlaceholderValue } from "../../../environments/placeholders";
 import type { Environment } from "../../../environments/schema";
 import { GVFX_BASE_COMMAND, gvfxInvocation } from "../../command/invocation";
@@ -186,7 +186,7 @@ function nextStep(
       command: `${gvfx} doctor`,
       why: "checks everything that a deploy needs, and prints the fixes; changes nothing",
     };
-  if (!env.lab && lacksAppImages(imageLock(env)))
+  if (!env.lab && lacksAppImages(readEnvironmentImageLock(env)))
     return { command: formatImageBuildCommands(gvfx), why: "builds the app's commit, and pins its images" };
   return { command: `${gvfx} deploy`, why: "deploys the whole platform, and asks before each stack is applied" };
 }

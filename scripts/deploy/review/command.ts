@@ -23,7 +23,7 @@ import {
   formatOfflineDiffComment,
   formatOfflineDiffText,
   offlineDiffCommentMarker,
-  type OfflineDiff,
+  type EnvironmentDiffWithoutPlan,
 } from "./offline-report";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
@@ -72,7 +72,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
     .addHelpText("after", "\nReads only the two folders: it needs no credentials, network or Terraform.")
     .action(
       run(({ env, printResult }, before: string, after: string | undefined, { comment, revision }: DiffFlags) => {
-        const diff: OfflineDiff = {
+        const diff: EnvironmentDiffWithoutPlan = {
           environment: env.name,
           stacks: readChangedStacks(env.name, before, after).map((changed) => ({
             outcome: "planned",

@@ -6,10 +6,10 @@ import { z } from "zod";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { diffSchema, type EnvironmentDiff, type StackPlanOutcome } from "../diff/report";
 import { parseJson } from "../../command/json";
-import { offlineDiffSchema, type OfflineDiff } from "./offline-report";
+import { offlineDiffSchema, type EnvironmentDiffWithoutPlan } from "./offline-report";
 
 /** A diff from a Terraform plan or, if `offline` is set, from comparing the synthesized stacks of two revisions. */
-export type ParsedDiff = EnvironmentDiff & Partial<Pick<OfflineDiff, "offline">>;
+export type ParsedDiff = EnvironmentDiff & Partial<Pick<EnvironmentDiffWithoutPlan, "offline">>;
 
 /**
  * Parses the output of `gvfx diff --json` or `gvfx review diff --json`.

@@ -14,7 +14,7 @@ export const offlineDiffSchema = z.object({
 });
 
 /** The output of `gvfx review diff --json`: the changed stacks, in the format of `gvfx diff --json`. */
-export interface OfflineDiff extends EnvironmentDiff {
+export interface EnvironmentDiffWithoutPlan extends EnvironmentDiff {
   readonly offline: Readonly<z.output<typeof offlineDiffSchema>>;
 }
 
@@ -29,7 +29,7 @@ export function offlineDiffCommentMarker(environment: string): string {
   return `<!-- gvfx review diff ${environment} -->`;
 }
 
-function listExampleWarning({ environment, offline }: OfflineDiff): string[] {
+function listExampleWarning({ environment, offline }: EnvironmentDiffWithoutPlan): string[] {
   return offline.example
     ? [
         `This diff uses the example configuration's placeholder machines, not yours. Fix: commit the gvfx.${environment}.ts that gvfx init writes.`,
@@ -37,7 +37,7 @@ function listExampleWarning({ environment, offline }: OfflineDiff): string[] {
     : [];
 }
 
-export function formatOfflineDiffText(diff: OfflineDiff): string {
+export function formatOfflineDiffText(diff: EnvironmentDiffWithoutPlan): string {
   return [
     ...(diff.stacks.length === 0 ? [NO_CHANGES] : formatChangeLines(diff)),
     "",
@@ -47,7 +47,7 @@ export function formatOfflineDiffText(diff: OfflineDiff): string {
 }
 
 /** Formats the diff as Markdown within a pull request comment's size limit, which also fits a CI job summary. */
-export function formatOfflineDiffComment(diff: OfflineDiff, revision?: string): string {
+export function formatOfflineDiffComment(diff: EnvironmentDiffWithoutPlan, revision?: string): string {
   const { environment, stacks } = diff;
   const title = [
     offlineDiffCommentMarker(environment),

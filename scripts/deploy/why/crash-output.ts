@@ -1,6 +1,6 @@
 /** Reads the last output of a crashed task, without secrets. A deploy's output may end up in a CI log. */
 import { stripVTControlCharacters } from "node:util";
-import { secretsOf } from "../../../contracts/secrets";
+import { buildSecretCatalog } from "../../../contracts/secrets";
 import { readSecretPaths, secretValuesByField } from "../../keys/secrets/state";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
@@ -37,7 +37,7 @@ export async function readCrashOutput(
 }
 
 async function readSecretValues(connection: Connection, job: string): Promise<string[]> {
-  const own = secretsOf(connection.env).filter(({ readers }) => readers.some((reader) => reader === job));
+  const own = buildSecretCatalog(connection.env).filter(({ readers }) => readers.some((reader) => reader === job));
   if (own.length === 0) return [];
   const paths = await readSecretPaths(
     connection.secrets("read the secrets, to remove them from a task's output"),

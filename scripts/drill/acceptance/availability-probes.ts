@@ -1,5 +1,5 @@
 /** Sends repeated requests to endpoints and records each result, to show what users would have seen during a fault. */
-import type { AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
+import type { AcceptanceMeasurement, TimelineChartRow } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
 
 export interface ProbeTarget {
@@ -85,7 +85,7 @@ export function measureLongestOutage({ samples }: ProbeHistory): number {
 }
 
 /** Returns a timeline lane with one bar per sequence of successful or failed probes. */
-export function buildProbeTimelineLane({ label, samples }: ProbeHistory): TimelineLane {
+export function buildProbeTimelineLane({ label, samples }: ProbeHistory): TimelineChartRow {
   const stretches: { from: number; to: number; kind: "good" | "bad"; what: string }[] = [];
   for (const { at, tookMs, failure } of samples) {
     const kind = failure === undefined ? "good" : "bad";

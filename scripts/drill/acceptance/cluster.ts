@@ -8,7 +8,7 @@ export interface HealthyAllocation {
   readonly node: string;
 }
 
-export interface TestFileStorageClient {
+export interface DrillFileStorageClient {
   /** Stores a text file, and returns its id once the write is acknowledged. */
   store(content: string): Promise<string>;
   /** Returns a file's content, or undefined if it does not exist. */
@@ -41,7 +41,7 @@ export interface DrillCluster {
    * undefined if no row was written.
    */
   longestIngestionGap(since: number): Promise<number | undefined>;
-  readonly files: TestFileStorageClient;
+  readonly files: DrillFileStorageClient;
   readonly clock: {
     /** Returns the monotonic time in milliseconds. */ now(): number;
     /** Returns the wall clock time in epoch milliseconds. */ wall(): number;

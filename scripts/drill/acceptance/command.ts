@@ -3,12 +3,12 @@ import { randomBytes } from "node:crypto";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
-import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
-import type { ActiveClaim } from "../../procedure/lock-lifetime";
+import { withClaim, createContinueWithoutClaimOption } from "../../procedure/open-claims";
+import type { HeldClaimWithoutRelease } from "../../procedure/lock-lifetime";
 import type { CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
 import { isDisposableEnvironment } from "../../systems/connect";
-import { createAcceptanceActionFactory, type AcceptanceDependencies } from "../../health/acceptance/action";
+import { createAcceptanceCommandWrapper, type AcceptanceDependencies } from "../../health/acceptance/action";
 import { connectDrillCluster } from "./live-cluster";
 import { runDataPlaneDrill } from "./data-plane";
 import { runFailoverDrill, type DrillOutcome } from "./failover";
@@ -31,7 +31,9 @@ interface Drill {
   run(cluster: InferenceDrillCluster, context: CommandContext, underClaim: UnderClaim): Promise<DrillOutcome>;
 }
 
-type UnderClaim = <Result>(work: (signal: AbortSignal, held?: ActiveClaim) => Promise<Result>) => Promise<Result>;
+type UnderClaim = <Result>(
+  work: (signal: AbortSignal, held?: HeldClaimWithoutRelease) => Promise<Result>,
+) => Promise<Result>;
 
 const DRILLS: readonly Drill[] = [
   {
@@ -65,12 +67,12 @@ export function acceptanceDrillCommands(
   io: AcceptanceDrillDependencies = {},
 ): Command[] {
   const { cluster = connectDrillCluster } = io;
-  const perform = createAcceptanceActionFactory(environment, io);
+  const perform = createAcceptanceCommandWrapper(environment, io);
   return DRILLS.map(({ name, description, run }) =>
     new Command(name)
       .description(description)
       .option("--confirm <environment>", "environment name; required outside a lab, because users are affected")
-      .addOption(continueWithoutClaimOption())
+      .addOption(createContinueWithoutClaimOption())
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(

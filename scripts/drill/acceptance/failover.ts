@@ -4,7 +4,7 @@
  */
 import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
-import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
+import type { CheckResult, AcceptanceMeasurement, TimelineChartRow } from "../../health/acceptance/result";
 import { errorMessage, formatDuration } from "../../command/format";
 import { createProgressReporter } from "../progress";
 import {
@@ -36,7 +36,7 @@ const GATEWAY_DISCOVERY_MS = 10_000;
 export interface DrillOutcome {
   readonly checks: readonly CheckResult[];
   readonly figures: readonly AcceptanceMeasurement[];
-  readonly lanes: readonly TimelineLane[];
+  readonly lanes: readonly TimelineChartRow[];
 }
 
 /** Returns the failed outcome of a drill that could not start. */

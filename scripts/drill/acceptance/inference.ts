@@ -3,7 +3,7 @@
  * that node must fail promptly and not be retried, because a repeated inference may trade twice. All other requests
  * must succeed.
  */
-import { DEAD_NODE_LIMIT_MS } from "../../../contracts/keepalive";
+import { DEAD_NODE_DETECTION_TIMEOUT_MS } from "../../../contracts/keepalive";
 import { JOBS } from "../../../contracts/services";
 import { errorMessage } from "../../command/format";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
@@ -214,9 +214,11 @@ async function loseNode(run: Run, steps: number, startInference: () => void): Pr
     await waitFor(run, "the two trainings to end", Infinity, () => {
       const running = trainings.filter(({ end }) => !end).length;
       const hasFailure = trainings.some(({ end }) => end?.failure !== undefined);
-      // If one training run succeeded, the other is on the lost node. Wait up to twice `DEAD_NODE_LIMIT_MS` for it to
+      // If one training run succeeded, the other is on the lost node. Wait up to twice `DEAD_NODE_DETECTION_TIMEOUT_MS` for it to
       // fail, so that the report can show by how much it missed the limit.
-      return running === 0 || (running === 1 && !hasFailure && clock.now() - lostAt > 2 * DEAD_NODE_LIMIT_MS);
+      return (
+        running === 0 || (running === 1 && !hasFailure && clock.now() - lostAt > 2 * DEAD_NODE_DETECTION_TIMEOUT_MS)
+      );
     });
     const fault = { from: lostAt - began, to: clock.now() - began, kind: "fault", what: `${lost} lost` } as const;
     loss = { ...reportTrainings(trainings, lostAt), lanes: [{ label: "injected fault", stretches: [fault] }] };
@@ -262,7 +264,7 @@ function reportTrainings(trainings: readonly Training[], lostAt: number): Omit<D
       title: "the lost training: time until its error",
       value: toSeconds(ms),
       unit: "s",
-      atMost: toSeconds(DEAD_NODE_LIMIT_MS),
+      atMost: toSeconds(DEAD_NODE_DETECTION_TIMEOUT_MS),
     })),
   };
 }
@@ -290,9 +292,9 @@ function judgeTrainings(trainings: readonly Training[], lostAt: number): CheckOu
     return failedOutcome(`both training requests failed: ${failed.map(({ failure }) => failure).join("; ")}`, seeLogs);
   const [{ at, failure }] = failed;
   const detail = `one succeeded, one failed after ${toSeconds(at - lostAt)} s: ${failure}`;
-  return at - lostAt <= DEAD_NODE_LIMIT_MS
+  return at - lostAt <= DEAD_NODE_DETECTION_TIMEOUT_MS
     ? passedOutcome(detail)
-    : failedOutcome(`${detail}; ${toSeconds(DEAD_NODE_LIMIT_MS)} s are allowed`, updateGateway);
+    : failedOutcome(`${detail}; ${toSeconds(DEAD_NODE_DETECTION_TIMEOUT_MS)} s are allowed`, updateGateway);
 }
 
 /** Returns the longest time in milliseconds in which no caller got a successful response. */
@@ -307,7 +309,7 @@ function measureLongestGap(watched: readonly ProbeHistory[]): number {
 function judgeInference(watched: readonly ProbeHistory[], gap: number): CheckOutcome {
   const samples = watched.flatMap((history) => history.samples);
   const failed = samples.filter(({ failure }) => failure !== undefined);
-  const hung = failed.find(({ tookMs }) => tookMs > DEAD_NODE_LIMIT_MS);
+  const hung = failed.find(({ tookMs }) => tookMs > DEAD_NODE_DETECTION_TIMEOUT_MS);
   const fix = "see the gateway's checks";
   if (failed.length === samples.length) return failedOutcome(`none of ${samples.length} requests was answered`, fix);
   if (gap > MAX_OUTAGE_MS)

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { GATEWAY_HEALTH_PATH } from "../../../constructs/gateway/haproxy";
-import { DEAD_NODE_LIMIT_MS } from "../../../contracts/keepalive";
+import { DEAD_NODE_DETECTION_TIMEOUT_MS } from "../../../contracts/keepalive";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
 import { createConvexQueryClient } from "../../systems/convex/queries";
@@ -19,14 +19,14 @@ import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/o
 import { createGatewayApiLoadTargets } from "./api-load";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
-import type { TestFileStorageClient } from "./cluster";
+import type { DrillFileStorageClient } from "./cluster";
 import { sendAppRequest } from "../../systems/app/request";
 import { callFunction, parseFunctionError } from "../../systems/convex/functions";
 
 /** Response timeout. A slower response counts as a failed user request. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
-/** Timeout for an inference request. It exceeds `DEAD_NODE_LIMIT_MS`, so that the gateway's error arrives first. */
-const INFERENCE_TIMEOUT = Duration.ms(DEAD_NODE_LIMIT_MS + 10_000);
+/** Timeout for an inference request. It exceeds `DEAD_NODE_DETECTION_TIMEOUT_MS`, so that the gateway's error arrives first. */
+const INFERENCE_TIMEOUT = Duration.ms(DEAD_NODE_DETECTION_TIMEOUT_MS + 10_000);
 /** Timeout for a gateway's liveness check. It is short, because a gateway responds at once even on a busy node. */
 const LIVENESS_TIMEOUT = Duration.seconds(2);
 /** Training steps for the inference model: enough to produce an artifact, whose quality does not matter. */
@@ -155,7 +155,7 @@ const sampleCandles = () =>
  * Returns a file store that uses the app's Convex functions (convex/storage.ts). Each file is a row in Postgres and an
  * object in MinIO.
  */
-function convexFiles(address: string, signal: AbortSignal): TestFileStorageClient {
+function convexFiles(address: string, signal: AbortSignal): DrillFileStorageClient {
   const calls = createConvexQueryClient(address, signal);
   const call = async (kind: "action" | "mutation", path: string, args: object): Promise<unknown> => {
     const { status, text } = await callFunction(address, kind, path, args, { responseTimeout: RESPONSE_TIMEOUT });

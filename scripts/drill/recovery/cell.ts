@@ -16,7 +16,7 @@ export interface LabHealth {
 }
 
 /** The lab operations that the recovery drill uses. */
-export interface RecoveryLab {
+export interface RecoveryDrillLabOperations {
   readonly checkHealth: () => Promise<LabHealth>;
   /** Starts the operation that the fault interrupts. @returns a function that ends the operation */
   readonly begin: (moment: FaultRecoveryScenario["moment"]) => Promise<() => Promise<void>>;
@@ -58,7 +58,7 @@ export interface RecoveryResult extends AlertDeliveryMeasurements {
 }
 
 /** The recovery time that the platform guarantees. */
-export const RECOVERY_TIME_LIMIT = Duration.minutes(2);
+export const GUARANTEED_RECOVERY_TIME = Duration.minutes(2);
 /** An outage of the worker or the API that lasts this long must have paged the operator. */
 export const OUTAGE_ALERT_TIME_LIMIT = Duration.seconds(60);
 /**
@@ -82,7 +82,7 @@ const POLL_INTERVAL = Duration.seconds(1);
  */
 export async function runFaultRecoveryScenario(
   cell: FaultRecoveryScenario,
-  scene: RecoveryLab,
+  scene: RecoveryDrillLabOperations,
 ): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
   const before = await waitUntilHealthy(scene, scene.now());
@@ -170,13 +170,16 @@ export async function runFaultRecoveryScenario(
   };
 }
 
-async function readPaging(scene: RecoveryLab, from: number): Promise<ReturnType<typeof measureAlertDelivery>> {
+async function readPaging(
+  scene: RecoveryDrillLabOperations,
+  from: number,
+): Promise<ReturnType<typeof measureAlertDelivery>> {
   return measureAlertDelivery(await scene.received(), from, scene.wallNow(), scene.deadManInterval);
 }
 
 /** Polls until `done` returns true or `atMostMs` elapses. Returns the milliseconds waited. */
 async function waitUntil(
-  { now, wait, say }: RecoveryLab,
+  { now, wait, say }: RecoveryDrillLabOperations,
   what: string,
   atMostMs: number,
   done: () => Promise<boolean>,
@@ -192,7 +195,7 @@ async function waitUntil(
 
 /** Waits until the lab stays healthy. `healthyAt` is when it became healthy, or undefined after a timeout. */
 async function waitUntilHealthy(
-  { checkHealth, now, wait, say }: RecoveryLab,
+  { checkHealth, now, wait, say }: RecoveryDrillLabOperations,
   from: number,
 ): Promise<{
   readonly healthyAt: number | undefined;
@@ -228,5 +231,5 @@ export function isUnalertedOutage({ noWorkerMs, notServingMs, page, heartbeatWit
 }
 
 export function hasRecoveredInTime({ healthyAfterSeconds, twoWorkersMs }: RecoveryResult): boolean {
-  return healthyAfterSeconds !== null && healthyAfterSeconds <= RECOVERY_TIME_LIMIT.seconds && twoWorkersMs === 0;
+  return healthyAfterSeconds !== null && healthyAfterSeconds <= GUARANTEED_RECOVERY_TIME.seconds && twoWorkersMs === 0;
 }

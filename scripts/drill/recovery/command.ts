@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { CommandActionFactory } from "../../systems/command-context";
-import { parseList, createSubsetParser, parsePositiveInteger } from "../../command/options";
+import { parseList, createChoiceListParser, parsePositiveInteger } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 import { formatJson } from "../../command/json";
@@ -17,14 +17,14 @@ import {
   hasRecoveredInTime,
   runFaultRecoveryScenario,
   isUnalertedOutage,
-  RECOVERY_TIME_LIMIT,
+  GUARANTEED_RECOVERY_TIME,
   type RecoveryResult,
 } from "./cell";
 import { openRecoveryLab } from "./lab";
 import {
   listQuickRecoveryScenarios,
-  RECOVERY_FAULTS,
-  INTERRUPTED_OPERATIONS,
+  RECOVERY_DRILL_FAULTS,
+  OPERATIONS_TO_INTERRUPT_WITH_FAULT,
   sampleFaultRecoveryScenarios,
   findFaultSkipReason,
   type FaultRecoveryScenario,
@@ -38,8 +38,8 @@ interface RecoveryFlags {
   readonly lasts: readonly Duration[];
 }
 
-const FAULT_IDS = RECOVERY_FAULTS.map(({ id }) => id);
-const MOMENT_IDS = INTERRUPTED_OPERATIONS.map(({ id }) => id);
+const FAULT_IDS = RECOVERY_DRILL_FAULTS.map(({ id }) => id);
+const MOMENT_IDS = OPERATIONS_TO_INTERRUPT_WITH_FAULT.map(({ id }) => id);
 const DEFAULT_FAULT_DURATIONS = [Duration.seconds(20), Duration.seconds(90), Duration.minutes(10)];
 const DEFAULT_SEED = 1;
 const RESULTS_FOLDER = ".gvfx/lab/recovery";
@@ -64,12 +64,12 @@ export function registerRecoveryDrill(
     )
     .addOption(
       new Option("--faults <ids>", "only these faults")
-        .argParser(createSubsetParser("fault", FAULT_IDS))
+        .argParser(createChoiceListParser("fault", FAULT_IDS))
         .default(FAULT_IDS, "all"),
     )
     .addOption(
       new Option("--moments <ids>", "only these moments")
-        .argParser(createSubsetParser("moment", MOMENT_IDS))
+        .argParser(createChoiceListParser("moment", MOMENT_IDS))
         .default(MOMENT_IDS, "all"),
     )
     .addOption(
@@ -82,16 +82,16 @@ export function registerRecoveryDrill(
       "after",
       `
 Faults:
-${RECOVERY_FAULTS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
+${RECOVERY_DRILL_FAULTS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
 
 Moments, by what happens when the fault begins:
-${INTERRUPTED_OPERATIONS.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
+${OPERATIONS_TO_INTERRUPT_WITH_FAULT.map(({ id, title }) => `  ${id.padEnd(18)}${title}`).join("\n")}
 
 Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fault until it has paged: 20 to 65 s.
 --seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
 
 It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${RESULTS_FOLDER}.
-Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, \
+Exit status: 0 if the lab always recovered within ${GUARANTEED_RECOVERY_TIME}, two workers never ran at once, \
 and every outage of ${OUTAGE_ALERT_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; \
 ${EXIT_CODE.interrupted} interrupted.`,
     )
@@ -140,8 +140,12 @@ ${EXIT_CODE.interrupted} interrupted.`,
 function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): FaultRecoveryScenario[] {
   if (seed !== undefined) return sampleFaultRecoveryScenarios(seed).filter(({ fault }) => faults.includes(fault.id));
   return lasts.flatMap((time) =>
-    RECOVERY_FAULTS.filter(({ id }) => faults.includes(id)).flatMap((fault) =>
-      INTERRUPTED_OPERATIONS.filter(({ id }) => moments.includes(id)).map((moment) => ({ fault, moment, lasts: time })),
+    RECOVERY_DRILL_FAULTS.filter(({ id }) => faults.includes(id)).flatMap((fault) =>
+      OPERATIONS_TO_INTERRUPT_WITH_FAULT.filter(({ id }) => moments.includes(id)).map((moment) => ({
+        fault,
+        moment,
+        lasts: time,
+      })),
     ),
   );
 }
@@ -171,7 +175,7 @@ function formatCellOutcome(result: RecoveryResult): string {
 function formatPage(result: RecoveryResult): string {
   const page = result.page ? `${result.page.afterSeconds} s (${result.page.kind})` : "no page";
   if (isUnalertedOutage(result)) return `${page}, SILENT OUTAGE`;
-  if (RECOVERY_FAULTS.some(({ id, stopsReceiver }) => id === result.fault && stopsReceiver))
+  if (RECOVERY_DRILL_FAULTS.some(({ id, stopsReceiver }) => id === result.fault && stopsReceiver))
     return `${page}, the receiver was down too`;
   return result.heartbeatWithheld ? `${page}, heartbeat withheld` : page;
 }

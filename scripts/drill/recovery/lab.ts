@@ -1,5 +1,5 @@
 /** Implements the recovery drill's lab operations on the local lab. */
-import { nodeWithoutData, type Environment, type Lab } from "../../../environments/schema";
+import { getBackupNode, type Environment, type Lab } from "../../../environments/schema";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { createLabFaultInjector } from "../../lab/break/command";
@@ -13,13 +13,13 @@ import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/mac
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { readSecretValue } from "../../systems/secrets";
 import { openDrillLab, publishedPortUrl } from "../local-lab";
-import { withoutDrillChanges, withMetaForcingNewJobVersion } from "../job-variants";
+import { withoutDrillChanges, withDrillVersionInJobMeta } from "../job-variants";
 import { errorMessage } from "../../command/format";
 import { retry } from "../../../runtime/shared/retry";
-import { RECOVERY_TIME_LIMIT, type RecoveryLab } from "./cell";
+import { GUARANTEED_RECOVERY_TIME, type RecoveryDrillLabOperations } from "./cell";
 import { receivedAlertsSchema } from "./paging";
 import { measureApiDowntime } from "./api-downtime";
-import type { RecoveryFault } from "./matrix";
+import type { RecoveryDrillFault } from "./matrix";
 
 /** Request rate per gateway: enough to detect a one-second gap. */
 const REQUESTS_PER_SECOND = 5;
@@ -35,7 +35,7 @@ export async function openRecoveryLab(
   env: Environment,
   lab: Lab,
   { signal, say }: { readonly signal: AbortSignal; readonly say: (line: string) => void },
-): Promise<{ readonly scene: RecoveryLab; readonly close: () => Promise<void> }> {
+): Promise<{ readonly scene: RecoveryDrillLabOperations; readonly close: () => Promise<void> }> {
   const engine = new DockerClient();
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
@@ -51,7 +51,7 @@ export async function openRecoveryLab(
   const versions = new Set<string>();
   let broken: readonly FaultRecord[] = [];
 
-  const names = ({ at }: RecoveryFault): string[] =>
+  const names = ({ at }: RecoveryDrillFault): string[] =>
     at.flatMap((target) => {
       if (typeof target === "string") return [target];
       if (target.role === "everything")
@@ -62,10 +62,10 @@ export async function openRecoveryLab(
         )
         .map(({ name }) => name);
     });
-  const other = nodeWithoutData(env).name;
+  const other = getBackupNode(env).name;
   /** Retries a request to machines that may still be starting after a fault. */
   const whenReachable = async <T>(send: () => Promise<T>): Promise<T> => {
-    const deadline = scene.now() + RECOVERY_TIME_LIMIT.milliseconds;
+    const deadline = scene.now() + GUARANTEED_RECOVERY_TIME.milliseconds;
     return retry(send, { retryIf: () => scene.now() <= deadline, onRetry: () => scene.wait(Duration.seconds(1)) });
   };
 
@@ -94,7 +94,7 @@ export async function openRecoveryLab(
           const job = await operator.job(moment.deploys);
           if (!job) throw new Error(`${moment.deploys} is not deployed; bring the lab up with: npm run lab`);
           versions.add(moment.deploys);
-          await operator.register(withMetaForcingNewJobVersion(job, `${Date.now()}`));
+          await operator.register(withDrillVersionInJobMeta(job, `${Date.now()}`));
           say(`${moment.deploys}: a new version is deployed`);
         }
         if ("restarts" in moment) await breaker.break("kill", [moment.restarts], {}, say);

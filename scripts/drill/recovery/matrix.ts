@@ -6,7 +6,7 @@ import { SeededRandom } from "../../data/dataset/random";
 import type { FaultAction } from "../../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "../../lab/break/targets";
 
-export interface RecoveryFault {
+export interface RecoveryDrillFault {
   readonly id: string;
   readonly title: string;
   readonly action: FaultAction;
@@ -32,7 +32,7 @@ export interface RecoveryFault {
   readonly stopsReceiver?: true;
 }
 
-export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
+export const RECOVERY_DRILL_FAULTS: readonly RecoveryDrillFault[] = [
   { id: "vault", title: "Vault", action: "stop", at: ["openbao"] },
   { id: "consul", title: "all Consul servers", action: "stop", at: [CONSUL_SERVERS_TARGET] },
   {
@@ -102,7 +102,7 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
 
 /** Returns why a fault does not apply to this lab, or undefined if it applies. */
 export function findFaultSkipReason(
-  fault: RecoveryFault,
+  fault: RecoveryDrillFault,
   env: Environment,
   lab: Pick<Lab, "tailnet">,
 ): string | undefined {
@@ -117,7 +117,7 @@ export function findFaultSkipReason(
 }
 
 /** The operations that can be in progress when a fault begins. */
-export const INTERRUPTED_OPERATIONS = [
+export const OPERATIONS_TO_INTERRUPT_WITH_FAULT = [
   { id: "steady", title: "nothing" },
   { id: "deploy-worker", title: "a deploy of the worker", deploys: JOBS.worker },
   { id: "deploy-api", title: "a deploy of the API", deploys: JOBS.api },
@@ -126,10 +126,10 @@ export const INTERRUPTED_OPERATIONS = [
   { id: "restart", title: "a restart of the API's processes", restarts: JOBS.api },
   { id: "drain", title: "a drain of the other app node", drains: true },
 ] as const;
-type InterruptedOperation = (typeof INTERRUPTED_OPERATIONS)[number];
+type InterruptedOperation = (typeof OPERATIONS_TO_INTERRUPT_WITH_FAULT)[number];
 
 export interface FaultRecoveryScenario {
-  readonly fault: RecoveryFault;
+  readonly fault: RecoveryDrillFault;
   readonly moment: InterruptedOperation;
   readonly lasts: Duration;
   /**
@@ -170,8 +170,8 @@ const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
 export function sampleFaultRecoveryScenarios(seed: number): FaultRecoveryScenario[] {
   const random = new SeededRandom(seed);
   const undrawn: InterruptedOperation[] = [];
-  return RECOVERY_FAULTS.map((fault) => {
-    if (undrawn.length === 0) undrawn.push(...INTERRUPTED_OPERATIONS);
+  return RECOVERY_DRILL_FAULTS.map((fault) => {
+    if (undrawn.length === 0) undrawn.push(...OPERATIONS_TO_INTERRUPT_WITH_FAULT);
     const [moment] = undrawn.splice(random.below(undrawn.length), 1);
     return {
       fault,
@@ -184,7 +184,7 @@ export function sampleFaultRecoveryScenarios(seed: number): FaultRecoveryScenari
 
 export const listQuickRecoveryScenarios = (): FaultRecoveryScenario[] =>
   QUICK_CELLS.map(([fault, moment, lasts]) => ({
-    fault: RECOVERY_FAULTS.find(({ id }) => id === fault)!,
-    moment: INTERRUPTED_OPERATIONS.find(({ id }) => id === moment)!,
+    fault: RECOVERY_DRILL_FAULTS.find(({ id }) => id === fault)!,
+    moment: OPERATIONS_TO_INTERRUPT_WITH_FAULT.find(({ id }) => id === moment)!,
     lasts,
   }));

@@ -1,5 +1,5 @@
 /** Serializes the drill report as JSON. docs/reference/drill.md describes the fields. */
-import { computeTimingMargins, type MeasuredTimeWithLimit, type TimingMarginId } from "../analysis-margins";
+import { computeTimingMargins, type MeasuredTimeWithLimit, type FailoverTimeMetricId } from "../analysis-margins";
 import { summarizeCases, computeDrillVerdict, type CaseSummary, type DrillVerdict } from "../analysis-summary";
 import type { DrillReport } from "../result";
 
@@ -14,7 +14,7 @@ export interface SummarizedDrillReport extends Omit<DrillReport, "runs"> {
   readonly format: typeof JSON_FORMAT_VERSION;
   readonly verdict: DrillVerdict;
   readonly summary: readonly CaseSummary[];
-  readonly margins: Partial<Record<TimingMarginId, MeasuredTimeWithLimit>>;
+  readonly margins: Partial<Record<FailoverTimeMetricId, MeasuredTimeWithLimit>>;
 }
 
 /** Summarizes a report for docs/drill.json. */

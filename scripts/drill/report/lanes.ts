@@ -1,10 +1,10 @@
 /** Assigns workers to timeline lanes: one lane per node, plus another for each worker that ran there concurrently. */
 import type { TimeInterval } from "../analysis-intervals";
 import {
-  WORKER_FROZEN_AFTER_MS,
+  WORKER_FREEZE_THRESHOLD_MS,
   HEARTBEAT_TICK_MS,
   type DrillCaseRun,
-  type LeasePhase,
+  type LeaseStateTransition,
   type WorkerJobVariant,
   type WorkerRunningInterval,
 } from "../result";
@@ -14,7 +14,7 @@ export interface WorkerTimelineLane {
   readonly stretches: readonly (WorkerRunningInterval & {
     /** The worker's number among the workers of the same job, from 1 in start order. */ readonly ordinal: number;
   })[];
-  readonly phases: readonly (TimeInterval & Pick<LeasePhase, "phase" | "reason" | "allocation">)[];
+  readonly phases: readonly (TimeInterval & Pick<LeaseStateTransition, "phase" | "reason" | "allocation">)[];
 }
 
 /**
@@ -71,10 +71,10 @@ function phaseIntervalsOnNode(
     (stretch) =>
       stretch.policy === "lease" &&
       stretch.node === node &&
-      stretch.from <= from + WORKER_FROZEN_AFTER_MS &&
+      stretch.from <= from + WORKER_FREEZE_THRESHOLD_MS &&
       stretch.to > from,
   );
-  const known = own.some(({ phase, at }) => phase === "active" && at <= from + WORKER_FROZEN_AFTER_MS);
+  const known = own.some(({ phase, at }) => phase === "active" && at <= from + WORKER_FREEZE_THRESHOLD_MS);
   const first = own.find(({ phase }) => phase !== "standby")?.at ?? to;
   const before: WorkerTimelineLane["phases"] =
     held && !known

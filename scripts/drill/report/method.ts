@@ -2,8 +2,8 @@
 import { renderHtmlTable } from "../../deploy/preview/page/table";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { formatBytes, pluralize } from "../../command/format";
-import { countMissingRuns } from "../analysis-summary";
-import { WORKER_FROZEN_AFTER_MS, HEARTBEAT_TICK_MS, type DrillReport } from "../result";
+import { countUnstartedDrillRuns } from "../analysis-summary";
+import { WORKER_FREEZE_THRESHOLD_MS, HEARTBEAT_TICK_MS, type DrillReport } from "../result";
 import { describeReusedDrillResults, formatUtcTime, WORKER_VARIANT_DESCRIPTIONS } from "./format";
 
 /** The simulated parts of the lab that the drill depends on, each with a description. */
@@ -28,7 +28,7 @@ const TEST_DOUBLES: readonly (readonly [string, string])[] = [
 export function renderMethodologySection(): Html {
   return html`<p>Every worker writes a line each ${HEARTBEAT_TICK_MS} ms with its own stamp of the kernel's monotonic \
 clock, which all machines of the lab share and wall-clock changes do not affect. \
-A worker ran from its first line to its last; one that wrote nothing for more than ${WORKER_FROZEN_AFTER_MS} ms was \
+A worker ran from its first line to its last; one that wrote nothing for more than ${WORKER_FREEZE_THRESHOLD_MS} ms was \
 frozen and did not run in between. Who ran when is not taken from Nomad or Consul; \
 only the lease phases come from the holder's log.</p>
 <ul>
@@ -36,7 +36,7 @@ only the lease phases come from the holder's log.</p>
 last line. The observed overlap is certain; “at most” adds the tick, and every pause of a worker's ticks below 5 s. \
 The start of its program before its first line is not counted.</li>
 <li>A single line inside another worker's time counts as 1 ms, not as nothing.</li>
-<li>Gaps of one worker that are shorter than ${WORKER_FROZEN_AFTER_MS} ms are not seen: a busy machine delays a line, too.</li>
+<li>Gaps of one worker that are shorter than ${WORKER_FREEZE_THRESHOLD_MS} ms are not seen: a busy machine delays a line, too.</li>
 <li>The exchange counts a connection as heard until its worker's last message, not until the socket is closed.</li>
 <li>Both policies went through the same fault at the same time, on the same machines. \
 The plain policy's worker connects and trades alike, but keeps nothing in the database: duplicate ingestion runs and \
@@ -74,7 +74,7 @@ ${earlier.map((it) => html`<p>${describeReusedDrillResults(it)}</p>`)}`;
 }
 
 export function renderSkippedRunsSection(report: DrillReport): Html {
-  const missing = countMissingRuns(report);
+  const missing = countUnstartedDrillRuns(report);
   const left =
     missing > 0
       ? html`<p>${pluralize(missing, "repetition")} of the requested cases ${missing === 1 ? "is" : "are"} missing: the drill ended early.</p>`

@@ -4,7 +4,12 @@
  */
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { pluralize } from "../../command/format";
-import { countMissingRuns, computeDrillVerdict, type CaseSummary, type WorstAndMedian } from "../analysis-summary";
+import {
+  countUnstartedDrillRuns,
+  computeDrillVerdict,
+  type CaseSummary,
+  type WorstAndMedian,
+} from "../analysis-summary";
 import {
   hasRunPassed,
   WORKER_JOB_VARIANTS,
@@ -23,7 +28,7 @@ export function verdictTitle(report: DrillReport): string {
   if (verdict === "failed")
     return `Failed: ${pluralize(runs.filter(({ error, expectations }) => error === null && expectations.some(({ held }) => !held)).length, "run")} of ${runs.length}`;
   if (runs.length === 0) return "Nothing was run";
-  const left = countMissingRuns(report);
+  const left = countUnstartedDrillRuns(report);
   const missing = [
     ...(left > 0 ? [`${pluralize(left, "run")} still to do`] : []),
     ...(broken > 0 ? [`${pluralize(broken, "run")} aborted`] : []),

@@ -10,8 +10,8 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import type { Connection } from "../../systems/connection";
-import { resolveMarketSectionCheckOptions, resolveSmokeOptions } from "./options";
-import { createAcceptanceActionFactory, type AcceptanceDependencies } from "./action";
+import { resolveGoldAndCryptoCheckOptions, resolveSmokeOptions } from "./options";
+import { createAcceptanceCommandWrapper, type AcceptanceDependencies } from "./action";
 import { runAcceptanceChecks, type AcceptanceCheck } from "./result";
 import {
   latencyBaselineSchema,
@@ -22,7 +22,7 @@ import {
   type LatencyBaseline,
   type LatencyTestWorkload,
 } from "./perf";
-import { marketSectionChecks, type ExpectedMarketSectionState } from "./sections";
+import { createGoldAndCryptoPageChecks, type ExpectedGoldAndCryptoPageState } from "./sections";
 import { smokeChecks } from "./smoke";
 import { perfWorkloads } from "./workloads";
 
@@ -30,7 +30,7 @@ interface AcceptanceCommandDependencies extends AcceptanceDependencies {
   /** Builds the checks of `gvfx smoke`. @default checks against the real environment */
   readonly smoke?: (connection: Connection, side: CutoverSide, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
   /** Builds the checks of `gvfx sections`. @default checks against the real environment */
-  readonly sections?: (connection: Connection, expected: ExpectedMarketSectionState) => Promise<AcceptanceCheck[]>;
+  readonly sections?: (connection: Connection, expected: ExpectedGoldAndCryptoPageState) => Promise<AcceptanceCheck[]>;
   /** Builds the workloads of `gvfx perf`. @default perfWorkloads */
   readonly workloads?: (connection: Connection, side: CutoverSide) => Promise<LatencyTestWorkload[]>;
   /** Returns the path of the performance baseline. @default .gvfx/<environment>/perf-baseline.json */
@@ -41,10 +41,10 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
   const {
     smoke = async (connection, side, signal) => smokeChecks(await resolveSmokeOptions(connection, side, signal)),
     sections = async (connection, expected) =>
-      marketSectionChecks(await resolveMarketSectionCheckOptions(connection, expected)),
+      createGoldAndCryptoPageChecks(await resolveGoldAndCryptoCheckOptions(connection, expected)),
   } = io;
   const { workloads = perfWorkloads, baseline: baselineFile = perfBaselinePath } = io;
-  const perform = createAcceptanceActionFactory(environment, io);
+  const perform = createAcceptanceCommandWrapper(environment, io);
   return [
     new Command("smoke")
       .description("check a side's API and frontend responses, and that new rows arrive")
@@ -71,7 +71,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
       .action(
         perform(
           "sections",
-          async ({ connection, signal }, { expect }: { readonly expect: ExpectedMarketSectionState }) => ({
+          async ({ connection, signal }, { expect }: { readonly expect: ExpectedGoldAndCryptoPageState }) => ({
             checks: await runAcceptanceChecks(await sections(connection, expect), signal),
           }),
         ),

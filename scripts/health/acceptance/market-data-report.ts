@@ -9,7 +9,7 @@ export const WORKER_LOG_HINT = "gvfx logs gvfx-worker --since 15m";
 export const CANDLE_FEED_PAUSED_FIX = "resume the candle feed in the app";
 
 /** Returns a failed check listing the functions that the worker's preload script needs but the app does not export. */
-export function buildMissingAppFunctionsFailure(missing: readonly string[]): CheckOutcome {
+export function buildMissingAppExportsOutcome(missing: readonly string[]): CheckOutcome {
   return failedOutcome(
     `the app lacks ${missing.join(", ")}, which the worker's preload script needs`,
     "restore the export in the app, or update runtime/app-preload/app-functions.ts",

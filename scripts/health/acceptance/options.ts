@@ -12,12 +12,12 @@ import { listExchangeFaults, readWorkerMarketDataReport } from "../../data/backf
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
 import { openClientIfCredentialsSet, type Connection } from "../../systems/connection";
 import { createCommandHints } from "../../systems/connect";
-import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
+import { resolveLegacyOrNomadServiceUrls, type CutoverSide } from "../../systems/sides";
 import { assessLease, type LeaseStatus } from "../../worker/assess";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import type { WorkerState } from "../../worker/sources";
 import { readLease } from "../../worker/read-lease";
-import type { ExpectedMarketSectionState, MarketSectionCheckOptions } from "./sections";
+import type { ExpectedGoldAndCryptoPageState, GoldAndCryptoCheckOptions } from "./sections";
 import type { SmokeOptions } from "./smoke";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
@@ -118,10 +118,10 @@ async function resolveConvexSide(connection: Connection, side: CutoverSide): Pro
  * Builds the options of the section checks.
  * @throws Error when the lab is not running, or a credential is missing
  */
-export async function resolveMarketSectionCheckOptions(
+export async function resolveGoldAndCryptoCheckOptions(
   connection: Connection,
-  expected: ExpectedMarketSectionState,
-): Promise<MarketSectionCheckOptions> {
+  expected: ExpectedGoldAndCryptoPageState,
+): Promise<GoldAndCryptoCheckOptions> {
   return {
     expected,
     frontends: frontendAddresses(connection, "nomad"),
@@ -139,7 +139,7 @@ export async function resolveMarketSectionCheckOptions(
  */
 export function frontendAddresses(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;
-  return resolveCutoverSideUrls(connection, side, {
+  return resolveLegacyOrNomadServiceUrls(connection, side, {
     what: "the frontend",
     nomad: env.ports.frontend,
     legacy: env.legacy.ports.frontend,
@@ -149,7 +149,7 @@ export function frontendAddresses(connection: Connection, side: CutoverSide): st
 /** Returns a side's RL service URLs: for Nomad, one per app node's gateway. */
 export function rlServiceAddresses(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;
-  return resolveCutoverSideUrls(connection, side, {
+  return resolveLegacyOrNomadServiceUrls(connection, side, {
     what: "the RL service",
     nomad: env.ports.rlService,
     legacy: env.legacy.ports.rlService,

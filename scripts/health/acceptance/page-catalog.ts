@@ -2,7 +2,7 @@
  * Reads the market catalog (the trading pairs) from the frontend's scripts, because the pages render in the browser and
  * their HTML contains no pair names.
  */
-import type { MarketCatalog, Section } from "../../../contracts/markets";
+import type { MarketCatalog, MarketSection } from "../../../contracts/markets";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 
 const REBUILD_FRONTEND_FIX = "the frontend's image has another catalog: build it with this environment's pairs";
@@ -37,7 +37,7 @@ function findCatalogs(script: string): MarketCatalog[] {
 export function checkFrontendTradingPairs(
   html: string,
   scripts: readonly string[],
-  section: Section,
+  section: MarketSection,
   wanted: readonly string[],
 ): CheckOutcome {
   const offered = scripts.flatMap(findCatalogs).map((catalog) => catalog[section].join(", "));

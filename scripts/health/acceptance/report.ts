@@ -9,7 +9,7 @@ import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";
 import { renderHtmlTable } from "../../deploy/preview/page/table";
 import { formatDuration, pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
-import type { AcceptanceResult, AcceptanceMeasurement, TimelineLane } from "./result";
+import type { AcceptanceResult, AcceptanceMeasurement, TimelineChartRow } from "./result";
 
 export function formatAcceptanceResult({ name, environment, checks, figures }: AcceptanceResult): string {
   const width = Math.max(0, ...checks.map(({ title }) => title.length), ...figures.map(({ title }) => title.length));
@@ -63,7 +63,7 @@ const VERDICT_HEADINGS: Readonly<Record<CheckVerdict, string>> = {
   fail: "Not everything passed",
   inconclusive: "Some checks were inconclusive",
 };
-const COLOURS: Readonly<Record<TimelineLane["stretches"][number]["kind"], string>> = {
+const COLOURS: Readonly<Record<TimelineChartRow["stretches"][number]["kind"], string>> = {
   good: "#2a7a4b",
   bad: "#b3261e",
   fault: "#8a6d00",
@@ -124,7 +124,7 @@ const ROW_HEIGHT = 26;
  * Renders the timeline as one bar per interval. Each bar's text is in its tooltip, and in a table for readers who
  * cannot distinguish the colours.
  */
-function timelineHtml(lanes: readonly TimelineLane[]): Html {
+function timelineHtml(lanes: readonly TimelineChartRow[]): Html {
   const end = Math.max(1, ...lanes.flatMap(({ stretches }) => stretches.map(({ to }) => to)));
   const x = (at: number): string => (LABEL_WIDTH + (at / end) * CHART_WIDTH).toFixed(1);
   return html`<svg viewBox="0 0 ${String(LABEL_WIDTH + CHART_WIDTH + 10)} ${String(lanes.length * ROW_HEIGHT + 20)}" \

@@ -24,7 +24,7 @@ export interface AcceptanceMeasurement {
 }
 
 /** One row of a timeline. Times are in milliseconds since the command began. */
-export interface TimelineLane {
+export interface TimelineChartRow {
   readonly label: string;
   readonly stretches: readonly {
     readonly from: number;
@@ -45,7 +45,7 @@ export interface AcceptanceResult {
   readonly verdict: CheckVerdict;
   readonly checks: readonly CheckResult[];
   readonly figures: readonly AcceptanceMeasurement[];
-  readonly lanes: readonly TimelineLane[];
+  readonly lanes: readonly TimelineChartRow[];
 }
 
 export function overallVerdict(checks: readonly Pick<CheckResult, "outcome">[]): CheckVerdict {

@@ -3,7 +3,13 @@
  * of the market catalog, and load their candles.
  */
 import { z } from "zod";
-import { hasPair, ingestedPairs, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
+import {
+  hasPair,
+  ingestedPairs,
+  MARKET_SECTIONS,
+  type MarketCatalog,
+  type MarketSection,
+} from "../../../contracts/markets";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
@@ -12,12 +18,12 @@ import { checkFrontendTradingPairs, findPageScriptUrls } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
 import { sendAppRequest } from "../../systems/app/request";
 
-export type ExpectedMarketSectionState = "open" | "closed";
+export type ExpectedGoldAndCryptoPageState = "open" | "closed";
 
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
-export interface MarketSectionCheckOptions {
-  readonly expected: ExpectedMarketSectionState;
+export interface GoldAndCryptoCheckOptions {
+  readonly expected: ExpectedGoldAndCryptoPageState;
   /** Base URLs of the frontend, one per gateway. Each is checked. */
   readonly frontends: readonly string[];
   /** Base URLs of the API, one per gateway. */
@@ -33,13 +39,13 @@ export interface MarketSectionCheckOptions {
 /** Matches the gateway's response for a closed section (constructs/gateway/haproxy.ts). */
 const SECTION_CLOSED_PATTERN = /not open yet/;
 
-const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), section: z.enum(SECTIONS) })) });
+const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), section: z.enum(MARKET_SECTIONS) })) });
 
 const candlesSchema = z.object({ data: z.array(z.object({ open_time: z.string(), close: z.coerce.number() })) });
 
-export function marketSectionChecks(options: MarketSectionCheckOptions): AcceptanceCheck[] {
+export function createGoldAndCryptoPageChecks(options: GoldAndCryptoCheckOptions): AcceptanceCheck[] {
   const { expected, frontends, apis, token, catalog, ingested = ingestedPairs(catalog) } = options;
-  return SECTIONS.flatMap((section): AcceptanceCheck[] => [
+  return MARKET_SECTIONS.flatMap((section): AcceptanceCheck[] => [
     {
       id: `${section}-route`,
       title: `/${section} is ${expected}`,
@@ -73,8 +79,8 @@ export function marketSectionChecks(options: MarketSectionCheckOptions): Accepta
  * without a token.
  */
 function candlesCheck(
-  section: Section,
-  { frontends, catalog, ingested, interval = "1m" }: MarketSectionCheckOptions,
+  section: MarketSection,
+  { frontends, catalog, ingested, interval = "1m" }: GoldAndCryptoCheckOptions,
 ): AcceptanceCheck {
   const load = async (
     url: string,
@@ -145,8 +151,8 @@ async function checkEveryUrl(
 
 async function checkSectionRoute(
   url: string,
-  section: Section,
-  { expected, catalog }: MarketSectionCheckOptions,
+  section: MarketSection,
+  { expected, catalog }: GoldAndCryptoCheckOptions,
   signal: AbortSignal,
 ): Promise<CheckOutcome> {
   const { status, headers, text } = await requestNomadSide(url, undefined, signal);
@@ -190,7 +196,7 @@ async function checkSectionRoute(
   );
 }
 
-function checkPairList(answer: HttpResponse, section: Section, wanted: readonly string[]): CheckOutcome {
+function checkPairList(answer: HttpResponse, section: MarketSection, wanted: readonly string[]): CheckOutcome {
   if (answer.status !== 200)
     return failedOutcome(
       `the API's list of trading pairs for ${section} returned status ${answer.status}`,

@@ -30,7 +30,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
  * after the previous worker's last poll, and takes 85 s at 300 ms per request. The remaining time allows for a second
  * poll, in case the first skips the trades feed.
  */
-export const POLLED_FEED_WRITE_TIMEOUT = Duration.minutes(5);
+export const POLLED_MARKET_DATA_WAIT_TIMEOUT = Duration.minutes(5);
 
 /** Number of times that the smoke check queries the market data while waiting for a new row. */
 const NEW_ROW_READS = 5;

@@ -5,7 +5,7 @@
 import { Command } from "commander";
 import { z } from "zod";
 import { GUARDIAN_PORT, JOBS } from "../../../contracts/services";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import { UserError } from "../../command/errors";
@@ -59,7 +59,9 @@ Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test co
           throw new UserError(
             `${JOBS.guardian} is not running, so an outage would raise no alert.\nFix: ${gvfx} deploy cutover`,
           );
-        const command = ["docker", "exec", task.container, "bun", "-e", TEST_ALERT_SCRIPT].map(quoted).join(" ");
+        const command = ["docker", "exec", task.container, "bun", "-e", TEST_ALERT_SCRIPT]
+          .map(quoteShellWord)
+          .join(" ");
         const output = await script(connection.machine(task.node.name), `${command}\n`);
         const result = resultSchema.safeParse(parseJson(output.join(""))).data;
         if (!result)

@@ -1,7 +1,7 @@
 /** `gvfx alerts silence`: silences an alert for a time, ends a silence, or lists the silences. */
 import { Command, Option } from "commander";
 import { outageSettings } from "../../../constructs/jobs/guardian-outages";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
@@ -16,7 +16,7 @@ import { pollUntil } from "../../command/poll";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
 import { formatAlertSilenceExpiry } from "../status/pages";
-import { readOpenPagesAndSilences, readSilences, updateSilences } from "../../systems/guardian";
+import { readOpenAlertPagesAndSilences, readSilences, updateSilences } from "../../systems/guardian";
 
 /** Maximum duration of an alert silence, so that a silenced alert is not forgotten. */
 const LONGEST_SILENCE = Duration.days(7);
@@ -72,7 +72,7 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
     );
 }
 
-const formatId = (id: string): string => (/^[\w:./-]+$/.test(id) ? id : quoted(id));
+const formatId = (id: string): string => (/^[\w:./-]+$/.test(id) ? id : quoteShellWord(id));
 
 /** Returns the ids of the alerts that can be silenced before they fire, as a map from short or full id to full id. */
 function listPlannableIds(env: Environment): Map<string, string> {
@@ -99,7 +99,11 @@ function listPlannableIds(env: Environment): Map<string, string> {
 
 async function changeSilence(
   { env, connection, printResult }: CommandContext,
-  { readPages = readOpenPagesAndSilences, store = connection, confirmWithin = CONFIRM_WITHIN }: SilenceDependencies,
+  {
+    readPages = readOpenAlertPagesAndSilences,
+    store = connection,
+    confirmWithin = CONFIRM_WITHIN,
+  }: SilenceDependencies,
   given: string,
   { for: duration, end }: SilenceOptions,
 ): Promise<number> {

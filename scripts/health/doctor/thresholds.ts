@@ -34,26 +34,26 @@ export const MIN_CONSUL_DISK_SPACE = Size.gibibytes(1);
 /** Default of `images.expectedSize`. The machine learning image alone is several GiB. */
 export const ASSUMED_IMAGES_SIZE = Size.gibibytes(10);
 /** Free space required for Docker images, as a multiple of their size. A canary deployment needs two versions. */
-export const IMAGE_SPACE_FACTOR = 2;
+export const DISK_SPACE_PER_IMAGE_BYTE = 2;
 /**
  * Factor by which images need more space in Docker's containerd image store, which also keeps each layer compressed, at
  * up to half of its size.
  */
-export const CONTAINERD_IMAGE_SPACE_FACTOR = 1.5;
+export const CONTAINERD_IMAGE_SIZE_MULTIPLIER = 1.5;
 /** Default of `dataPlane.expectedSize`. Doctor cannot measure the data, because it runs before the data migration. */
-export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
+export const DEFAULT_EXPECTED_APP_DATA_SIZE = Size.gibibytes(5);
 /**
  * Free space required for the data volumes, as a multiple of the data's size. Covers Postgres with its WAL, MinIO, and
  * a snapshot import, which temporarily doubles the data. `maxSlotWal` (the WAL limit of a replication slot) is added to
  * the result.
  */
-export const VOLUME_SPACE_FACTOR = 4;
+export const VOLUME_SPACE_PER_DATA_BYTE = 4;
 /**
  * Free space required for backups, as a multiple of the data's size. Covers the first base backup and weeks of changes,
  * given that restic compresses and stores only changed pages. Twice `maxSlotWal` (the WAL limit of a replication slot)
  * is added: once for the WAL that the receiver writes to disk when it catches up, and once for the backup of that WAL.
  */
-export const BACKUP_SPACE_FACTOR = 6.4;
+export const BACKUP_SPACE_PER_DATA_BYTE = 6.4;
 /** Minimum fraction of free inodes. Without free inodes, writes fail as if the disk were full. */
 export const MIN_FREE_INODE_FRACTION = 0.1;
 
@@ -76,12 +76,12 @@ export const MAX_CONSUL_MINOR_VERSION_LAG = 2;
  * Minimum remaining lifetime of the Consul and Vault tokens for a first deploy, which must not expire midway. That
  * deploy waits up to 15 minutes for the witness server's VM, and several minutes for each node.
  */
-export const MIN_TOKEN_LIFETIME = Duration.hours(1);
+export const MIN_CONSUL_VAULT_TOKEN_TTL = Duration.hours(1);
 /**
  * Minimum remaining lifetime of a personal device's tailnet key, such as a laptop's. It is renewed at each login, and
  * must outlast the migration.
  */
-export const MIN_PERSONAL_DEVICE_KEY_LIFETIME = Duration.days(30);
+export const MIN_PERSONAL_TAILNET_KEY_TTL = Duration.days(30);
 /**
  * Minimum remaining lifetime of a CA certificate, so that there is time to plan a rotation before the cluster's
  * connections fail.

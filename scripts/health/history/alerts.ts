@@ -1,5 +1,5 @@
 /** Reads past alerts from two sources: Prometheus, and the event log that the guardian (the monitoring job) writes. */
-import { GUARDIAN_LEDGER } from "../../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import type { Connection } from "../../systems/connection";
 import { NomadVariablesClient, type VariableItems } from "../../systems/nomad/variables";
 import type { HistoryEvent } from "./events";
@@ -74,8 +74,10 @@ function mergeIntoIntervals(times: readonly number[], step: number): { from: num
  */
 async function readGuardianEvents(connection: Connection, since: number): Promise<HistoryEvent[]> {
   const variables = new NomadVariablesClient(connection.nomad("reader"));
-  const first = `${GUARDIAN_LEDGER}/${new Date(since).toISOString().replace(/[-:.]/g, "")}`;
-  const entries = await variables.readAll((await variables.list(GUARDIAN_LEDGER)).filter((path) => path >= first));
+  const first = `${GUARDIAN_LEDGER_PATH_PREFIX}/${new Date(since).toISOString().replace(/[-:.]/g, "")}`;
+  const entries = await variables.readAll(
+    (await variables.list(GUARDIAN_LEDGER_PATH_PREFIX)).filter((path) => path >= first),
+  );
   return entries.flatMap((items) => {
     const what = describeLedgerEntry(items);
     return what === undefined ? [] : [{ at: Date.parse(items.at), who: "guardian", what: "said" as const, then: what }];

@@ -1,6 +1,6 @@
 /** `gvfx logs` and `gvfx exec`. Both locate a job through Nomad, and connect to its node over SSH. */
 import { Command, Option } from "commander";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
@@ -12,7 +12,7 @@ import { NomadClient } from "../../systems/nomad/client";
 import { NomadTaskLogs } from "../../systems/nomad/task-logs";
 import { runInteractive, runScript, type SshTarget } from "../../systems/ssh";
 import { printJobLogs } from "./job-logs";
-import { LOGGED_SYSTEMD_UNITS, parseLineCount, parsePattern, parseSince } from "./options";
+import { SYSTEMD_UNITS_WITH_VIEWABLE_LOGS, parseLineCount, parsePattern, parseSince } from "./options";
 import type { RunOnNode } from "./search/container";
 import { JobLogSearch, type JobSearchContext } from "./search/job";
 import { searchJournal } from "./search/journal";
@@ -83,7 +83,11 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
     )
     .option("--since <duration>", "only lines of this last period, such as 15m or 2d", parseSince)
     .option("--grep <pattern>", "only lines that match this regular expression", parsePattern)
-    .addOption(new Option("--unit <unit>", "systemd unit, for a node").choices(LOGGED_SYSTEMD_UNITS).default("nomad"))
+    .addOption(
+      new Option("--unit <unit>", "systemd unit, for a node")
+        .choices(SYSTEMD_UNITS_WITH_VIEWABLE_LOGS)
+        .default("nomad"),
+    )
     .addHelpText("after", LOGS_HELP + CREDENTIALS_HELP)
     .action(
       run(
@@ -96,7 +100,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
           const status = `${gvfx} status`;
           const place = resolveNodeOrJob(env, name);
           const runOnNode: RunOnNode = async (node, command, onLine) =>
-            script(connection.machine(node), killOnDisconnectScript(command), onLine, signal);
+            script(connection.machine(node), buildKillOnSshDisconnectScript(command), onLine, signal);
           if ("job" in place && searching) {
             const context = { nomad: taskLogs(connection, signal), run: runOnNode, write, note, gvfx, signal };
             const search = new JobLogSearch(place.job, { since, grep, tail }, context);
@@ -176,9 +180,9 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
  * left running on the node. The braces make the shell read the whole script before `cat` starts to consume the same
  * standard input.
  */
-export function killOnDisconnectScript(command: readonly string[]): string {
+export function buildKillOnSshDisconnectScript(command: readonly string[]): string {
   return `{ exec 3<&0
-${command.map(quoted).join(" ")} 2>&1 </dev/null & it=$!
+${command.map(quoteShellWord).join(" ")} 2>&1 </dev/null & it=$!
 { cat <&3; kill $it; } >/dev/null 2>&1 & watch=$!
 wait $it; status=$?; kill $watch; exit $status; }
 `;

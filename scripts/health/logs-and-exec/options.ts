@@ -4,7 +4,7 @@ import { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 
 /** The systemd units whose logs can be read on a node. */
-export const LOGGED_SYSTEMD_UNITS = ["nomad", "consul", "docker", "ssh"] as const;
+export const SYSTEMD_UNITS_WITH_VIEWABLE_LOGS = ["nomad", "consul", "docker", "ssh"] as const;
 
 /** Parses a line count option. @throws InvalidArgumentError, which Commander prints with the option's name */
 export function parseLineCount(text: string): number {

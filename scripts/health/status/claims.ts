@@ -17,14 +17,14 @@ export interface ObservedProcedureClaims {
   readonly ledgerError?: string;
 }
 
-export async function readClaims(connection: Connection): Promise<ObservedProcedureClaims> {
+export async function readProcedureClaims(connection: Connection): Promise<ObservedProcedureClaims> {
   let ledgerError: string | undefined;
   const asReader = { ...connection, nomad: () => connection.nomad("reader") };
   const claims = await tryQuery(() => openProcedureClaims(asReader, (line) => (ledgerError = line)).inspect());
   return { claims, ledgerError };
 }
 
-export function findClaimProblems(
+export function findProcedureClaimProblems(
   claims: ObservedProcedureClaims["claims"],
   help: SuggestedCommandLines,
 ): StatusProblem[] {
@@ -44,7 +44,7 @@ const CLAIM_STATE_TEXTS: Readonly<Record<ProcedureClaimStatus["state"], string>>
   stale: "exited without releasing its claim, which blocks nothing",
 };
 
-export function formatClaimsSection(claims: ObservedProcedureClaims["claims"] | undefined): string[] {
+export function formatProcedureClaimsSection(claims: ObservedProcedureClaims["claims"] | undefined): string[] {
   if (!claims || "error" in claims || claims.value.length === 0) return [];
   const lines = claims.value.map((claim) => {
     const { state, downtime } = claim;

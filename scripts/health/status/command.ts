@@ -15,7 +15,7 @@ import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 import { listEvents } from "../history/events";
 import { formatEventHistory } from "../history/format-events";
 import { readAlertHistory } from "../history/alerts";
-import { formatClaimsSection } from "./claims";
+import { formatProcedureClaimsSection } from "./claims";
 import { formatMarketDataSection } from "./market-data";
 import { formatOpenAlertsSection } from "./pages";
 import { formatPositionsSection } from "./positions";
@@ -28,7 +28,7 @@ import {
   formatClusterSection,
   formatJobsSection,
   formatFreshnessAndExpiry,
-  formatRecoverySection,
+  formatDisasterRecoverySection,
   formatHealthVerdict,
 } from "./format-status";
 import { formatTradingAgentSection, formatTradingHalt } from "./trading";
@@ -132,10 +132,10 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatTradingAgentSection(status.agent),
     ...formatPositionsSection(status.positions, at),
     ...formatMarketDataSection(status.marketData),
-    ...formatClaimsSection(status.claims),
+    ...formatProcedureClaimsSection(status.claims),
     ...formatJobsSection(jobs),
     ...(kills.length === 0 ? [] : ["", ...kills]),
-    ...formatRecoverySection(status.continuousBackup, status.kit),
+    ...formatDisasterRecoverySection(status.continuousBackup, status.kit),
     ...formatStorageSection(status.storage, at),
     ...formatFreshnessAndExpiry(ages, ends, at),
     ...formatOpenAlertsSection(status),

@@ -3,7 +3,7 @@ import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/ba
 import { STREAM_REPORT_SECONDS, STREAM_STATUS_VARIABLE, type StreamStatus } from "../../../contracts/backup-stream";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import { getBackupNode, type Environment } from "../../../environments/schema";
 import { CLOCK_SKEW_FIX_HINT, isInFuture, parsePastTime } from "../../../runtime/shared/clock-skew";
 import { formatRange } from "../../data/restore/select/ranges";
 import type { SuggestedCommandLines } from "../../systems/connection";
@@ -109,7 +109,7 @@ export function assessContinuousBackup(
     ...(lags.length > 0 && { lagSeconds: Math.max(0, Math.min(...lags)) / 1_000 }),
     ...(runs.backlogBytes && { offSiteBacklogBytes: Number(runs.backlogBytes) }),
     ...(isUp(env.dataPlane.node) &&
-      !isUp(nodeWithoutData(env).name) && { singleNode: { node: env.dataPlane.node, offSite: s3 !== undefined } }),
+      !isUp(getBackupNode(env).name) && { singleNode: { node: env.dataPlane.node, offSite: s3 !== undefined } }),
     ...(what && {
       problem: { what: `continuous backup: ${what}`, help: futureTime ? CLOCK_SKEW_FIX_HINT : help.job(job) },
     }),

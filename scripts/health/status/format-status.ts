@@ -102,7 +102,7 @@ export function formatJobsSection(jobs: readonly JobStatus[]): string[] {
   ];
 }
 
-export function formatRecoverySection(
+export function formatDisasterRecoverySection(
   backup: QueryResult<ContinuousBackupStatus>,
   kit: RecoveryKitFreshness,
 ): string[] {

@@ -1,6 +1,6 @@
 /** Reports which commit of the app runs, and whether a release was left unfinished. */
 import { UNPINNED_IMAGES, type ImageLock } from "../../../contracts/images";
-import { imageLock } from "../../../environments/files";
+import { readEnvironmentImageLock } from "../../../environments/files";
 import { formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import { describeMinioImageAdvisory } from "../../deploy/image-advisory";
@@ -8,7 +8,7 @@ import {
   abbreviateCommit,
   findLastDeployedRelease,
   formatRelease,
-  formatResumeHint,
+  formatUnfinishedReleaseHint,
   openReleaseHistory,
   parseCommitFromImageSource,
   type ReleaseHistory,
@@ -58,7 +58,7 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
       );
     }),
     tryQuery(async () => openReleaseHistory(connection).read()),
-    tryQuery(async () => imageLock(env)),
+    tryQuery(async () => readEnvironmentImageLock(env)),
   ]);
   const recorded = "value" in history ? history.value : undefined;
   const deployed = "value" in jobs ? jobs.value : undefined;
@@ -105,7 +105,7 @@ export function assessRelease(
     })),
     pinned: lock ? jobs.every(({ role, registered }) => lock[role].digest === registered) : null,
     ...(pending && {
-      pending: { what: `${formatRelease(pending)} is unfinished`, help: formatResumeHint(pending, gvfx) },
+      pending: { what: `${formatRelease(pending)} is unfinished`, help: formatUnfinishedReleaseHint(pending, gvfx) },
     }),
   };
 }

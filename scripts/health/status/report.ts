@@ -350,7 +350,7 @@ function leaseProblems({ consul, lease }: ObservedPlatform, help: SuggestedComma
 }
 
 /** Lists the reasons why it could not be verified that exactly one worker runs. */
-export function explainUnverifiedWorkerCount({ lease }: Pick<ObservedPlatform, "lease">): string[] {
+export function listReasonsWorkerCountIsUnverified({ lease }: Pick<ObservedPlatform, "lease">): string[] {
   if ("error" in lease) return [];
   const { verdict, holder, runs, seen } = lease.value;
   const { unleased = { problem: "it was not queried" } } = seen;

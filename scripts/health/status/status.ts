@@ -11,12 +11,12 @@ import { listAppNodeNomadUrls } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
-import { readMarketDataReport, readOpenPagesAndSilences } from "../../systems/guardian";
+import { readMarketDataReport, readOpenAlertPagesAndSilences } from "../../systems/guardian";
 import { createTradingHaltClients } from "../../trading/access";
 import { readTradingStateIfHalted } from "../../trading/operations";
 import { listPositionReadErrors, readPositionsStatus, type PositionsStatus } from "../../trading/positions";
 import type { TradingHaltState } from "../../trading/state";
-import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "./claims";
+import { findProcedureClaimProblems, readProcedureClaims, type ObservedProcedureClaims } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
 import { findMarketDataStatusProblems, deriveMarketDataStatus } from "./market-data";
 import { observePlatform, tryQuery } from "./observation";
@@ -34,7 +34,7 @@ import {
   findExpiryProblems,
   assessJobs,
   findPlatformProblems,
-  explainUnverifiedWorkerCount,
+  listReasonsWorkerCountIsUnverified,
   type DataFreshness,
   type ExpiringItem,
   type ObservedPlatform,
@@ -55,7 +55,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const sources = createPlatformStatusClients(connection);
   // Double the timeout, because reading the unresolved alerts takes two requests: to Nomad, then to the guardian job.
   const signal = AbortSignal.timeout(2 * STATUS_REQUEST_OPTIONS.responseTimeout.milliseconds);
-  const pages = tryQuery(() => readOpenPagesAndSilences(connection, signal));
+  const pages = tryQuery(() => readOpenAlertPagesAndSilences(connection, signal));
   const marketData = tryQuery(() => readMarketDataReport(connection, signal));
   const positions = readPositionsStatus(connection, "skip");
   const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
@@ -64,7 +64,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     tryQuery(() => readBackupReports(sources.nomad())),
     tryQuery(() => readStorageStatus(env, sources.nomad(), new Date())),
     tryQuery(() => readCertificateExpiries(env, listAppNodeNomadUrls(connection), nomadCaCertificate(connection))),
-    readClaims(connection),
+    readProcedureClaims(connection),
     readRecoveryKitStatus(connection),
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readTradingAgentStatus(connection),
@@ -186,7 +186,7 @@ export function assembleStatus(
     .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
   const unchecked = [
     ...parts.flatMap((part) => ("error" in part && part.unchecked ? [part.error] : [])),
-    ...explainUnverifiedWorkerCount(platform),
+    ...listReasonsWorkerCountIsUnverified(platform),
     ...findTradingAgentProblems(agent).unchecked,
     ...(positions ? listPositionReadErrors(positions) : []),
     ...(nomadAnswers ? market.unchecked : []),
@@ -224,7 +224,7 @@ export function assembleStatus(
       ...findPositionProblems(positions),
       ...findTradingAgentProblems(agent).problems,
       ...market.problems,
-      ...findClaimProblems(claims, help),
+      ...findProcedureClaimProblems(claims, help),
       ...findReleaseProblems(release, claims),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),
       ...(nomadAnswers ? failed("continuous backup", continuousBackup, help.job(JOBS.backupStream)) : []),

@@ -6,7 +6,7 @@ import { selectMonitoredJobs, storageSettings } from "../../../constructs/jobs/g
 import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
 import { DECLARED_JOB_PREFIX, JOBS, listJobRecords } from "../../../contracts/services";
-import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import { getBackupNode, type Environment } from "../../../environments/schema";
 import { parsePastTime } from "../../../runtime/shared/clock-skew";
 import {
   assessDiskTrends,
@@ -47,7 +47,7 @@ export async function readStorageStatus(
   );
   const limits = {
     data: { ...disks.data, node: env.dataPlane.node },
-    backup: { ...disks.backup, node: nodeWithoutData(env).name },
+    backup: { ...disks.backup, node: getBackupNode(env).name },
   };
   const monitored = Object.keys(selectMonitoredJobs(listJobRecords(env))).filter(
     (job) => !env.app?.jobs?.[job.slice(DECLARED_JOB_PREFIX.length)]?.paused,

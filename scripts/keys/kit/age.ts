@@ -15,7 +15,7 @@ const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";
 const loadAge = () => import("age-encryption");
 
 /** Validates the recipients. @throws ProblemError for the first one that is not an age public key */
-export async function checkRecipients(recipients: readonly string[]): Promise<void> {
+export async function validateAgeRecipients(recipients: readonly string[]): Promise<void> {
   const { Encrypter } = await loadAge();
   for (const [index, recipient] of recipients.entries())
     try {

@@ -26,7 +26,7 @@ export type RecoveryKitSecrets = Readonly<Record<string, Readonly<Record<string,
  * Saved state of the cutover from legacy: its Consul keys (traffic routing, worker owner, check results), and its event
  * log (ledger) entries by Nomad variable path.
  */
-export type CutoverRecords = z.infer<typeof cutoverSchema>;
+export type SavedCutoverState = z.infer<typeof cutoverSchema>;
 
 export interface RecoveryKit {
   readonly environment: string;
@@ -36,7 +36,7 @@ export interface RecoveryKit {
   /** File contents by path. A path is relative to the working directory, or absolute if the file is outside it. */
   readonly files: ReadonlyMap<string, Buffer>;
   readonly secrets: RecoveryKitSecrets;
-  readonly cutover: CutoverRecords;
+  readonly cutover: SavedCutoverState;
 }
 
 const zipEntryName = (path: string): string => (isAbsolute(path) ? `outside${path}` : `files/${path}`);

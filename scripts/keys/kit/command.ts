@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import password from "@inquirer/password";
 import { Command, Option } from "commander";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { rejectCheckoutSubdirectory } from "../../../environments/source-root";
 import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted, UserError } from "../../command/errors";
@@ -15,7 +15,7 @@ import { withLocks } from "../../procedure/lock-lifetime";
 import { openConsulOnlyClaimClient } from "../../procedure/open-claims";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import { SecretValueSource, formatInputFileName, type SecretValueSourceDependencies } from "../secrets/value-source";
-import { checkRecipients, decryptWithAge, parseIdentities, type EncryptionKey } from "./age";
+import { validateAgeRecipients, decryptWithAge, parseIdentities, type EncryptionKey } from "./age";
 import { unzipRecoveryKit, type RecoveryKit } from "./archive";
 import type { RecoveryKitConflictPolicy } from "./conflict";
 import {
@@ -25,7 +25,7 @@ import {
   requireUnusedOutputPath,
   writeRecoveryKit,
 } from "./create";
-import { restoreCutoverRecords } from "./cutover";
+import { restoreCutoverStateFromKit } from "./cutover";
 import { restoreFiles } from "./restore-files";
 import { restoreSecrets } from "./secrets";
 import { checkConsulSnapshotToken } from "./snapshot-token";
@@ -76,7 +76,7 @@ export function recoveryKitCommand(environment: () => Environment, io: RecoveryK
   }
 
   async function chooseEncryptionKey(recipients: readonly string[]): Promise<EncryptionKey> {
-    await checkRecipients(recipients);
+    await validateAgeRecipients(recipients);
     if (recipients.length > 0) return { recipients };
     const passphrase = await promptForPassphrase("Passphrase of the new kit:");
     if (passphrase.trim().length < MIN_PASSPHRASE_LENGTH)
@@ -181,7 +181,7 @@ export function recoveryKitCommand(environment: () => Environment, io: RecoveryK
           );
         const fields = Object.values((await openKit(file, flags)).secrets).flatMap((path) => Object.entries(path));
         const keys = fields.filter(([field]) => DATA_RESTORE_SECRETS.includes(field));
-        write(keys.map(([field, value]) => `export ${field}=${quoted(value)}`).join("\n"));
+        write(keys.map(([field, value]) => `export ${field}=${quoteShellWord(value)}`).join("\n"));
       }),
     );
   return command;
@@ -199,7 +199,7 @@ async function restoreToCluster(
   const store = connection.secrets("read, create and update the secrets");
   const secrets = await restoreSecrets(env, store, kit.secrets, onConflict);
   for (const line of secrets.lines) write(line);
-  const cutover = await restoreCutoverRecords(connection, kit.cutover);
+  const cutover = await restoreCutoverStateFromKit(connection, kit.cutover);
   for (const line of cutover.lines) write(line);
   const tokenWarning = await checkConsulSnapshotToken(connection, store);
   if (tokenWarning) write(tokenWarning);

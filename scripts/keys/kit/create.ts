@@ -9,7 +9,7 @@ import type { Connection } from "../../systems/connection";
 import { run } from "../../systems/run";
 import { decryptWithAge, encryptWithAge, type EncryptionKey } from "./age";
 import { zipRecoveryKit, unzipRecoveryKit, type RecoveryKit } from "./archive";
-import { readCutoverRecords } from "./cutover";
+import { readCutoverStateForKit } from "./cutover";
 import { listStateFiles, parseTerraformState, readFilesForRecoveryKit } from "./files";
 import { readSecrets } from "./secrets";
 
@@ -36,7 +36,7 @@ export async function collectRecoveryKitContents(connection: Connection, now: Da
       `the secret store lacks ${lacking.join(", ")}`,
       `see ${gvfxInvocation(env.name)} secrets check. If the store was lost: docs/runbooks/secret-store-lost.md`,
     );
-  const cutover = await readCutoverRecords(connection);
+  const cutover = await readCutoverStateForKit(connection);
   const revision = await readGitRevision();
   // Verify that the kit's files have not changed since they were read. Terraform or cdktf could have modified them if
   // run directly, because that bypasses this CLI's lock in Consul.

@@ -3,15 +3,15 @@
  * results) and its event log (ledger). No deploy recreates this state. Without it, a rebuilt platform routes users to
  * the legacy host, and rejects the `legacy.retired` setting.
  */
-import { EVIDENCE_GATES } from "../../../contracts/evidence";
+import { GATES_THAT_RECORD_EVIDENCE } from "../../../contracts/evidence";
 import { kvPaths } from "../../../contracts/kv";
-import { CUTOVER_VARIABLES } from "../../../contracts/variables";
+import { CUTOVER_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import { isDeepStrictEqual } from "node:util";
 import { errorMessage } from "../../command/format";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadVariablesClient } from "../../systems/nomad/variables";
-import type { CutoverRecords } from "./archive";
+import type { SavedCutoverState } from "./archive";
 
 function openConsul(connection: Connection): ConsulCluster {
   const { addresses, token, transport } = connection.consul();
@@ -20,21 +20,21 @@ function openConsul(connection: Connection): ConsulCluster {
 
 function listCutoverKeys({ env }: Connection): string[] {
   const { workerOwner, traffic, sections, evidence } = kvPaths(env.nomad.namespace);
-  const gates = EVIDENCE_GATES.flatMap((gate) => [`${evidence}/${gate}`, `${evidence}/${gate}.record`]);
+  const gates = GATES_THAT_RECORD_EVIDENCE.flatMap((gate) => [`${evidence}/${gate}`, `${evidence}/${gate}.record`]);
   return [workerOwner, traffic, sections, ...gates];
 }
 
 export function listCutoverLedgerPaths(connection: Connection): Promise<string[]> {
-  return new NomadVariablesClient(connection.nomad("reader")).list(CUTOVER_VARIABLES);
+  return new NomadVariablesClient(connection.nomad("reader")).list(CUTOVER_LEDGER_PATH_PREFIX);
 }
 
-async function readLedger(connection: Connection): Promise<CutoverRecords["ledger"]> {
+async function readLedger(connection: Connection): Promise<SavedCutoverState["ledger"]> {
   const paths = await listCutoverLedgerPaths(connection);
   const entries = await new NomadVariablesClient(connection.nomad("reader")).readAll(paths);
   return Object.fromEntries(paths.map((path, index) => [path, entries[index]]));
 }
 
-export async function readCutoverRecords(connection: Connection): Promise<CutoverRecords> {
+export async function readCutoverStateForKit(connection: Connection): Promise<SavedCutoverState> {
   const consul = openConsul(connection);
   const keys: Record<string, string> = {};
   for (const key of listCutoverKeys(connection)) {
@@ -49,9 +49,9 @@ export async function readCutoverRecords(connection: Connection): Promise<Cutove
  * entries are restored even if Consul fails.
  * @returns a message for each change, and for each part that failed
  */
-export async function restoreCutoverRecords(
+export async function restoreCutoverStateFromKit(
   connection: Connection,
-  { keys, ledger }: CutoverRecords,
+  { keys, ledger }: SavedCutoverState,
 ): Promise<{ readonly lines: readonly string[]; readonly failures: readonly string[] }> {
   const lines: string[] = [];
   const failures: string[] = [];
@@ -81,9 +81,11 @@ async function restoreKey(connection: Connection, savedKey: string, savedValue: 
   return `created in Consul: ${key}${key.endsWith(".record") ? "" : ` = ${value}`}`;
 }
 
-async function restoreLedger(connection: Connection, ledger: CutoverRecords["ledger"]): Promise<string | undefined> {
+async function restoreLedger(connection: Connection, ledger: SavedCutoverState["ledger"]): Promise<string | undefined> {
   const present = await readLedger(connection);
-  const missing = Object.keys(ledger).filter((path) => path.startsWith(`${CUTOVER_VARIABLES}/`) && !present[path]);
+  const missing = Object.keys(ledger).filter(
+    (path) => path.startsWith(`${CUTOVER_LEDGER_PATH_PREFIX}/`) && !present[path],
+  );
   if (missing.length === 0) return undefined;
   if (Object.entries(present).some(([path, items]) => !isDeepStrictEqual(items, ledger[path])))
     return "the cutover's ledger has entries that the kit lacks, so it was not changed";

@@ -1,5 +1,5 @@
 /** Copies the secret store's contents into a recovery kit, and back. */
-import { secretsOf } from "../../../contracts/secrets";
+import { buildSecretCatalog } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
@@ -8,7 +8,8 @@ import { missingSecretsByJob, computeSecretsState, readSecretPaths } from "../se
 import type { RecoveryKitSecrets } from "./archive";
 import { createRecoveryKitConflictError, type RecoveryKitConflictPolicy } from "./conflict";
 
-const listSecretPaths = (env: Environment): string[] => [...new Set(secretsOf(env).map(({ path }) => path))].sort();
+const listSecretPaths = (env: Environment): string[] =>
+  [...new Set(buildSecretCatalog(env).map(({ path }) => path))].sort();
 
 const readAllSecretPaths = async (env: Environment, store: SecretStore) =>
   new Map(await Promise.all(listSecretPaths(env).map(async (path) => [path, await store.read(path)] as const)));
@@ -48,7 +49,7 @@ type FieldsByPath = Map<string, Record<string, string>>;
  * catalog, such as the previous backup encryption keys, keeps its saved path if that path is still in use.
  */
 function locateSecrets(env: Environment, secrets: RecoveryKitSecrets): { located: FieldsByPath; undeclared: string[] } {
-  const catalog = secretsOf(env);
+  const catalog = buildSecretCatalog(env);
   const located: FieldsByPath = new Map(listSecretPaths(env).flatMap((path) => (secrets[path] ? [[path, {}]] : [])));
   const undeclared: string[] = [];
   for (const [former, fields] of Object.entries(secrets))

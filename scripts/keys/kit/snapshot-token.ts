@@ -1,6 +1,6 @@
 /** Checks the one secret in a recovery kit that Consul issued, and that a rebuilt Consul therefore rejects. */
 import { JOBS } from "../../../contracts/services";
-import { secretFor } from "../../../contracts/secrets";
+import { requireJobSecret } from "../../../contracts/secrets";
 import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
@@ -26,7 +26,7 @@ export async function checkConsulSnapshotToken(
   if (!env.dataPlane.backup.clusterSnapshots.consul.permitted) return undefined;
   const fix = replaceSnapshotTokenCommand(gvfxInvocation(env.name));
   try {
-    const token = (await store.read(secretFor(JOBS.backup, FIELD).path))?.fields[FIELD];
+    const token = (await store.read(requireJobSecret(JOBS.backup, FIELD).path))?.fields[FIELD];
     const { addresses, transport } = connection.consul("anybody");
     // A missing token is reported with the other required secrets.
     if (!token || (await new ConsulClient(addresses[0], transport, token).ownToken())) return undefined;

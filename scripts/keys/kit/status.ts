@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { readText } from "../../../contracts/text-file";
-import { GUARDIAN_LEDGER } from "../../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import type { Environment } from "../../../environments/schema";
 import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
@@ -77,7 +77,7 @@ function digestSecrets(secrets: RecoveryKitSecrets): string {
 const digestLedger = (paths: readonly string[]): string =>
   sha256(
     paths
-      .filter((path) => !path.startsWith(`${GUARDIAN_LEDGER}/`))
+      .filter((path) => !path.startsWith(`${GUARDIAN_LEDGER_PATH_PREFIX}/`))
       .sort()
       .join(),
   );
@@ -101,7 +101,7 @@ export function saveRecoveryKitDigests({ environment, createdAt, files, secrets,
   replaceFile(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`, { secret: true });
 }
 
-export const createRecoveryKitCommandLine = ({ name }: Pick<Environment, "name">): string =>
+export const formatKitCreateCommand = ({ name }: Pick<Environment, "name">): string =>
   `${gvfxInvocation(name)} kit create FILE`;
 
 /**
@@ -116,7 +116,7 @@ export async function readRecoveryKitStatus(connection: Connection): Promise<Rec
       (error: unknown) => void unchecked.push(`${what} (${errorMessage(error).split("\n")[0]})`),
     );
   const record = await attempt("its record", () => readRecord(env.name));
-  const fix = createRecoveryKitCommandLine(env);
+  const fix = formatKitCreateCommand(env);
   if (!record) return { state: "missing", changed: [], text: "none was created or restored on this machine", fix };
 
   const [files = record.files, secrets = record.secrets, ledger = record.ledger] = await Promise.all([

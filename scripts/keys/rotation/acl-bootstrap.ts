@@ -1,5 +1,5 @@
 /** Implements the cluster operations of a management token rotation, through Nomad's API and SSH to the app nodes. */
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { omitCredentialVariables } from "../../systems/credentials";
 import type { Connection } from "../../systems/connection";
 import type { NomadEndpoint } from "../../systems/nomad/api";
@@ -61,12 +61,12 @@ export function createAclBootstrapClient(
         await nomad.transferLeadership(next.id);
       }
       // Write the ACL bootstrap reset file on both app nodes, because Nomad's leadership may move before the deploy.
-      for (const node of appNodes) await onNode(node, `umask 077; printf %s ${index} >${quoted(file)}`);
+      for (const node of appNodes) await onNode(node, `umask 077; printf %s ${index} >${quoteShellWord(file)}`);
     },
     async close() {
-      const left = (await Promise.allSettled(appNodes.map((node) => onNode(node, `rm -f ${quoted(file)}`)))).flatMap(
-        ({ status }, index) => (status === "rejected" ? [appNodes[index]] : []),
-      );
+      const left = (
+        await Promise.allSettled(appNodes.map((node) => onNode(node, `rm -f ${quoteShellWord(file)}`)))
+      ).flatMap(({ status }, index) => (status === "rejected" ? [appNodes[index]] : []));
       if (left.length > 0)
         throw new Error(
           `${file} could not be removed on ${left.join(", ")}: ` +

@@ -1,14 +1,19 @@
 /** `gvfx rotate`: rotates the cluster's keys, certificates and ACL tokens. */
 import { Argument, Command } from "commander";
-import { planNextRotationStep, SHARED_KEYS, currentRotationStep, type SharedKey } from "../../../contracts/rotation";
+import {
+  planNextRotationStep,
+  CLUSTER_WIDE_KEY_NAMES,
+  currentRotationStep,
+  type ClusterWideKeyName,
+} from "../../../contracts/rotation";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
-import { createRecoveryKitCommandLine } from "../kit/status";
+import { formatKitCreateCommand } from "../kit/status";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { runProcedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
-import { acquireDeployClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
+import { acquireDeployClaim, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { Terraform, type TerraformDeployOperations } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
@@ -19,21 +24,21 @@ import { planCertificateRotation } from "./certificates";
 import { isCaFileStale, syncCaFile, openKeyRotationStateFile, writeCaFile } from "./files";
 import { planManagementTokenRotation, type AclBootstrapClient } from "./management-token";
 import { createAclBootstrapClient } from "./acl-bootstrap";
-import { sharedKeyCliName, planSharedKeyRotation, type KeyRotationStateFile } from "./shared-keys";
-import { TOKEN_HOLDER_NAMES, planTokenRotation, type TokenHolderName } from "./tokens";
+import { formatCaOrGossipKeyCliName, planCaOrGossipKeyRotation, type KeyRotationStateFile } from "./shared-keys";
+import { ACL_TOKEN_HOLDER_NAMES, planTokenRotation, type AclTokenHolderName } from "./tokens";
 import { approveNodeSshLogins } from "../../systems/machines";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
-const SHARED_KEYS_BY_NAME = Object.fromEntries(SHARED_KEYS.map((key) => [sharedKeyCliName(key), key])) as Readonly<
-  Record<string, SharedKey>
->;
+const SHARED_KEYS_BY_NAME = Object.fromEntries(
+  CLUSTER_WIDE_KEY_NAMES.map((key) => [formatCaOrGossipKeyCliName(key), key]),
+) as Readonly<Record<string, ClusterWideKeyName>>;
 /** Deprecated alias of `ca`, still accepted as a command and as an argument of `rotate`. */
 export const DEPRECATED_CA_COMMAND_NAME = "authority";
 const ROTATION_TARGETS = [
   "certificates",
   ...Object.keys(SHARED_KEYS_BY_NAME),
   "management-token",
-  ...TOKEN_HOLDER_NAMES,
+  ...ACL_TOKEN_HOLDER_NAMES,
 ] as const;
 
 interface RotationDependencies extends CommandIo {
@@ -86,7 +91,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
       false,
     )
     .option("--confirm <environment>", "environment name; required outside a lab, because agents are restarted")
-    .addOption(continueWithoutClaimOption())
+    .addOption(createContinueWithoutClaimOption())
     .addHelpText("after", ROTATE_HELP)
     .action(
       createCommandActionFactory(
@@ -146,7 +151,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
           { trapInterrupt: say },
         );
         if (what.includes("management-token")) say(`commit ${rotations.path}`);
-        if (!writeOnly) say(`create a new recovery kit: ${createRecoveryKitCommandLine(env)}`);
+        if (!writeOnly) say(`create a new recovery kit: ${formatKitCreateCommand(env)}`);
 
         async function planKeys(): Promise<ProcedureStepSequence> {
           if (
@@ -165,7 +170,8 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             ? `commit ${files}; deploy foundation; ${deployer.gvfx} ca, where its file is in use; and repeat this command`
             : `done; commit ${files}. Replace any other copy of the CA certificate (NOMAD_CACERT) with the output of: ${deployer.commandIn("foundation")} output -raw nomad-ca`;
           return [
-            () => planSharedKeyRotation(keys, { ...options, writeOnly, deployed: () => deployed(env, deployer, say) }),
+            () =>
+              planCaOrGossipKeyRotation(keys, { ...options, writeOnly, deployed: () => deployed(env, deployer, say) }),
             { title: "name the files to commit", uninterruptible: true, run: async () => say(advice) },
           ];
         }
@@ -201,19 +207,19 @@ export function caCertificateCommand(environment: () => Environment, io: Rotatio
     );
 }
 
-function isHolder(name: string): name is TokenHolderName {
-  return (TOKEN_HOLDER_NAMES as readonly string[]).includes(name);
+function isHolder(name: string): name is AclTokenHolderName {
+  return (ACL_TOKEN_HOLDER_NAMES as readonly string[]).includes(name);
 }
 
 function formatRotationStatus(file: KeyRotationStateFile): string {
   const rotation = file.read();
   return [
-    ...SHARED_KEYS.map((key) => {
+    ...CLUSTER_WIDE_KEY_NAMES.map((key) => {
       const { accepted, used } = rotation[key];
       const step = currentRotationStep(rotation[key]);
       return (
-        `${sharedKeyCliName(key).padEnd(16)} generation ` +
-        `${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${sharedKeyCliName(key)}`}`
+        `${formatCaOrGossipKeyCliName(key).padEnd(16)} generation ` +
+        `${used}${step === undefined ? "" : `, ${accepted.join(" and ")} are accepted: a rotation is in progress (${step}); resume it: gvfx rotate ${formatCaOrGossipKeyCliName(key)}`}`
       );
     }),
     `${"management-token".padEnd(16)} generation ${rotation.managementToken}`,

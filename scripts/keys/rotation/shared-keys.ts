@@ -5,11 +5,11 @@
  */
 import {
   planNextRotationStep,
-  SHARED_KEYS,
+  CLUSTER_WIDE_KEY_NAMES,
   currentRotationStep,
   type Rotation,
-  type SharedKey,
-  type Step,
+  type ClusterWideKeyName,
+  type KeyRotationStep,
 } from "../../../contracts/rotation";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
@@ -34,7 +34,7 @@ interface SharedKeyRotationOptions {
   readonly deployed?: () => Promise<void>;
 }
 
-const STEP_DESCRIPTIONS: Readonly<Record<Step, string>> = {
+const STEP_DESCRIPTIONS: Readonly<Record<KeyRotationStep, string>> = {
   accept: "every node accepts both the current and the new one",
   use: "every node uses the new one and still accepts the old one",
   retire: "the old one is removed",
@@ -45,17 +45,17 @@ const STEP_DESCRIPTIONS: Readonly<Record<Step, string>> = {
  * @param keys the keys to rotate together
  * @throws Error if foundation has undeployed changes, or another rotation is in progress
  */
-export async function planSharedKeyRotation(
-  keys: readonly SharedKey[],
+export async function planCaOrGossipKeyRotation(
+  keys: readonly ClusterWideKeyName[],
   { deployer, file, say, writeOnly = false, deployed = async () => undefined }: SharedKeyRotationOptions,
 ): Promise<ProcedureStepSequence> {
-  const isRotating = (key: SharedKey): boolean => currentRotationStep(file.read()[key]) !== undefined;
-  const inProgress = SHARED_KEYS.filter(isRotating);
+  const isRotating = (key: ClusterWideKeyName): boolean => currentRotationStep(file.read()[key]) !== undefined;
+  const inProgress = CLUSTER_WIDE_KEY_NAMES.filter(isRotating);
   const others = inProgress.filter((key) => !keys.includes(key));
   if (others.length > 0)
     throw new Error(
-      `a rotation of ${others.map(sharedKeyCliName).join(" and ")} is in progress (${file.path}), ` +
-        `so nothing was done; finish it first: gvfx rotate ${inProgress.map(sharedKeyCliName).join(" ")}`,
+      `a rotation of ${others.map(formatCaOrGossipKeyCliName).join(" and ")} is in progress (${file.path}), ` +
+        `so nothing was done; finish it first: gvfx rotate ${inProgress.map(formatCaOrGossipKeyCliName).join(" ")}`,
     );
 
   const rotating = inProgress.length > 0 ? inProgress : keys;
@@ -67,7 +67,7 @@ export async function planSharedKeyRotation(
     return planDeploys(rotating);
   }
   say(
-    `resuming ${inProgress.map((key) => `${sharedKeyCliName(key)} (${currentRotationStep(file.read()[key])})`).join(", ")}`,
+    `resuming ${inProgress.map((key) => `${formatCaOrGossipKeyCliName(key)} (${currentRotationStep(file.read()[key])})`).join(", ")}`,
   );
   // When resuming, deploy the last recorded rotation step again, because its deploy may not have finished.
   return [{ title: "repeat the last deploy", uninterruptible: true, run: deploy }, ...planDeploys(rotating)];
@@ -76,7 +76,7 @@ export async function planSharedKeyRotation(
    * Returns the step for the rotation's next deploy. The CA and the gossip key may be at different stages, so the
    * rotation file is reread after each deploy to find the keys that need another deploy.
    */
-  function planDeploys(remaining: readonly SharedKey[]): ProcedureStepSequence {
+  function planDeploys(remaining: readonly ClusterWideKeyName[]): ProcedureStepSequence {
     if (remaining.length === 0) return [{ title: "verify foundation", uninterruptible: true, run: verify }];
     const run = async (): Promise<void> => {
       writeNextStep(remaining);
@@ -98,13 +98,13 @@ export async function planSharedKeyRotation(
       );
   }
 
-  function writeNextStep(which: readonly SharedKey[]): void {
+  function writeNextStep(which: readonly ClusterWideKeyName[]): void {
     const before = file.read();
     const next = which.map((key) => ({ key, ...planNextRotationStep(before[key]) }));
     file.write({ ...before, ...Object.fromEntries(next.map(({ key, generations }) => [key, generations])) });
     for (const { key, step, generations } of next)
       say(
-        `${sharedKeyCliName(key)}, ${step}: ${STEP_DESCRIPTIONS[step]} (generation ${generations.used} is ` +
+        `${formatCaOrGossipKeyCliName(key)}, ${step}: ${STEP_DESCRIPTIONS[step]} (generation ${generations.used} is ` +
           `used${generations.accepted.length > 1 ? `, ${generations.accepted.join(" and ")} are accepted` : ""})`,
       );
   }
@@ -128,6 +128,6 @@ export async function requireNoUndeployedChanges(
 }
 
 /** Returns a shared key's name on the command line. */
-export function sharedKeyCliName(key: SharedKey): string {
+export function formatCaOrGossipKeyCliName(key: ClusterWideKeyName): string {
   return key === "gossipKey" ? "gossip-key" : "ca";
 }

@@ -73,8 +73,8 @@ const TOKEN_HOLDERS = {
   },
 } as const satisfies Readonly<Record<string, TokenHolder>>;
 
-export type TokenHolderName = keyof typeof TOKEN_HOLDERS;
-export const TOKEN_HOLDER_NAMES = Object.keys(TOKEN_HOLDERS) as readonly TokenHolderName[];
+export type AclTokenHolderName = keyof typeof TOKEN_HOLDERS;
+export const ACL_TOKEN_HOLDER_NAMES = Object.keys(TOKEN_HOLDERS) as readonly AclTokenHolderName[];
 
 interface TokenRotationOptions {
   readonly deployer: TerraformDeployOperations;
@@ -96,7 +96,7 @@ interface TokenRotationOptions {
  * @throws Error if a stack has undeployed changes
  */
 export async function planTokenRotation(
-  names: readonly TokenHolderName[],
+  names: readonly AclTokenHolderName[],
   { deployer, say, legacyHolds, onOperatorToken }: TokenRotationOptions,
 ): Promise<ProcedureStepSequence> {
   if (names.includes("legacy-lease") && (await legacyHolds()))

@@ -1,6 +1,6 @@
 /** `gvfx secrets`: checks, generates, stores and rotates the platform's secrets. No value is ever printed. */
 import { Command } from "commander";
-import { type Secret, secretsOf } from "../../../contracts/secrets";
+import { type Secret, buildSecretCatalog } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -153,10 +153,10 @@ function openStore(connection: Connection): SecretStore {
 }
 
 function requireSettableSecret(env: Environment, field: string): Secret {
-  const secret = secretsOf(env).find((one) => one.field === field);
+  const secret = buildSecretCatalog(env).find((one) => one.field === field);
   if (!secret)
     throw new Error(
-      `unknown secret ${field}; choose from ${secretsOf(env)
+      `unknown secret ${field}; choose from ${buildSecretCatalog(env)
         .map((one) => one.field)
         .join(
           ", ",

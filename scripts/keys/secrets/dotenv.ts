@@ -1,5 +1,5 @@
 /** Extracts the platform's secrets from a .env file. */
-import { type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
+import { type Secret, type SecretDeclarations, buildSecretCatalog } from "../../../contracts/secrets";
 import type { DotenvAssignment, ParsedDotenvFile } from "../../systems/dotenv";
 
 /**
@@ -16,7 +16,7 @@ export function extractSecrets(
   env: SecretDeclarations = {},
 ): ReadonlyMap<string, string> {
   const ours = assignments.filter(({ key }) =>
-    secretsOf(env).some((secret) => secret.field === key && isImportableFromDotenv(secret)),
+    buildSecretCatalog(env).some((secret) => secret.field === key && isImportableFromDotenv(secret)),
   );
   const taken = new Map(ours.map(({ key, value }) => [key, value] as const));
   for (const [key, value] of taken) if (value.trim() === "") taken.delete(key);

@@ -2,7 +2,12 @@
  * Writes generated and operator-supplied secrets to the secret store. Existing values are overwritten only on request.
  */
 import { ProblemError } from "../../../contracts/problem";
-import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, type Secret, secretsOf } from "../../../contracts/secrets";
+import {
+  PREVIOUS_BACKUP_KEYS_FIELD,
+  MAX_PREVIOUS_BACKUP_KEYS,
+  type Secret,
+  buildSecretCatalog,
+} from "../../../contracts/secrets";
 import { JOBS, listDeployedJobNames } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import {
@@ -67,7 +72,7 @@ export async function fillMissingSecrets(
   for (const [path, fields] of fresh) await store.write(path, fields, requireReadable(env, path, paths.get(path)));
   const written = new Set([...fresh.values()].flatMap((fields) => Object.keys(fields)));
   return {
-    written: secretsOf(env).flatMap(({ field }) => (written.has(field) ? [field] : [])),
+    written: buildSecretCatalog(env).flatMap(({ field }) => (written.has(field) ? [field] : [])),
     emptyPaths: [...fresh].flatMap(([path, fields]) => (Object.keys(fields).length === 0 ? [path] : [])),
   };
 }
@@ -88,13 +93,13 @@ export async function putSecrets(
     [...given].map(([{ field }, value]) => [field, prepareSecretValue(field, value)]),
   );
   const values = { ...before, ...fresh };
-  for (const secret of secretsOf(env))
+  for (const secret of buildSecretCatalog(env))
     if (
       secret.origin === "derived" &&
       requireSecretDerivationRule(secret).of.some((field) => Object.hasOwn(fresh, field))
     )
       fresh[secret.field] = requireSecretDerivationRule(secret).make(env, values);
-  const written = secretsOf(env).filter(({ field }) => Object.hasOwn(fresh, field));
+  const written = buildSecretCatalog(env).filter(({ field }) => Object.hasOwn(fresh, field));
   const derivedOnly = (path: string): boolean =>
     written.some((secret) => secret.path === path) && ![...given.keys()].some((secret) => secret.path === path);
   refuseDeleted([...computeSecretsState(env, paths).deletedPaths].filter(([path]) => derivedOnly(path)));
@@ -168,8 +173,10 @@ function refuseDeleted(deleted: readonly (readonly [path: string, undelete: stri
 function previousBackupKeysField({ field }: Secret, at: SecretPathReadResult): (readonly [string, string])[] {
   const fields = at === undefined || at === "unreadable" ? {} : at.fields;
   if (field !== "BACKUP_KEY" || !fields.BACKUP_KEY) return [];
-  const former = [fields.BACKUP_KEY, ...(fields[BACKUP_KEY_BEFORE]?.split("\n") ?? [])].filter((key) => key !== "");
-  return [[BACKUP_KEY_BEFORE, former.slice(0, BACKUP_KEYS_KEPT).join("\n")]];
+  const former = [fields.BACKUP_KEY, ...(fields[PREVIOUS_BACKUP_KEYS_FIELD]?.split("\n") ?? [])].filter(
+    (key) => key !== "",
+  );
+  return [[PREVIOUS_BACKUP_KEYS_FIELD, former.slice(0, MAX_PREVIOUS_BACKUP_KEYS).join("\n")]];
 }
 
 function requireReadable(env: Environment, path: string, at: SecretPathReadResult): StoredSecret | undefined {

@@ -4,10 +4,10 @@ import type { Secret, SecretDeclarations } from "../../../contracts/secrets";
 import { JOB_RECORDS, type JobName, listDeclaredJobs } from "../../../contracts/services";
 import type { CommandActionFactory } from "../../systems/command-context";
 import { EXIT_CODE } from "../../command/exit-codes";
-import { takeClaimOrConfirmSkip, continueWithoutClaimOption } from "../../procedure/open-claims";
+import { takeClaimOrAskToContinueWithout, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
-import { createRecoveryKitCommandLine } from "../kit/status";
+import { formatKitCreateCommand } from "../kit/status";
 import { parseDotenv } from "../../systems/dotenv";
 import { isImportableFromDotenv, extractSecrets } from "./dotenv";
 import { formatInputFileName, type SecretValueSource } from "./value-source";
@@ -30,7 +30,7 @@ export function addRotateCommand(
     .argument("<field...>", "for example API_TOKEN, or BINGX_API_KEY BINGX_SECRET_KEY together")
     .option("--file <path>", "read the new value of a single secret from a file; - is standard input")
     .option("--dotenv <path>", "read the new values from a file of KEY=value lines; - is standard input")
-    .addOption(continueWithoutClaimOption())
+    .addOption(createContinueWithoutClaimOption())
     .addHelpText(
       "after",
       `\nGenerates what it can, and prompts without echo for the rest. The worker is restarted with a handover.
@@ -49,13 +49,13 @@ Exit status: 0 done, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`
           restarter: restarter(connection),
           given: values,
           say: logError,
-          claim: () => takeClaimOrConfirmSkip({ ...task, yes: flags.yes }, "restart"),
+          claim: () => takeClaimOrAskToContinueWithout({ ...task, yes: flags.yes }, "restart"),
         });
         logError(
           `done: ${restarted.length === 0 ? "no running job reads the new value" : `restarted ${restarted.join(", ")}`}` +
             `${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads the new value at its next run`}`,
         );
-        logError(`create a new recovery kit: ${createRecoveryKitCommandLine(env)}`);
+        logError(`create a new recovery kit: ${formatKitCreateCommand(env)}`);
         return EXIT_CODE.ok;
       }),
     );
@@ -121,7 +121,7 @@ export function addRestartCommand(
     .command("restart")
     .description("restart jobs to reload their secrets, after a put or an interrupted rotation")
     .argument("<job...>", "for example gvfx-api; the worker is restarted with a handover")
-    .addOption(continueWithoutClaimOption())
+    .addOption(createContinueWithoutClaimOption())
     .action(
       run(async (task, jobs: readonly string[], { yes }: { readonly yes: boolean }) => {
         const { connection, logError } = task;
@@ -134,7 +134,7 @@ export function addRestartCommand(
         const restarted = await restartJobs(jobs as readonly JobName[], {
           restarter: restarter(connection),
           say: logError,
-          claim: () => takeClaimOrConfirmSkip({ ...task, yes }, "restart"),
+          claim: () => takeClaimOrAskToContinueWithout({ ...task, yes }, "restart"),
         });
         logError(
           restarted.length === 0

@@ -1,10 +1,10 @@
 /** Replaces secrets, and restarts exactly the jobs that read them, one replica at a time. */
-import { type Secret, type SecretDeclarations, SECRETS, secretsOf } from "../../../contracts/secrets";
+import { type Secret, type SecretDeclarations, SECRETS, buildSecretCatalog } from "../../../contracts/secrets";
 import { JOB_RECORDS, type JobName, JOBS, listDeployedJobNames } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted } from "../../command/errors";
 import { pollUntil } from "../../command/poll";
-import { restartCausesDowntime, RESTART_DOWNTIME } from "../../procedure/downtime";
+import { restartCausesDowntime, MAX_RESTART_DOWNTIME } from "../../procedure/downtime";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
@@ -89,10 +89,10 @@ interface RotationResult {
  */
 export function requireRotatableSecrets(fields: readonly string[], env: SecretDeclarations = {}): readonly Secret[] {
   const problems = fields.flatMap((field) => {
-    const secret = secretsOf(env).find((one) => one.field === field);
+    const secret = buildSecretCatalog(env).find((one) => one.field === field);
     if (!secret)
       return [
-        `unknown secret ${field}; choose from ${secretsOf(env)
+        `unknown secret ${field}; choose from ${buildSecretCatalog(env)
           .map((one) => one.field)
           .join(", ")}`,
       ];
@@ -106,7 +106,7 @@ export function requireRotatableSecrets(fields: readonly string[], env: SecretDe
   });
   if (problems.length > 0)
     throw new Error(`nothing was done:\n${problems.map((problem) => `  ${problem}`).join("\n")}`);
-  return [...new Set(fields)].map((field) => secretsOf(env).find((one) => one.field === field)!);
+  return [...new Set(fields)].map((field) => buildSecretCatalog(env).find((one) => one.field === field)!);
 }
 
 /**
@@ -126,7 +126,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
     say(`written: ${written.join(", ")}`);
     readers = jobsReadingSecrets(
       env,
-      secretsOf(env).filter(({ field }) => written.includes(field)),
+      buildSecretCatalog(env).filter(({ field }) => written.includes(field)),
     );
     backupPending = written.includes("BACKUP_KEY");
   };
@@ -171,7 +171,7 @@ async function prepareValues(
       `${absent.map(({ field }) => field).join(", ")} ${absent.length === 1 ? "is" : "are"} not in ${secretStoreName(env)} yet, or not readable, ` +
         `so there is nothing to rotate, and nothing was done. See which secrets are stored: gvfx secrets check`,
     );
-  const following = secretsOf(env).filter(
+  const following = buildSecretCatalog(env).filter(
     (other) =>
       other.origin === "derived" &&
       requireSecretDerivationRule(other).of.some((field) => secrets.some((secret) => secret.field === field)),
@@ -251,7 +251,7 @@ class RollingRestart {
     return this.replicas.map(({ job, id, round, count }) => ({
       id,
       title: `restart ${job}`,
-      downtime: restartCausesDowntime(job) ? { reason: `restart ${job}`, atMost: RESTART_DOWNTIME } : undefined,
+      downtime: restartCausesDowntime(job) ? { reason: `restart ${job}`, atMost: MAX_RESTART_DOWNTIME } : undefined,
       async run() {
         const isWorker = job === JOBS.worker;
         const took = await (isWorker

@@ -2,7 +2,12 @@
  * Determines which secrets the store has, and which jobs are affected by the missing ones. The resulting state holds no
  * secret values.
  */
-import { isOptionalAppSecret, type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
+import {
+  isOptionalAppSecret,
+  type Secret,
+  type SecretDeclarations,
+  buildSecretCatalog,
+} from "../../../contracts/secrets";
 import { listDeployedJobNames, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsAlertToken } from "../../../runtime/shared/alert-destination";
@@ -66,7 +71,7 @@ export async function readSecretPaths(
   store: SecretStore,
   env: SecretDeclarations,
 ): Promise<ReadonlyMap<string, SecretPathReadResult>> {
-  const paths = [...new Set(secretsOf(env).map(({ path }) => path))].sort();
+  const paths = [...new Set(buildSecretCatalog(env).map(({ path }) => path))].sort();
   const read = await Promise.all(
     paths.map(async (path): Promise<readonly [string, SecretPathReadResult]> => {
       try {
@@ -96,7 +101,7 @@ export function computeSecretsState(
     return of.some((field) => values[field] === undefined) || fits(value, env, values) ? "present" : "stale";
   };
   return {
-    secrets: secretsOf(env).map((secret) => ({
+    secrets: buildSecretCatalog(env).map((secret) => ({
       secret,
       state: fieldState(secret),
       required: secret.required || needed.has(secret.field),
@@ -111,7 +116,7 @@ export function computeSecretsState(
     ),
     missingPaths: [
       ...new Set(
-        secretsOf(env)
+        buildSecretCatalog(env)
           .filter((secret) => blocksReaders(secret, paths.get(secret.path)))
           .map(({ path }) => path),
       ),
@@ -125,7 +130,7 @@ export function secretValuesByField(
   env: SecretDeclarations,
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    secretsOf(env).flatMap(({ path, field }) => {
+    buildSecretCatalog(env).flatMap(({ path, field }) => {
       const at = paths.get(path);
       const value = at === undefined || at === "unreadable" ? undefined : at.fields[field];
       return value === undefined || value === "" ? [] : [[field, value] as const];

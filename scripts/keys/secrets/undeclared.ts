@@ -1,6 +1,11 @@
 /** Finds stored secrets that neither the platform nor `app.secrets` declares. The result holds names, never values. */
-import { BACKUP_KEY_BEFORE, DECLARED_SECRETS_FOLDER, secretsOf, secretVariable } from "../../../contracts/secrets";
-import { quoted } from "../../../contracts/shell";
+import {
+  PREVIOUS_BACKUP_KEYS_FIELD,
+  DECLARED_SECRETS_FOLDER,
+  buildSecretCatalog,
+  getSecretVariablePath,
+} from "../../../contracts/secrets";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { secretDisplayPath, type SecretListing, type SecretStore } from "../../systems/secret-store";
@@ -26,9 +31,11 @@ export async function findUndeclaredSecrets(
   store: SecretStore,
   stored: ReadonlyMap<string, SecretPathReadResult>,
 ): Promise<UndeclaredSecrets> {
-  const catalog = secretsOf(env);
+  const catalog = buildSecretCatalog(env);
   const isDeclared = (path: string, field: string): boolean =>
-    catalog.some((one) => one.path === path && one.field === (field === BACKUP_KEY_BEFORE ? "BACKUP_KEY" : field));
+    catalog.some(
+      (one) => one.path === path && one.field === (field === PREVIOUS_BACKUP_KEYS_FIELD ? "BACKUP_KEY" : field),
+    );
   // If the Vault KV mount is shared with other applications, list only the folder of the `app.secrets` setting, so that
   // their secrets are not reported.
   const { paths, unlisted } = await store.list(env.vault?.existingKvMount ? DECLARED_SECRETS_FOLDER : "");
@@ -51,7 +58,7 @@ export async function findUndeclaredSecrets(
   };
 }
 
-const shellWord = (text: string): string => (/^[\w./-]+$/.test(text) ? text : quoted(text));
+const shellWord = (text: string): string => (/^[\w./-]+$/.test(text) ? text : quoteShellWord(text));
 
 function buildRemoveCommand({ vault, nomad }: Environment, path: string, field?: string): string {
   if (vault) {
@@ -61,11 +68,11 @@ function buildRemoveCommand({ vault, nomad }: Environment, path: string, field?:
       ? `vault kv metadata delete ${target}`
       : `vault kv patch -remove-data=${shellWord(field)} ${target}`;
   }
-  const target = `-namespace=${nomad.namespace} ${secretVariable(path)}`;
+  const target = `-namespace=${nomad.namespace} ${getSecretVariablePath(path)}`;
   if (field === undefined) return `nomad var purge ${target}`;
   // Add a placeholder item when deleting the field, because Nomad rejects a variable without items.
   const filter = `del(.Items[${JSON.stringify(field)}]) | .Items.PLACEHOLDER = "empty"`;
-  return `nomad var get -out=json ${target} | jq ${quoted(filter)} | nomad var put -in=json -out=none -`;
+  return `nomad var get -out=json ${target} | jq ${quoteShellWord(filter)} | nomad var put -in=json -out=none -`;
 }
 
 export function formatUndeclaredSecrets(env: Environment, { undeclared, unlisted }: UndeclaredSecrets): string[] {

@@ -12,7 +12,7 @@ import { replaceFile } from "../../systems/replace-file";
 import { MTU_BLACK_HOLE_MAX_PACKET_BYTES } from "./network";
 
 /** Faults that last until they are healed, in the order in which they must be healed. */
-export const PERSISTENT_FAULTS = [
+export const FAULTS_ACTIVE_UNTIL_HEALED = [
   "stop",
   "kill",
   "pause",
@@ -30,10 +30,10 @@ export const PERSISTENT_FAULTS = [
   "crash-nomad",
   "task-pause",
 ] as const;
-export type PersistentFault = (typeof PERSISTENT_FAULTS)[number];
+export type PersistentFault = (typeof FAULTS_ACTIVE_UNTIL_HEALED)[number];
 
 const faultRecordSchema = z.object({
-  fault: z.enum(PERSISTENT_FAULTS),
+  fault: z.enum(FAULTS_ACTIVE_UNTIL_HEALED),
   /** Name of the affected machine or job. */
   name: z.string(),
   /**

@@ -7,14 +7,24 @@ import { runningTasks, type RunningTask } from "../../health/logs-and-exec/tasks
 import { groupBy } from "../../command/collections";
 import { retry } from "../../../runtime/shared/retry";
 import {
-  UNITS_BY_CRASH_FAULT,
+  SYSTEMD_UNITS_TO_STOP_BY_FAULT,
   TAILNET_FAULT_MESSAGES,
   isCrashFault,
   IPTABLES_CHAIN_BY_FAULT,
   HEAL_MESSAGE_BY_FAULT,
 } from "./fault-tables";
-import { PERSISTENT_FAULTS, ActiveFaults, isSameFault, type FaultRecord, type PersistentFault } from "./active-faults";
-import { isMembershipFault, MEMBERSHIP_FAULT_SCRIPTS, type TailnetMembershipFault } from "./tailnet-membership";
+import {
+  FAULTS_ACTIVE_UNTIL_HEALED,
+  ActiveFaults,
+  isSameFault,
+  type FaultRecord,
+  type PersistentFault,
+} from "./active-faults";
+import {
+  isTailnetMembershipFault,
+  TAILNET_MEMBERSHIP_FAULT_SCRIPTS,
+  type TailnetMembershipFault,
+} from "./tailnet-membership";
 import { NetworkNamespaceRunner, type NetworkNamespaceRunnerProps } from "./namespaces";
 import {
   buildBlockClusterPortsScript,
@@ -174,7 +184,7 @@ export class FaultInjector {
       [...byContainer.values()].map(async (list) => {
         // A machine must be running before faults inside it can be reverted.
         for (const entry of [...list].sort(
-          (a, b) => PERSISTENT_FAULTS.indexOf(a.fault) - PERSISTENT_FAULTS.indexOf(b.fault),
+          (a, b) => FAULTS_ACTIVE_UNTIL_HEALED.indexOf(a.fault) - FAULTS_ACTIVE_UNTIL_HEALED.indexOf(b.fault),
         )) {
           await this.undo(entry);
           await this.activeFaults.remove(entry);
@@ -287,7 +297,7 @@ export class FaultInjector {
       case "crash-consul":
       case "crash-engine":
       case "crash-nomad": {
-        const [unit, ...others] = UNITS_BY_CRASH_FAULT[action];
+        const [unit, ...others] = SYSTEMD_UNITS_TO_STOP_BY_FAULT[action];
         // Stop the systemd unit after killing it, or systemd would restart it two seconds later. The node's containers
         // keep running.
         const script = `systemctl kill --kill-whom main -s SIGKILL ${unit}; systemctl stop ${[...others, unit].join(" ")}`;
@@ -329,7 +339,7 @@ export class FaultInjector {
       this.requireControlContainer(fault),
       "sh",
       "-c",
-      MEMBERSHIP_FAULT_SCRIPTS[fault][act](machine),
+      TAILNET_MEMBERSHIP_FAULT_SCRIPTS[fault][act](machine),
     ]);
   }
 
@@ -438,7 +448,7 @@ export class FaultInjector {
   private async undo({ fault, container, within }: FaultRecord): Promise<void> {
     // Tailnet membership faults (an expired key, removed tags) are reverted on the tailnet's control server, so the
     // machine need not be running.
-    if (isMembershipFault(fault)) return this.runMembershipScript(fault, this.machineName(container), "heal");
+    if (isTailnetMembershipFault(fault)) return this.runMembershipScript(fault, this.machineName(container), "heal");
     const engine = within ? this.props.engine.inside(within) : this.props.engine;
     if (within && !(await this.props.engine.inspect([within]))[0]?.running) return;
     const [state] = await engine.inspect([container]);
@@ -451,7 +461,7 @@ export class FaultInjector {
       // Revert crash and network faults only if the container is running, because stopping a container already clears
       // them.
       if (isCrashFault(fault))
-        await engine.text(["exec", container, "systemctl", "start", ...UNITS_BY_CRASH_FAULT[fault]]);
+        await engine.text(["exec", container, "systemctl", "start", ...SYSTEMD_UNITS_TO_STOP_BY_FAULT[fault]]);
       else
         await this.namespaces.run(
           container,

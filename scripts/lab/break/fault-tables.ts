@@ -13,7 +13,7 @@ import {
  * The systemd units to stop for each fault that crashes a service: first the unit to kill, then any that would restart
  * it.
  */
-export const UNITS_BY_CRASH_FAULT = {
+export const SYSTEMD_UNITS_TO_STOP_BY_FAULT = {
   "crash-consul": ["consul"],
   "crash-nomad": ["nomad"],
   "crash-engine": ["docker", "docker.socket"],
@@ -24,8 +24,8 @@ export const TAILNET_FAULT_MESSAGES = {
   "expire-key": "its tailnet key has expired",
   untag: "its tags are removed, and with them the access that the policy grants",
 } as const;
-export const isCrashFault = (fault: string): fault is keyof typeof UNITS_BY_CRASH_FAULT =>
-  Object.hasOwn(UNITS_BY_CRASH_FAULT, fault);
+export const isCrashFault = (fault: string): fault is keyof typeof SYSTEMD_UNITS_TO_STOP_BY_FAULT =>
+  Object.hasOwn(SYSTEMD_UNITS_TO_STOP_BY_FAULT, fault);
 export const IPTABLES_CHAIN_BY_FAULT = {
   partition: PARTITION_IPTABLES_CHAIN,
   quorum: QUORUM_LOSS_IPTABLES_CHAIN,

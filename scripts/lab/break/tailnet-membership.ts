@@ -11,7 +11,7 @@ const headscaleScript = (name: string, ...lines: readonly string[]): string =>
   ["set -eu", nodeIdLookupScript(name), ...lines].join("\n");
 const savedTagsPath = (name: string): string => `/run/tags-of-${name}`;
 
-export const MEMBERSHIP_FAULT_SCRIPTS = {
+export const TAILNET_MEMBERSHIP_FAULT_SCRIPTS = {
   "expire-key": {
     break: (name: string) => headscaleScript(name, 'headscale nodes expire --identifier "$id" >/dev/null'),
     heal: (name: string) => headscaleScript(name, 'headscale nodes expire --identifier "$id" --disable >/dev/null'),
@@ -33,6 +33,6 @@ export const MEMBERSHIP_FAULT_SCRIPTS = {
       ),
   },
 } as const;
-export type TailnetMembershipFault = keyof typeof MEMBERSHIP_FAULT_SCRIPTS;
-export const isMembershipFault = (fault: string): fault is TailnetMembershipFault =>
-  Object.hasOwn(MEMBERSHIP_FAULT_SCRIPTS, fault);
+export type TailnetMembershipFault = keyof typeof TAILNET_MEMBERSHIP_FAULT_SCRIPTS;
+export const isTailnetMembershipFault = (fault: string): fault is TailnetMembershipFault =>
+  Object.hasOwn(TAILNET_MEMBERSHIP_FAULT_SCRIPTS, fault);

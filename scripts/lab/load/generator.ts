@@ -83,7 +83,7 @@ export function startLoadTest(options: LoadTestOptions): RunningLoadTest {
   const send = async (n: number): Promise<void> => {
     const id = `${run}-${n + 1}`;
     const dueMs = (n * 1_000) / rate;
-    const isWrite = write !== undefined && isRequestSampled(n, write.share);
+    const isWrite = write !== undefined && shouldSendWriteRequest(n, write.share);
     const body = isWrite ? JSON.stringify(write.body(id)) : undefined;
     const method = isWrite ? "POST" : "GET";
     const sentMs = now();
@@ -126,7 +126,7 @@ export function startLoadTest(options: LoadTestOptions): RunningLoadTest {
  * Returns whether request number `n` is selected when a fraction `share` of all requests is picked at even intervals.
  * For 0.3, three of any ten consecutive requests are selected.
  */
-export function isRequestSampled(n: number, share: number): boolean {
+export function shouldSendWriteRequest(n: number, share: number): boolean {
   return Math.floor((n + 1) * share + 1e-9) > Math.floor(n * share + 1e-9);
 }
 

@@ -14,7 +14,7 @@ import {
 import { createLabOutageOperations } from "./operations";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { parsePositiveNumber, createSubsetParser } from "../../command/options";
+import { parsePositiveNumber, createChoiceListParser } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
@@ -35,7 +35,7 @@ export function registerOutagesCommand(
     .addOption(new Option("--minutes <n>", "duration of each outage").argParser(parsePositiveNumber).default(10))
     .addOption(
       new Option("--only <names>", `some of ${OUTAGE_TARGETS.join(",")}`)
-        .argParser(createSubsetParser("outage", OUTAGE_TARGETS))
+        .argParser(createChoiceListParser("outage", OUTAGE_TARGETS))
         .default(OUTAGE_TARGETS, OUTAGE_TARGETS.join(",")),
     )
     .option("--json", "print the results as JSON, and nothing else", false)

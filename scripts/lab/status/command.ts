@@ -5,7 +5,11 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
-import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "../../health/status/claims";
+import {
+  findProcedureClaimProblems,
+  readProcedureClaims,
+  type ObservedProcedureClaims,
+} from "../../health/status/claims";
 import { connect, createCommandHints, requireLab } from "../../systems/connect";
 import { collectLabStatus } from "./collect";
 import { isLabHealthy, type LabStatus } from "./report";
@@ -24,8 +28,12 @@ async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus 
   const status = await collectLabStatus(env, lab);
   // Skip reading the command locks (claims) while Consul is unreachable. The status already reports that outage.
   if ("error" in status.consul) return status;
-  const { claims } = await readClaims(connect(env));
-  return { ...status, claims, problems: [...status.problems, ...findClaimProblems(claims, createCommandHints(env))] };
+  const { claims } = await readProcedureClaims(connect(env));
+  return {
+    ...status,
+    claims,
+    problems: [...status.problems, ...findProcedureClaimProblems(claims, createCommandHints(env))],
+  };
 }
 
 export function registerLabStatusCommand(

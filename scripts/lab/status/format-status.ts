@@ -1,6 +1,6 @@
 /** Formats the lab's status for the terminal. */
 import { pluralize, formatTable } from "../../command/format";
-import { formatClaimsSection, type ObservedProcedureClaims } from "../../health/status/claims";
+import { formatProcedureClaimsSection, type ObservedProcedureClaims } from "../../health/status/claims";
 import {
   formatWorkerCountAlarm,
   formatClusterSection,
@@ -28,7 +28,7 @@ export function formatLabStatus(status: LabStatus & Partial<ObservedProcedureCla
     ),
     "",
     ...formatClusterSection(status, "OpenBao"),
-    ...formatClaimsSection(status.claims),
+    ...formatProcedureClaimsSection(status.claims),
     ...formatJobsSection(jobs),
     "",
     ...formatHealthVerdict(problems),

@@ -18,12 +18,12 @@ export interface MachineStatus {
   readonly health: string | undefined;
 }
 
-export interface LabObservation extends ObservedPlatform {
+export interface ObservedLabState extends ObservedPlatform {
   readonly machines: readonly MachineStatus[];
   readonly broken: readonly FaultRecord[];
 }
 
-export interface LabStatus extends LabObservation {
+export interface LabStatus extends ObservedLabState {
   readonly jobs: readonly JobStatus[];
   /** Problems found; empty when the lab is healthy. */
   readonly problems: readonly StatusProblem[];
@@ -32,7 +32,7 @@ export interface LabStatus extends LabObservation {
 const LAB_UP_COMMAND = "npm run lab";
 const GVFX_COMMAND = "npm run gvfx --";
 
-export function deriveLabStatus(seen: LabObservation): LabStatus {
+export function deriveLabStatus(seen: ObservedLabState): LabStatus {
   if (seen.machines.every(({ state }) => state === "missing"))
     return { ...seen, jobs: [], problems: [{ what: "the lab is not up", help: LAB_UP_COMMAND }] };
   const jobs = assessJobs(seen);
@@ -46,7 +46,7 @@ export function deriveLabStatus(seen: LabObservation): LabStatus {
   };
 }
 
-function machineProblems({ machines, broken }: LabObservation): StatusProblem[] {
+function machineProblems({ machines, broken }: ObservedLabState): StatusProblem[] {
   const unexplained = machines.filter(({ name }) => !broken.some((entry) => entry.name === name));
   const stopped = unexplained.filter(({ state }) => state === "stopped").map(({ name }) => name);
   return [

@@ -46,7 +46,7 @@ export function savePassedChecklistCommands(env: Environment, passed: readonly s
   replaceFile(recordPath(env), `${JSON.stringify({ passed }, null, 2)}\n`);
 }
 
-export function readLocalProgress(env: Environment): MigrationProgress {
+export function readLocalMigrationProgress(env: Environment): MigrationProgress {
   const milestones = {
     baseline: existsSync(perfBaselinePath(env)),
     kit: hasSavedRecoveryKitDigests(env),
@@ -72,7 +72,7 @@ export async function readMigrationProgress(connection: Connection): Promise<Mig
       return [];
     });
   const [owner, traffic, move, watch] = entries.map(({ Value }) => Value);
-  const { milestones, passed } = readLocalProgress(env);
+  const { milestones, passed } = readLocalMigrationProgress(env);
   const reached = selectReached({
     // Consul's worker-owner key shows that all stacks are deployed, because the last one, the cutover stack, creates
     // it.
@@ -103,7 +103,7 @@ export function formatChecklistCommand({ name }: Environment, { line }: Checklis
 }
 
 /** Returns a warning for each precaution that is missing before a cutover. */
-export function listCutoverWarnings(env: Environment, progress = readLocalProgress(env)): string[] {
+export function listCutoverWarnings(env: Environment, progress = readLocalMigrationProgress(env)): string[] {
   return CHECKLIST.filter(({ id }) => id in RECOMMENDED_BEFORE_CUTOVER).flatMap((step) =>
     listRemainingStepCommands(step, progress)
       .slice(-1)

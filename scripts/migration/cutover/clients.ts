@@ -99,7 +99,7 @@ export interface TrafficCheckResult {
   readonly bySide: Readonly<Record<CutoverSide, number>>;
 }
 
-export interface GuardianStatus {
+export interface RollbackTriggerStatus {
   /**
    * The combined verdict of all rollback triggers, as last logged by the guardian (the monitoring job). Undefined if it
    * has logged nothing.

@@ -14,14 +14,14 @@ import { measureCoverage } from "../../data/backfill/measure";
 import type { CoverageReport } from "../../data/backfill/report";
 import { selectPairs } from "../../data/backfill/select-pairs";
 import { listExchangeCandleGaps, readWorkerMarketDataReport } from "../../data/backfill/worker-report";
-import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
+import { requireNoAppJobsInOtherNamespaces } from "../../systems/existing-app-jobs";
 import { LEGACY_MACHINE_NAME } from "../../systems/machines";
-import { findUnwritableKeys } from "../key-permissions";
-import { createUnreleasableClaim } from "../downtime";
+import { findUnwritableConsulKeys } from "../key-permissions";
+import { wrapClaimForNestedProcedure } from "../downtime";
 import { createDataMoveClients } from "../data-move/connect";
 import { buildDataMoveSettings } from "../data-move/settings";
-import { movesFolder } from "../data-move/journal";
-import { listStoredMoves } from "../data-move/stored-moves";
+import { getDataMovesFolder } from "../data-move/journal";
+import { listStoredDataMoves } from "../data-move/stored-moves";
 import { createCachingSnapshotValidator } from "../data-move/adapters/snapshot-validator";
 import type { DataMoveConsulClient } from "../data-move/clients";
 import { createDataMoveConsulClient } from "../data-move/adapters/keys";
@@ -39,23 +39,23 @@ import type { Connection } from "../../systems/connection";
 import { isDisposableEnvironment } from "../../systems/connect";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 
-import { computeGuardianStatus, judgeRollbackTriggers } from "./guardian";
+import { computeRollbackTriggerStatus, judgeRollbackTriggers } from "./guardian";
 import { NomadVariableLedger } from "./nomad-ledger";
 import { buildCutoverSettings } from "./settings";
 import type { CutoverClients } from "./clients";
-import { createSmokeAndSectionChecks } from "./adapters/acceptance";
-import { checkCoverageBeforeWorkerHandover, checkCandleAndFundingCoverage } from "./adapters/coverage";
+import { createCutoverAcceptanceChecks } from "./adapters/acceptance";
+import { checkPreHandoverMarketDataCoverage, checkCandleAndFundingCoverage } from "./adapters/coverage";
 import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./adapters/data-move";
 import { listExchangeHosts, lookUpPublicAddress } from "./adapters/exchange";
 import { readGuardianLedgerEntries } from "./adapters/guardian-entries";
 import { createLegacyProcessControl } from "./adapters/legacy";
-import { findWorkers, type WorkerMachine } from "./adapters/machines";
+import { listWorkerProcessesOnMachines, type WorkerMachine } from "./adapters/machines";
 import { createStackChangeDetector, checkStacksForChanges } from "./adapters/plans";
 import { Terraform } from "../../systems/terraform/terraform";
 import { runPreflightChecks } from "./adapters/preflight";
-import { listGatewayCheckUrls, countGatewayResponsesBySide } from "./adapters/traffic";
+import { listGatewayCheckUrls, countLegacyAndNomadResponses } from "./adapters/traffic";
 import { createCutoverLeaseClient } from "./adapters/worker-lease";
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { createAppApiReader } from "../../systems/app/reader";
 
 /**
@@ -122,7 +122,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
   const { legacy, dataMove } = env;
   const check = createCachingSnapshotValidator({ signal, acceptMixedNumbers: true });
   const guardian = async () =>
-    computeGuardianStatus(
+    computeRollbackTriggerStatus(
       await readGuardianLedgerEntries(
         nomad,
         new Date(Date.now() - env.cutover.watch.milliseconds - settings.guardianSilentAfter.milliseconds),
@@ -138,12 +138,12 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     wait: (ms) => pause(ms, undefined, { signal }),
   });
   const workers = () =>
-    findWorkers({
+    listWorkerProcessesOnMachines({
       machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: scriptRunnerFor(machine) })),
       exchange: listExchangeHosts(env.tuning.worker),
     });
   const lease = createCutoverLeaseClient(createWorkerLeaseClients(connection).sources, buildLeaseCommandHints(env));
-  const requireNoForeignApp = () => refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
+  const requireNoForeignApp = () => requireNoAppJobsInOtherNamespaces(env, connection.nomad("cutover-operator"));
   const measure = async (stepSignal: AbortSignal): Promise<CoverageReport> =>
     measureCoverage(createBackfillConnections(connection, "nomad", stepSignal).data, {
       environment: env.name,
@@ -180,13 +180,13 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
           settingDifferences: async () => compareSettings(await legacyHost.readSettings(dataMove.envFiles), env),
-          ...(inPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading) && {
+          ...(isStoredInPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading) && {
             readApp: createAppApiReader(connection, "nomad"),
           }),
           workers,
           ...(env.nomad.adopt ? { requireNoForeignApp } : {}),
           unwritableKeys: () =>
-            findUnwritableKeys(kv, [paths.workerOwner, paths.traffic, paths.sections, `${paths.evidence}/watch`]),
+            findUnwritableConsulKeys(kv, [paths.workerOwner, paths.traffic, paths.sections, `${paths.evidence}/watch`]),
           ...(env.egress
             ? {
                 egress: {
@@ -211,26 +211,26 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
         signal: stepSignal,
       }),
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
-    dataMove: async () => toDataMoveStatus(await evidence.evidence(), movesFolder(env.name)),
+    dataMove: async () => toDataMoveStatus(await evidence.evidence(), getDataMovesFolder(env.name)),
     isSnapshotIntact: (path) => isSnapshotIntact(path, check),
-    ...createSmokeAndSectionChecks(connection, settings, say),
+    ...createCutoverAcceptanceChecks(connection, settings, say),
     async feeds(stepSignal) {
       const { data } = createBackfillConnections(connection, "nomad", stepSignal);
-      return checkCoverageBeforeWorkerHandover(await measure(stepSignal), data, env.coverage, settings.commands);
+      return checkPreHandoverMarketDataCoverage(await measure(stepSignal), data, env.coverage, settings.commands);
     },
     coverage: async (stepSignal) => checkCandleAndFundingCoverage(await measure(stepSignal), settings.commands),
     workerReport: (stepSignal) => readWorkerMarketDataReport(connection, stepSignal),
     workers,
     traffic: (requests, stepSignal) =>
-      countGatewayResponsesBySide({ urls: listGatewayCheckUrls(connection), requests, signal: stepSignal }),
+      countLegacyAndNomadResponses({ urls: listGatewayCheckUrls(connection), requests, signal: stepSignal }),
     guardianEntries: (since) => readGuardianLedgerEntries(nomad, since),
     triggers: async () =>
       judgeRollbackTriggers(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
     undoDataMove: (stepSignal, claim) =>
       undoDataMove({
-        folder: movesFolder(env.name),
+        folder: getDataMovesFolder(env.name),
         evidence: () => evidence.evidence(),
-        storedMoves: listStoredMoves(movesFolder(env.name)),
+        storedMoves: listStoredDataMoves(getDataMovesFolder(env.name)),
         openMove: async ({ journal, folder }) => {
           const [start] = journal.entries();
           const clients = await createDataMoveClients(connection, {
@@ -242,7 +242,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
           });
           // The rollback already holds a claim (a lock in Consul), so the data move's undo reuses it instead of taking
           // another.
-          const hold = async () => createUnreleasableClaim(claim);
+          const hold = async () => wrapClaimForNestedProcedure(claim);
           return {
             clients: { ...clients, keys: { ...clients.keys, hold } },
             settings: buildDataMoveSettings(env),

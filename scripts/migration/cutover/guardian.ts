@@ -3,7 +3,7 @@
  */
 import { failedOutcome, inconclusiveOutcome, type CheckOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
-import type { GuardianStatus } from "./clients";
+import type { RollbackTriggerStatus } from "./clients";
 import { type GuardianLedgerEntry, guardianLedgerEntrySchema } from "./guardian-entry";
 
 /**
@@ -20,14 +20,14 @@ export function parseGuardianLedgerEntry(items: unknown): GuardianLedgerEntry | 
  * @param entries in any order
  * @param silentAfter a longer gap between entries counts as unmonitored time
  */
-export function computeGuardianStatus(
+export function computeRollbackTriggerStatus(
   entries: readonly GuardianLedgerEntry[],
   {
     now,
     silentAfter,
     triggers,
   }: { readonly now: Date; readonly silentAfter: Duration; readonly triggers: readonly string[] },
-): GuardianStatus {
+): RollbackTriggerStatus {
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const latestVerdicts = new Map<string, { readonly verdict: string; readonly reason: string }>();
   let healthySince: number | undefined;
@@ -86,7 +86,7 @@ function combineVerdicts(verdicts: readonly string[]): string {
  * measure until traffic reaches Nomad.
  */
 export function judgeRollbackTriggers(
-  { failing, verdict, silentFor }: GuardianStatus,
+  { failing, verdict, silentFor }: RollbackTriggerStatus,
   silentAfter: Duration,
   rollBack: string,
 ): CheckOutcome {

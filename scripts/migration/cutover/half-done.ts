@@ -44,7 +44,7 @@ export function isCutoverHalfDone(
  * Detects a half-done cutover from its event log (ledger), and returns the Consul lock record (claim) that it should
  * hold. Needed for cutovers started by older gvfx versions, which took no such lock.
  */
-export async function inferCutoverClaimFromLedger(
+export async function detectHalfDoneCutoverFromLedger(
   connection: Connection,
   say: (line: string) => void = () => undefined,
 ): Promise<Claim | undefined> {

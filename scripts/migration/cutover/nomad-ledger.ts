@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { CUTOVER_VARIABLES } from "../../../contracts/variables";
+import { CUTOVER_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import { Duration } from "../../../contracts/units";
 import type { NomadVariablesClient } from "../../systems/nomad/variables";
 import { parseJson } from "../../command/json";
@@ -19,8 +19,8 @@ import {
 } from "./ledger-entry";
 import { LedgerConflictError, type HeldLedgerLock, type CutoverLedger, type CompetingLedgerLockHolder } from "./ledger";
 
-const ENTRY_PATH_PREFIX = `${CUTOVER_VARIABLES}/entry`;
-const LOCK_PATH = `${CUTOVER_VARIABLES}/lock`;
+const ENTRY_PATH_PREFIX = `${CUTOVER_LEDGER_PATH_PREFIX}/entry`;
+const LOCK_PATH = `${CUTOVER_LEDGER_PATH_PREFIX}/lock`;
 /** Returns the variable path of a ledger entry. The number is padded to six digits, so that paths sort numerically. */
 const entryPath = (number: number): string => `${ENTRY_PATH_PREFIX}/${String(number).padStart(6, "0")}`;
 /**

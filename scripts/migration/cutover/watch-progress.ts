@@ -22,7 +22,7 @@ const TRADING_CHECK = "trading";
 const MISSING_VERDICT = { verdict: "inconclusive", reason: "the guardian has recorded no verdict" };
 
 /** Progress of the monitoring period after the cutover. Timestamps are milliseconds since the epoch. */
-export interface PostCutoverHealthProgress {
+export interface PostCutoverMonitoringProgress {
   /**
    * Total time in which the ingestion check and every rollback trigger passed. It restarts from zero whenever worker
    * downtime exceeds `WORKER_DOWNTIME_BUDGET`.
@@ -49,11 +49,11 @@ interface TimeSpan {
  * Measures the healthy time between `from` and `to`, and when worker downtime exceeded `WORKER_DOWNTIME_BUDGET`.
  * @param entries in any order; those before `from` only establish the verdicts at that time
  */
-export function computePostCutoverHealthProgress(
+export function computePostCutoverMonitoringProgress(
   entries: readonly GuardianLedgerEntry[],
   { from, to }: TimeSpan,
   triggers: readonly string[],
-): PostCutoverHealthProgress {
+): PostCutoverMonitoringProgress {
   const names = [TRADING_CHECK, ...triggers];
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const latestVerdicts = new Map<string, typeof MISSING_VERDICT>();
@@ -61,7 +61,7 @@ export function computePostCutoverHealthProgress(
   const notPassing = () => names.filter((name) => verdictOf(name).verdict !== "pass");
   let healthyMs = 0;
   let gaps: TimeSpan[] = [];
-  let breach: PostCutoverHealthProgress["breach"];
+  let breach: PostCutoverMonitoringProgress["breach"];
   let outdatedGuardian = false;
 
   for (const [index, entry] of sorted.entries()) {

@@ -10,12 +10,12 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import { explainConvexError } from "../../data/convex/error-hints";
 import { performDataMoveDryRun } from "./dry-run";
 import { JournalFile, createMoveId, listMoveIds, type MoveOptions } from "./journal";
-import { releaseEndedMoveClaims, listStoredMoves, findLastMove } from "./stored-moves";
+import { releaseClaimsOfEndedDataMoves, listStoredDataMoves, findLastDataMove } from "./stored-moves";
 import { readEarlierMoveMeasurements } from "./measurements";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
 import { buildDataMoveSettings } from "./settings";
-import { createMoveRefusalError, type MoveSettings } from "./step";
+import { createDataMoveRefusalError, type DataMoveSettings } from "./step";
 import { computeDataMoveStatus, formatTradingHaltDurations, formatStatus } from "./status";
 import type { DataMoveClients } from "./clients";
 
@@ -35,24 +35,24 @@ export interface UndoFlags {
 }
 
 /** The local folder of data moves, locked by this process, and a function that connects to the environment. */
-export interface LockedMoveFolder {
+export interface LockedDataMoveContext {
   readonly folder: string;
   readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<DataMoveClients>;
 }
 
 export async function startOrResumeMove(
   task: CommandContext,
-  { folder, open }: LockedMoveFolder,
+  { folder, open }: LockedDataMoveContext,
   flags: MoveFlags,
 ): Promise<number> {
   const { env, progress, say, signal, now } = task;
   const settings = buildDataMoveSettings(env);
-  const storedMoves = listStoredMoves(folder);
-  const last = findLastMove(storedMoves);
+  const storedMoves = listStoredDataMoves(folder);
+  const last = findLastDataMove(storedMoves);
   const unfinished =
     last && ["open", "undoing"].includes(replayJournal(last.journal.entries()).state) ? last.id : undefined;
   if (flags.dryRun && flags.resume)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `--dry-run and --resume are mutually exclusive. To check the move: ${settings.commands.move} status`,
     ]);
   const measurements = readEarlierMoveMeasurements(storedMoves);
@@ -60,9 +60,9 @@ export async function startOrResumeMove(
     const clients = await open(flags);
     return performDataMoveDryRun(task, clients, toMoveOptions(flags, clients), measurements);
   }
-  if (flags.resume && !unfinished) await releaseEndedMoveClaims(storedMoves, (await open(flags)).keys);
+  if (flags.resume && !unfinished) await releaseClaimsOfEndedDataMoves(storedMoves, (await open(flags)).keys);
   if (flags.resume !== (unfinished !== undefined))
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       unfinished
         ? `the data move ${unfinished} is unfinished. Fix: resume it (${settings.commands.resume}) or undo it (${settings.commands.undo}). ` +
           `See: ${settings.commands.move} status`
@@ -76,13 +76,13 @@ export async function startOrResumeMove(
   if (!start)
     journal.append({ event: "start", move: id, environment: env.name, options: toMoveOptions(flags, opened) });
   else if (start.event === "start" && start.options.app !== opened.app.name)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `the data move ${id} was started with the app's functions from ${start.options.app}, ` +
         `but would resume with ${opened.app.name}. Fix: use the same source (--app-source, dataMove.app), or undo it: ` +
         `${settings.commands.undo}`,
     ]);
   if (replayJournal(journal.entries()).state === "undoing")
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `the data move ${id} is being undone. Fix: finish the undo: ${settings.commands.undo}`,
     ]);
   say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
@@ -104,17 +104,17 @@ export async function startOrResumeMove(
 
 export async function undoLastMove(
   task: CommandContext,
-  { folder, open }: LockedMoveFolder,
+  { folder, open }: LockedDataMoveContext,
   { giveUpNewWrites, tradingHaltedByHand }: UndoFlags,
 ): Promise<number> {
   const { env, progress, say, signal, now } = task;
-  const last = findLastMove(listStoredMoves(folder, now));
-  if (!last) throw createMoveRefusalError([`no data move of "${env.name}" was started on this machine`]);
+  const last = findLastDataMove(listStoredDataMoves(folder, now));
+  if (!last) throw createDataMoveRefusalError([`no data move of "${env.name}" was started on this machine`]);
   const { id, journal } = last;
   const { state } = replayJournal(journal.entries());
-  if (state === "undone") throw createMoveRefusalError([`the data move ${id} is already undone`]);
+  if (state === "undone") throw createDataMoveRefusalError([`the data move ${id} is already undone`]);
   if (state === "finished" && !giveUpNewWrites)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `the data move ${id} is finished, and the legacy processes have written to the platform's Convex since. ` +
         `To undo it and discard those writes: ${buildDataMoveSettings(env).commands.undo} --give-up-new-writes; to keep them: ` +
         `export the data and import it into legacy's Convex (docs/guides/data-move.md)`,
@@ -133,8 +133,8 @@ export async function undoLastMove(
 }
 
 export function printLastMoveStatus({ env, now, printResult }: CommandContext, folder: string): number {
-  const storedMoves = listStoredMoves(folder);
-  const last = findLastMove(storedMoves) ?? storedMoves.at(0);
+  const storedMoves = listStoredDataMoves(folder);
+  const last = findLastDataMove(storedMoves) ?? storedMoves.at(0);
   const status = last ? computeDataMoveStatus(last.journal.entries(), buildDataMoveSettings(env), now()) : null;
   printResult(status, () =>
     status ? formatStatus(status) : `No data move of "${env.name}" was started on this machine.`,
@@ -183,7 +183,7 @@ function requireSameOptions(
   flags: MoveFlags,
   begun: MoveOptions,
   id: string,
-  commands: MoveSettings["commands"],
+  commands: DataMoveSettings["commands"],
 ): void {
   const added = [
     ...(flags.replaceEverything && !begun.replaceEverything ? ["--replace-everything"] : []),
@@ -192,7 +192,7 @@ function requireSameOptions(
     ...(flags.acceptLowMemory && !begun.acceptLowMemory ? ["--accept-low-memory"] : []),
   ];
   if (added.length > 0)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `the data move ${id} was started without ${added.join(" and ")}, and resumes with its original options, ` +
         `so ${added.length > 1 ? "they" : "it"} would be ignored. ` +
         `Fix: omit ${added.length > 1 ? "them" : "it"}, or undo and start over: ${commands.undo}; ` +

@@ -1,9 +1,12 @@
 /** Measures a data move's resource usage on the lab's data node: Postgres's disk space and WAL, and Convex's memory. */
-import { convexDatabase } from "../../../constructs/jobs/postgres";
+import { toConvexDatabaseName } from "../../../constructs/jobs/postgres";
 import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";
 import { formatBytes, formatColumns } from "../../command/format";
-import { IMPORT_DISK_BYTES_COEFFICIENTS, estimateCostForDataSize } from "../../data/convex/reference-figures";
+import {
+  IMPORT_DISK_BYTES_COEFFICIENTS,
+  estimateSecondsOrBytesFromDataSize,
+} from "../../data/convex/reference-figures";
 import { type ConvexDataSize } from "../../data/convex/size";
 import { run } from "../../systems/run";
 
@@ -16,7 +19,7 @@ interface DataNodeUsage {
 }
 
 export async function readDataNodeUsage({ dataPlane }: Environment): Promise<DataNodeUsage> {
-  const sql = `SELECT pg_database_size('${convexDatabase(dataPlane.convexInstance)}'), pg_current_wal_lsn() - '0/0'`;
+  const sql = `SELECT pg_database_size('${toConvexDatabaseName(dataPlane.convexInstance)}'), pg_current_wal_lsn() - '0/0'`;
   // Nomad names a container after its task and its allocation's id.
   const script = `set -eu
 container() { docker ps --format '{{.Names}}' | grep -E "^$1-[0-9a-f-]{36}$"; }
@@ -30,7 +33,7 @@ for pid in $(docker top "$(container convex)" -o pid | tail -n +2); do cat "/pro
   return { databaseBytes, walBytes, convexPeakBytes: 1024 * peakKib };
 }
 
-export function formatImportCosts(
+export function formatConvexImportResourceUsage(
   size: ConvexDataSize,
   importSeconds: number,
   before: DataNodeUsage,
@@ -46,9 +49,9 @@ export function formatImportCosts(
   const rows = [
     ["", "total", "per exported byte", "per byte of documents"],
     row("Convex's database grew", after.databaseBytes - before.databaseBytes),
-    row("  predicted", estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.database, size)),
+    row("  predicted", estimateSecondsOrBytesFromDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.database, size)),
     row("WAL written", after.walBytes - before.walBytes),
-    row("  predicted", estimateCostForDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.wal, size)),
+    row("  predicted", estimateSecondsOrBytesFromDataSize(IMPORT_DISK_BYTES_COEFFICIENTS.wal, size)),
   ];
   return [
     `Exported: ${convexBytes} bytes, ${fileBytes} of them files; ${documents} documents; ${indexEntries} index entries`,

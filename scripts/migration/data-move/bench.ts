@@ -11,12 +11,12 @@ import { join } from "node:path";
 import { Size } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import { errorMessage, formatColumns } from "../../command/format";
-import { formatImportBackup } from "../../data/convex/import-backup";
+import { formatPostImportBackupResult } from "../../data/convex/import-backup";
 import { APP_TABLES } from "../../data/dataset/app-tables";
 import { writeDataset } from "../../data/dataset/write";
-import { formatImportCosts, readDataNodeUsage } from "./bench-usage";
+import { formatConvexImportResourceUsage, readDataNodeUsage } from "./bench-usage";
 import { estimateTradingHalt, type TradingHaltEstimate } from "./estimate";
-import type { MoveStatus } from "./status";
+import type { DataMoveStatusSummary } from "./status";
 import { run } from "../../systems/run";
 
 /** Fraction of the data set's bytes that are stored files (model artefacts). Most of the app's data is market data. */
@@ -36,7 +36,7 @@ async function runGvfxData(args: readonly string[], accept: readonly number[] = 
 }
 
 async function undoPreviousMove(): Promise<void> {
-  const previous = JSON.parse(await runGvfxData(["move", "status", "--json"], [0, 1])) as MoveStatus | null;
+  const previous = JSON.parse(await runGvfxData(["move", "status", "--json"], [0, 1])) as DataMoveStatusSummary | null;
   if (previous && previous.state !== "undone") await runGvfxData(["move", "undo", "--give-up-new-writes"]);
 }
 
@@ -85,7 +85,7 @@ async function fillPostgres(size: Size): Promise<string> {
  * @param reference the estimate from the built-in benchmark rates alone
  */
 function printHaltTimings(
-  { steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus,
+  { steps, haltedSeconds, stoppedSeconds, estimate }: DataMoveStatusSummary,
   planned: TradingHaltEstimate,
   reference: TradingHaltEstimate,
 ): void {
@@ -115,15 +115,15 @@ async function main([convex = "477MiB", postgres = "0MiB"]: readonly string[]): 
   };
   const env = loadEnvironment("lab");
   const before = await readDataNodeUsage(env);
-  const status = JSON.parse(await runGvfxData(move)) as MoveStatus;
+  const status = JSON.parse(await runGvfxData(move)) as DataMoveStatusSummary;
   const load = loadavg().map((average) => average.toFixed(1));
   console.log(`${cpus().length} cores, ${(totalmem() / 2 ** 30).toFixed(0)} GiB; load average ${load.join(", ")}`);
   printHaltTimings(status, estimate, estimateTradingHalt(estimate.size, env.dataMove.quietFor, []));
   const { size } = status.estimate!;
   const importSeconds = status.steps.find(({ step }) => step === "import")!.seconds!;
   console.log(`The verifying exports ran ${size.concurrentExports ? "at the same time" : "one after the other"}`);
-  console.log(formatImportBackup(status.backup!).join("\n"));
-  console.log(formatImportCosts(size, importSeconds, before, await readDataNodeUsage(env)).join("\n"));
+  console.log(formatPostImportBackupResult(status.backup!).join("\n"));
+  console.log(formatConvexImportResourceUsage(size, importSeconds, before, await readDataNodeUsage(env)).join("\n"));
 }
 
 main(process.argv.slice(2)).catch((error: unknown) => {

@@ -10,7 +10,7 @@ import { withLocks } from "../../procedure/lock-lifetime";
 import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
 import { createAcceptLowMemoryOption } from "../../data/convex/sqlite-export";
-import { acquireDataMoveFileLock, movesFolder } from "./journal";
+import { acquireDataMoveFileLock, getDataMovesFolder } from "./journal";
 import { createDataMoveClients, type DataMoveClientsOptions } from "./connect";
 import { buildDataMoveSettings } from "./settings";
 import { HALTED_BY_HAND_FLAG } from "./steps/kill-switch";
@@ -18,7 +18,7 @@ import type { DataMoveClients } from "./clients";
 import {
   type MoveFlags,
   type UndoFlags,
-  type LockedMoveFolder,
+  type LockedDataMoveContext,
   startOrResumeMove,
   undoLastMove,
   printLastMoveStatus,
@@ -37,8 +37,8 @@ interface MoveDependencies extends CommandIo {
   readonly folder?: (env: Environment) => string;
 }
 
-export function moveCommands(environment: () => Environment, io: MoveDependencies = {}): Command[] {
-  const { clients = createDataMoveClients, folder: folderOf = (env) => movesFolder(env.name) } = io;
+export function createDataMoveCommands(environment: () => Environment, io: MoveDependencies = {}): Command[] {
+  const { clients = createDataMoveClients, folder: folderOf = (env) => getDataMovesFolder(env.name) } = io;
   const run = createCommandActionFactory(environment, io, {
     explain: explainConvexError,
     interrupt: {
@@ -54,10 +54,10 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   const withMovesLocked = async (
     { env, connection, variables, progress, say, signal }: CommandContext,
     appSource: string | undefined,
-    work: (opened: LockedMoveFolder) => Promise<number>,
+    work: (opened: LockedDataMoveContext) => Promise<number>,
   ): Promise<number> => {
     const folder = folderOf(env);
-    const open: LockedMoveFolder["open"] = ({ acceptMixedNumbers = false } = {}) =>
+    const open: LockedDataMoveContext["open"] = ({ acceptMixedNumbers = false } = {}) =>
       clients(connection, {
         checkout: appSource ?? (variables.GVFX_APP_SOURCE?.trim() || undefined),
         acceptMixedNumbers,

@@ -19,7 +19,7 @@ import type { CutoverSide } from "../../systems/sides";
 import { diffSnapshots } from "../../data/snapshot/diff";
 import {
   TIMESCALE_URL_VARIABLE,
-  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  STORE_TRADING_IN_POSTGRES_ENV_FLAG,
   readEffectiveEnvValues,
 } from "../../systems/legacy/variables";
 import type { Clock, DataMoveClients } from "./clients";
@@ -29,7 +29,7 @@ import { createLegacyApiClient } from "../../systems/app/trading";
 import { resolveConvexFunctionsSourceCode } from "./adapters/app-source";
 import { createCachingSnapshotValidator } from "./adapters/snapshot-validator";
 import { createConvexAdminClient } from "./adapters/convex-side";
-import { createRemoteConvexImportLister } from "./adapters/host-convex";
+import { createConvexImportListerOnLegacyHost } from "./adapters/host-convex";
 import { createDataMoveConsulClient } from "./adapters/keys";
 import { connectToLegacyHost } from "../../systems/legacy/connect";
 import { createTimescaleMover } from "./adapters/timescale";
@@ -90,9 +90,9 @@ export async function createDataMoveClients(
       checkout: legacy.checkout,
       isUsed: memoizeSuccess(async () =>
         findEnabledTimescaleFlags(
-          await readEffectiveEnvValues(host, dataMove, [TRADING_IN_POSTGRES_ENV_VARIABLE]),
+          await readEffectiveEnvValues(host, dataMove, [STORE_TRADING_IN_POSTGRES_ENV_FLAG]),
           await host.inspect(),
-        ).some(({ key }) => key === TRADING_IN_POSTGRES_ENV_VARIABLE),
+        ).some(({ key }) => key === STORE_TRADING_IN_POSTGRES_ENV_FLAG),
       ),
       currentUrl: () => hostValue(TIMESCALE_URL_VARIABLE),
       run,
@@ -100,7 +100,7 @@ export async function createDataMoveClients(
     }),
     source: convex(legacySide),
     target: convex(platformSide),
-    importsFromHost: createRemoteConvexImportLister({
+    importsFromHost: createConvexImportListerOnLegacyHost({
       checkout: legacy.checkout,
       adminKey: () => platformSide.instance.access.adminKey(),
       run,

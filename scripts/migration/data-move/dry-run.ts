@@ -1,11 +1,11 @@
 /** `gvfx data move --dry-run`: prints the steps and the preflight's findings, and changes nothing. */
 import { EXIT_CODE } from "../../command/exit-codes";
 import type { CommandContext } from "../../systems/command-context";
-import type { MoveMeasurement } from "./estimate";
+import type { DataMoveSizeAndDurations } from "./estimate";
 import type { MoveOptions } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import { buildDataMoveSettings } from "./settings";
-import { createMoveRefusalError } from "./step";
+import { createDataMoveRefusalError } from "./step";
 import {
   describeDiskCapacityForImport,
   describeSettingsComparison,
@@ -19,7 +19,7 @@ export async function performDataMoveDryRun(
   { env, printResult }: CommandContext,
   opened: DataMoveClients,
   options: MoveOptions,
-  measurements: readonly MoveMeasurement[],
+  measurements: readonly DataMoveSizeAndDurations[],
 ): Promise<number> {
   const settings = buildDataMoveSettings(env);
   const findings = await runPreflight({
@@ -65,7 +65,9 @@ export async function performDataMoveDryRun(
         "",
         ...(leftBehind ?? []).map(describeSkippedTimescaleObject),
         ...describeSettingsComparison(findings),
-        problems.length === 0 ? "No problems found. Nothing was changed." : createMoveRefusalError(problems).message,
+        problems.length === 0
+          ? "No problems found. Nothing was changed."
+          : createDataMoveRefusalError(problems).message,
       ].join("\n"),
   );
   return problems.length === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;

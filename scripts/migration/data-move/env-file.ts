@@ -39,7 +39,7 @@ const quoteEnvValue = (value: string): string =>
   /^[A-Za-z0-9_.:/@%+,-]*$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`;
 
 /** Returns whether an env file's text assigns `key`. Commented-out lines do not count. */
-export function hasAssignment(text: string, key: string): boolean {
+export function isVariableSetInEnvFile(text: string, key: string): boolean {
   return listAssignments(text, key).length > 0;
 }
 
@@ -59,7 +59,7 @@ export function replaceEnvValues(text: string, values: Readonly<Record<string, s
  * Restores the assignments of `keys` from `original`, matching them in order, and keeps all other edits to `text`.
  * @throws Error if the two texts assign a key a different number of times
  */
-export function restoreAssignments(text: string, original: string, keys: readonly string[]): string {
+export function restoreEnvFileVariables(text: string, original: string, keys: readonly string[]): string {
   return keys.reduce((edited, key) => {
     const before = listAssignments(original, key);
     const now = listAssignments(edited, key).length;

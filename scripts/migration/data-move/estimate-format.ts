@@ -1,7 +1,7 @@
 /** Formats the estimate of a data move's trading halt for the terminal. */
 import { formatBytes, formatDuration, formatTable } from "../../command/format";
 import type { TradingHaltEstimate, StepEstimate } from "./estimate";
-import type { MoveSettings } from "./step";
+import type { DataMoveSettings } from "./step";
 
 export function formatEstimateSummary({ seconds, size: { convexBytes, postgresBytes } }: TradingHaltEstimate): string {
   const postgres = postgresBytes > 0 ? ` and ${formatBytes(postgresBytes)} in Postgres` : "";
@@ -10,7 +10,7 @@ export function formatEstimateSummary({ seconds, size: { convexBytes, postgresBy
 
 export function formatEstimate(
   estimate: TradingHaltEstimate,
-  { quietFor, ordersWithin, writesWithin }: Pick<MoveSettings, "quietFor" | "ordersWithin" | "writesWithin">,
+  { quietFor, ordersWithin, writesWithin }: Pick<DataMoveSettings, "quietFor" | "ordersWithin" | "writesWithin">,
 ): string[] {
   const { steps, fixedSeconds } = estimate;
   const isImportGuessed = steps.some(({ step, basis }) => step === "import" && basis === "reference");

@@ -6,12 +6,12 @@ import { POSTGRES_STORAGE_FLAGS, REPLACED_CONVEX_TABLES } from "../../../contrac
 import type { Duration } from "../../../contracts/units";
 import {
   TRADING_HALT_OVERHEAD_SECONDS,
-  POSTGRES_SECONDS_PER_BYTE,
+  POSTGRES_MOVE_SECONDS_PER_BYTE,
   CONVEX_DURATION_COEFFICIENTS,
-  SQLITE_LOAD_COST_PER_ROW,
+  SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW,
   CONVEX_WRITE_BYTES_COEFFICIENTS,
   CONVEX_WRITE_LIMIT_BYTES_PER_SECOND,
-  estimateCostForDataSize,
+  estimateSecondsOrBytesFromDataSize,
 } from "../../data/convex/reference-figures";
 import { TYPICAL_CANDLE_DOCUMENT_SIZE, computeDataSize, type ConvexDataSize } from "../../data/convex/size";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
@@ -41,7 +41,7 @@ export const SIZE_DEPENDENT_STEPS = ["export", "import", "validate", "compare", 
 type SizeDependentStep = (typeof SIZE_DEPENDENT_STEPS)[number];
 
 /** The data size and step durations that one move measured in this environment. */
-export interface MoveMeasurement {
+export interface DataMoveSizeAndDurations {
   readonly move: string;
   readonly size: DataSize;
   /** Duration of each step, in seconds. `trial` is the duration of one trial export of legacy's Convex. */
@@ -82,7 +82,7 @@ const MAX_EXTRAPOLATION_FACTOR = 10;
  * Refines an estimated data size with the exact figures from a snapshot.
  * @param estimated the estimate from the move's journal; older gvfx versions recorded only the byte count, or nothing
  */
-export function refineDataSize(
+export function refineDataSizeEstimate(
   estimated: Partial<DataSize> = {},
   snapshot?: { readonly tables: readonly SnapshotTableSummary[]; readonly files?: StoredFilesSummary | null },
 ): DataSize {
@@ -113,7 +113,7 @@ export function refineDataSize(
 export function estimateTradingHalt(
   size: DataSize,
   quietFor: Duration,
-  measurements: readonly MoveMeasurement[],
+  measurements: readonly DataMoveSizeAndDurations[],
 ): TradingHaltEstimate {
   const steps = SIZE_DEPENDENT_STEPS.map((step) => estimateStep(step, size, measurements))
     .filter(({ seconds }) => seconds > 0)
@@ -122,7 +122,11 @@ export function estimateTradingHalt(
   return { seconds: steps.reduce((sum, { seconds }) => sum + seconds, fixedSeconds), size, steps, fixedSeconds };
 }
 
-function estimateStep(step: SizeDependentStep, size: DataSize, measurements: readonly MoveMeasurement[]): StepEstimate {
+function estimateStep(
+  step: SizeDependentStep,
+  size: DataSize,
+  measurements: readonly DataMoveSizeAndDurations[],
+): StepEstimate {
   const reference = (of: DataSize): number => referenceSeconds(step, of, referenceExportSeconds(of));
   const earlier = scaleMeasurement(step, size, measurements, reference);
   if (earlier) return { step, basis: "move", ...earlier };
@@ -134,8 +138,8 @@ function estimateStep(step: SizeDependentStep, size: DataSize, measurements: rea
 
 /** Estimates the duration of one export of legacy's Convex from the built-in benchmark rates. */
 const referenceExportSeconds = (size: DataSize): number =>
-  estimateCostForDataSize(CONVEX_DURATION_COEFFICIENTS.export, size) +
-  (size.reloadedRows ?? 0) * SQLITE_LOAD_COST_PER_ROW.seconds;
+  estimateSecondsOrBytesFromDataSize(CONVEX_DURATION_COEFFICIENTS.export, size) +
+  (size.reloadedRows ?? 0) * SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW.seconds;
 
 /**
  * Estimates a step's duration from the built-in benchmark rates.
@@ -144,7 +148,7 @@ const referenceExportSeconds = (size: DataSize): number =>
 function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds: number): number {
   const { imported = size } = size;
   const seconds = (operation: keyof typeof CONVEX_DURATION_COEFFICIENTS, of: ConvexDataSize = imported): number =>
-    estimateCostForDataSize(CONVEX_DURATION_COEFFICIENTS[operation], of);
+    estimateSecondsOrBytesFromDataSize(CONVEX_DURATION_COEFFICIENTS[operation], of);
   const diff = seconds("diffSnapshots", size);
   switch (step) {
     case "export":
@@ -152,7 +156,8 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
       return exportSeconds + seconds("validateSnapshot", size) + (size.imported ? 2 * seconds("validateSnapshot") : 0);
     case "import": {
       const throttled =
-        estimateCostForDataSize(CONVEX_WRITE_BYTES_COEFFICIENTS, imported) / CONVEX_WRITE_LIMIT_BYTES_PER_SECOND;
+        estimateSecondsOrBytesFromDataSize(CONVEX_WRITE_BYTES_COEFFICIENTS, imported) /
+        CONVEX_WRITE_LIMIT_BYTES_PER_SECOND;
       return Math.max(seconds("importDocuments"), throttled) + seconds("importFiles");
     }
     case "validate":
@@ -165,10 +170,11 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
       // SQLite's redundant row reads, use the benchmark rate instead.
       return (size.reloadedRows ? seconds("export") : exportSeconds) + diff;
     case "timescale":
-      return POSTGRES_SECONDS_PER_BYTE.copy * size.postgresBytes;
+      return POSTGRES_MOVE_SECONDS_PER_BYTE.copy * size.postgresBytes;
     case "evidence":
       return (
-        (size.concurrentExports ? 0 : exportSeconds + diff) + POSTGRES_SECONDS_PER_BYTE.compare * size.postgresBytes
+        (size.concurrentExports ? 0 : exportSeconds + diff) +
+        POSTGRES_MOVE_SECONDS_PER_BYTE.compare * size.postgresBytes
       );
   }
 }
@@ -178,9 +184,9 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
  * @param work returns a value proportional to the step's duration for a given size
  */
 function scaleMeasurement(
-  step: keyof MoveMeasurement["seconds"],
+  step: keyof DataMoveSizeAndDurations["seconds"],
   size: DataSize,
-  measurements: readonly MoveMeasurement[],
+  measurements: readonly DataMoveSizeAndDurations[],
   work: (size: DataSize) => number,
 ): { readonly seconds: number; readonly measuredBy: string } | undefined {
   for (const { move, size: measured, seconds } of measurements) {

@@ -100,7 +100,7 @@ export class JournalFile implements DataMoveJournal {
 }
 
 /** Returns the local folder that stores an environment's data moves, one subfolder per move. */
-export const movesFolder = (environment: string): string => join(".gvfx", environment, "data", "move");
+export const getDataMovesFolder = (environment: string): string => join(".gvfx", environment, "data", "move");
 
 /** Returns the ids of the moves in `folder`, oldest first. Each id is a timestamp and the name of a subfolder. */
 export function listMoveIds(folder: string): string[] {

@@ -1,12 +1,19 @@
 /** Extracts data sizes and step durations from the journals of the moves stored on this machine. */
-import { SIZE_DEPENDENT_STEPS, refineDataSize, type TradingHaltEstimate, type MoveMeasurement } from "./estimate";
+import {
+  SIZE_DEPENDENT_STEPS,
+  refineDataSizeEstimate,
+  type TradingHaltEstimate,
+  type DataMoveSizeAndDurations,
+} from "./estimate";
 import type { DataMoveStepResults } from "./facts";
 import type { JournalEntry } from "./journal";
-import type { StoredMove } from "./stored-moves";
+import type { StoredDataMove } from "./stored-moves";
 import { secondsBetween } from "./evidence-record";
 import { replayJournal } from "./state";
 
-export function readEarlierMoveMeasurements(moves: readonly Pick<StoredMove, "id" | "journal">[]): MoveMeasurement[] {
+export function readEarlierMoveMeasurements(
+  moves: readonly Pick<StoredDataMove, "id" | "journal">[],
+): DataMoveSizeAndDurations[] {
   return moves.flatMap(({ id, journal }) => extractMeasurement(id, journal.entries()) ?? []);
 }
 
@@ -20,7 +27,7 @@ export function selectLatestTradingHaltEstimate(
   return facts.trial?.estimate ?? facts.preflight?.estimate;
 }
 
-function extractMeasurement(move: string, entries: readonly JournalEntry[]): MoveMeasurement | undefined {
+function extractMeasurement(move: string, entries: readonly JournalEntry[]): DataMoveSizeAndDurations | undefined {
   const { done, times } = replayJournal(entries);
   const facts: Partial<DataMoveStepResults> = Object.fromEntries(done);
   const estimated = selectLatestTradingHaltEstimate(facts)?.size;
@@ -34,7 +41,7 @@ function extractMeasurement(move: string, entries: readonly JournalEntry[]): Mov
   });
   return {
     move,
-    size: refineDataSize(estimated, facts.export),
+    size: refineDataSizeEstimate(estimated, facts.export),
     seconds: { ...Object.fromEntries(seconds), trial: facts.trial?.seconds ?? undefined },
   };
 }

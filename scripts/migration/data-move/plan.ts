@@ -1,13 +1,13 @@
 /** The steps of a data move, in execution order. */
 import type { DataMoveStepResults } from "./facts";
 import type { DataMoveStep } from "./step";
-import { copyArchiveToNodesStep } from "./steps/archive";
+import { copyFullSnapshotToNodesStep } from "./steps/archive";
 import { checkNodeDiskSpaceStep, takeBaseBackupStep } from "./steps/capacity";
 import {
-  closeIngestionRunsStep,
+  closeInterruptedIngestionRunsStep,
   compareCopiedDataStep,
-  exportStep,
-  importStep,
+  exportLegacyConvexStep,
+  importIntoTargetConvexStep,
   copyTimescaleStep,
   validateImportedDataStep,
 } from "./steps/data";
@@ -25,7 +25,7 @@ import {
   copyConvexEnvVariablesStep,
 } from "./steps/prepare";
 import {
-  recordMoveVerdictStep,
+  recordDataMovePassedStep,
   finalizeDataMoveReportStep,
   resumeTradingStep,
   startLegacyWorkerAndApiStep,
@@ -49,19 +49,19 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   // From here on, the legacy worker and API are stopped.
   stopLegacyWorkerAndApiStep,
   verifyLegacyConvexIdleStep,
-  exportStep,
-  importStep,
+  exportLegacyConvexStep,
+  importIntoTargetConvexStep,
   validateImportedDataStep,
   compareCopiedDataStep,
   copyTimescaleStep,
-  closeIngestionRunsStep,
-  recordMoveVerdictStep,
+  closeInterruptedIngestionRunsStep,
+  recordDataMovePassedStep,
   switchDatabaseUrlsStep,
   // From here on, the legacy processes write to the platform's Convex, and an undo discards those writes.
   startLegacyWorkerAndApiStep,
   verifyWorkerWritesToNewConvexStep,
   resumeTradingStep,
-  copyArchiveToNodesStep,
+  copyFullSnapshotToNodesStep,
   finalizeDataMoveReportStep,
   takeBaseBackupStep,
 ];

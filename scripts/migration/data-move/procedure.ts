@@ -11,29 +11,29 @@ import { createStepTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { RunnableProcedureStep as ProcedureStep, ProcedureStepSequence } from "../../procedure/step";
 import { computeStepDowntimeAllowance } from "./downtime";
-import type { MoveMeasurement } from "./estimate";
+import type { DataMoveSizeAndDurations } from "./estimate";
 import type { DataMoveStepResults } from "./facts";
 import type { DataMoveJournal } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import {
-  RECORD_POST_UNDO_HALT_STEP,
-  UNDO_TRADING_HALT_STEP,
+  KEEP_TRADING_HALTED_STEP_ID,
+  HALT_TRADING_FOR_UNDO_STEP_ID,
   hasOnlyRunReadOnlySteps,
-  isMoveHalfDone,
+  isDataMoveOrUndoHalfDone,
   hasOnlyRunPreflight,
   replayJournal,
   hasLegacyRestartBegun,
 } from "./state";
-import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/kill-switch";
+import { HALTED_BY_HAND_FLAG, haltTradingBeforeDataMoveUndo } from "./steps/kill-switch";
 import { enableKillSwitchAfterUndo, recordTradingHaltAfterUndo } from "./steps/rewind-halt";
 import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
-import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
+import { createDataMoveRefusalError, type DataMoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
 import type { DataMoveClients } from "./clients";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 
 export interface MoveRunOptions {
   readonly clients: DataMoveClients;
-  readonly settings: MoveSettings;
+  readonly settings: DataMoveSettings;
   readonly journal: DataMoveJournal;
   /** The local folder for this move's journal and snapshots. */
   readonly folder: string;
@@ -45,7 +45,7 @@ export interface MoveRunOptions {
    * Measurements from earlier moves, newest first.
    * @default none
    */
-  readonly measurements?: readonly MoveMeasurement[];
+  readonly measurements?: readonly DataMoveSizeAndDurations[];
   /**
    * The steps to run. Tests replace them.
    * @default MOVE_STEPS
@@ -126,7 +126,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
     steps: [planUndo],
     journal: {
       // Record the trading halt again on every resume, in case an operator ended it while the undo was interrupted.
-      isDone: (step) => step !== RECORD_POST_UNDO_HALT_STEP && journalState.undone.has(step),
+      isDone: (step) => step !== KEEP_TRADING_HALTED_STEP_ID && journalState.undone.has(step),
       recordStart: (step) => journal.append({ event: "undo-begin", step }),
       recordResult: (step, result) => journal.append({ event: "undo-done", step, ...result }),
       recordFailure(step, error) {
@@ -139,13 +139,13 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function preconditions(): Promise<void> {
     if (hasLegacyRestartBegun(journalState) && !giveUpNewWrites && journalState.state !== "undoing")
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `the move has begun to switch the legacy processes to the platform's Convex, so they may have written to it, ` +
           `and an undo would lose those rows. Fix: resume the move (${settings.commands.resume}); ` +
           `or undo it and discard them: ${settings.commands.undo} --give-up-new-writes`,
       ]);
     if (!hasLegacyRestartBegun(journalState) && haltedByHand)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `${HALTED_BY_HAND_FLAG} applies only once the move has begun to switch the legacy processes to the platform's Convex; ` +
           `until then, the move itself handles the trading halt. Fix: ${settings.commands.undo}`,
       ]);
@@ -153,19 +153,19 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   }
 
   async function planUndo(): Promise<ProcedureStepSequence<UndoResult>> {
-    const halts = hasLegacyRestartBegun(journalState) && !journalState.undone.has(UNDO_TRADING_HALT_STEP);
+    const halts = hasLegacyRestartBegun(journalState) && !journalState.undone.has(HALT_TRADING_FOR_UNDO_STEP_ID);
     // Before stopping any process, verify that legacy's own Convex, which the undo switches back to, is unchanged since
     // the move exported it.
     if (halts) await requireLegacyConvexUnchanged(context);
     if (journalState.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
-      id: UNDO_TRADING_HALT_STEP,
+      id: HALT_TRADING_FOR_UNDO_STEP_ID,
       title: "undo: Halt trading, and reconcile open orders",
-      run: async () => ({ killSwitch: await haltTradingForUndo(context, haltedByHand) }),
+      run: async () => ({ killSwitch: await haltTradingBeforeDataMoveUndo(context, haltedByHand) }),
     };
     const rewindsTrades = hasLegacyRestartBegun(journalState) && context.optionalFact("note-trading")?.killSwitch;
     const record = {
-      id: RECORD_POST_UNDO_HALT_STEP,
+      id: KEEP_TRADING_HALTED_STEP_ID,
       title: "undo: Keep trading halted until it is resumed",
       run: recordHalt,
     };
@@ -215,7 +215,7 @@ async function runUnderClaim<Result>(
       ...procedure,
       claim: () => clients.keys.hold(move),
       onSuccess: requireClaim,
-      endState: (failed) => ({ state: failed && isMoveHalfDone(journal.entries()) ? "half-done" : "done" }),
+      endState: (failed) => ({ state: failed && isDataMoveOrUndoHalfDone(journal.entries()) ? "half-done" : "done" }),
       // Use the message of Node's AbortError, so that `--json` reports the same error whether the interrupt arrives
       // between steps or during one.
       interruptMessage: "This operation was aborted",
@@ -230,7 +230,7 @@ async function runUnderClaim<Result>(
  */
 async function requireClaim(scope: LockedWorkContext): Promise<void> {
   if ((await scope.takeClaim())?.lost.aborted)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       "this move's claim was removed from Consul, so another command may change who writes. Find out who removed it, and resume the move",
     ]);
 }

@@ -1,6 +1,6 @@
 /** Assesses the risks of a data move: open positions, gaps in market data, and rows that the app ignores. */
 import { REPLACED_CONVEX_TABLES } from "../../../contracts/app-store";
-import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
+import { FEED_NAMES, FEED_DEFINITIONS } from "../../../contracts/markets";
 import { errorMessage, pluralize } from "../../command/format";
 import type { LegacyApi, LivePosition } from "../../systems/app/trading";
 
@@ -16,7 +16,7 @@ export interface TradingHaltRisk {
 }
 
 export async function assessTradingHaltRisk(api: LegacyApi, appCannotTrade: boolean): Promise<TradingHaltRisk> {
-  const lostFeeds = FEED_NAMES.filter((feed) => !FEED_RECORDS[feed].past);
+  const lostFeeds = FEED_NAMES.filter((feed) => !FEED_DEFINITIONS[feed].past);
   try {
     const positions = await api.livePositions();
     // The app returns no positions when its database fails. Read the kill switch, which is in the same database, to
@@ -46,12 +46,12 @@ export function describeTradingHaltRisk({ positions, positionsError, lostFeeds }
 /**
  * Row counts of the Convex tables that the app no longer reads, grouped by the `TIMESCALE_*` flag that replaces them.
  */
-export type UnusedConvexRowCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;
+export type ObsoleteConvexTableRowCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
-export function countUnusedConvexRows(
+export function countObsoleteConvexTableRows(
   counts: ReadonlyMap<string, number>,
   switchesOn: readonly string[],
-): UnusedConvexRowCounts {
+): ObsoleteConvexTableRowCounts {
   return Object.fromEntries(
     Object.entries(REPLACED_CONVEX_TABLES).flatMap(([key, tables]) => {
       const unread = [...counts].filter(([table]) => tables.includes(table));
@@ -60,7 +60,7 @@ export function countUnusedConvexRows(
   );
 }
 
-export function describeUnusedConvexRows(unread: UnusedConvexRowCounts): string[] {
+export function describeObsoleteConvexTableRows(unread: ObsoleteConvexTableRowCounts): string[] {
   return Object.entries(unread).map(([key, tables]) => {
     const counts = Object.entries(tables).map(
       ([table, rows]) => `${table} ${rows}${table === "trades" ? " (except for statistics)" : ""}`,

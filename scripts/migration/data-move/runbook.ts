@@ -1,15 +1,15 @@
 /** Generates the data move's runbook from the steps that the command runs. */
 import { GENERATED_PAGE_FOOTER } from "../../build/runbooks/pages";
 import { MOVE_STEPS } from "./plan";
-import type { MoveSettings, MovePhase } from "./step";
+import type { DataMoveSettings, DataMovePhase } from "./step";
 
-const PHASE_DESCRIPTIONS: Readonly<Record<MovePhase, string>> = {
+const PHASE_DESCRIPTIONS: Readonly<Record<DataMovePhase, string>> = {
   prepare: "Legacy keeps trading. An undo removes the copied variables, and restores erased data.",
   freeze: "Trading is halted, and nothing is written once the worker and API have stopped. An undo loses nothing.",
   thaw: "Legacy writes to the platform's Convex. An undo needs `--give-up-new-writes`, keeps those writes only in a file, and leaves trading halted until you [reconcile](reconcile.md).",
 };
 
-export function renderDataMoveRunbook({ commands }: MoveSettings): string {
+export function renderDataMoveRunbook({ commands }: DataMoveSettings): string {
   const phases = [...new Set(MOVE_STEPS.map(({ phase }) => phase))];
   return [
     "# Data move from legacy's Convex to the platform's",

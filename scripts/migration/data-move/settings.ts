@@ -1,13 +1,13 @@
 /** Derives the data move's settings and suggested command lines from the environment. */
-import { inPostgres } from "../../../contracts/app-store";
+import { isStoredInPostgres } from "../../../contracts/app-store";
 import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { buildLeaseCommandHints } from "../../worker/lease-access";
 import { POSTGRES_STORAGE_ENV_FLAGS } from "../../systems/legacy/variables";
-import type { MoveSettings } from "./step";
+import type { DataMoveSettings } from "./step";
 
-export function buildDataMoveSettings(env: Environment): MoveSettings {
+export function buildDataMoveSettings(env: Environment): DataMoveSettings {
   const { dataMove, legacy, markets, tuning } = env;
   const gvfx = gvfxInvocation(env.name);
   return {
@@ -16,7 +16,7 @@ export function buildDataMoveSettings(env: Environment): MoveSettings {
     sourceUrl: legacy.convexUrl,
     hostAddress: legacy.host.tailnetAddress,
     apiStartsAlone: legacy.commands.startApi !== undefined,
-    switchesOn: POSTGRES_STORAGE_ENV_FLAGS.filter((key) => inPostgres(tuning.worker, key)),
+    switchesOn: POSTGRES_STORAGE_ENV_FLAGS.filter((key) => isStoredInPostgres(tuning.worker, key)),
     platform: { tuning, markets, legacy, app: env.app },
     commands: {
       move: `${gvfx} data move`,

@@ -8,12 +8,12 @@ import type { KillSwitchSetting } from "../../systems/app/trading";
 /**
  * Journal id of the undo step that halts trading. It runs only if the move had already restarted the legacy processes.
  */
-export const UNDO_TRADING_HALT_STEP = "halt-again";
+export const HALT_TRADING_FOR_UNDO_STEP_ID = "halt-again";
 /**
  * Journal id of the undo step that stores a trading halt in Consul, so that trading stays halted after the undo. It
  * runs only if the legacy processes had already restarted on the platform's Convex.
  */
-export const RECORD_POST_UNDO_HALT_STEP = "record-halt";
+export const KEEP_TRADING_HALTED_STEP_ID = "record-halt";
 
 type MoveState = "open" | "undoing" | "undone" | "finished";
 
@@ -108,7 +108,7 @@ export const hasOnlyRunReadOnlySteps = ({ begun }: JournalState): boolean =>
   MOVE_STEPS.every(({ id, readOnly }) => readOnly || !begun.has(id));
 
 /** Returns whether the move, or the undo of a finished move, is unfinished and may have changed something. */
-export function isMoveHalfDone(entries: readonly JournalEntry[]): boolean {
+export function isDataMoveOrUndoHalfDone(entries: readonly JournalEntry[]): boolean {
   const journalState = replayJournal(entries);
   if (journalState.state === "undone" || hasOnlyRunReadOnlySteps(journalState)) return false;
   if (!entries.some(({ event }) => event === "finished")) return true;

@@ -1,17 +1,17 @@
 /** Summarizes a data move's status, and formats it for the terminal. */
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
-import { formatImportBackup, type ImportBackupResult } from "../../data/convex/import-backup";
+import { formatPostImportBackupResult, type ImportBackupResult } from "../../data/convex/import-backup";
 import { formatDuration } from "../../command/format";
 import type { TradingHaltEstimate } from "./estimate";
 import type { JournalEntry } from "./journal";
 import { selectLatestTradingHaltEstimate } from "./measurements";
-import { UNDO_TRADING_HALT_STEP, replayJournal, hasLegacyRestartBegun, type JournalState } from "./state";
+import { HALT_TRADING_FOR_UNDO_STEP_ID, replayJournal, hasLegacyRestartBegun, type JournalState } from "./state";
 import { MOVE_STEPS } from "./plan";
 import { extractTradingHaltTimestamps, secondsBetween } from "./evidence-record";
-import type { MoveSettings } from "./step";
+import type { DataMoveSettings } from "./step";
 import { describePostUndoTradingHalt } from "./steps/rewind-halt";
 
-export interface MoveStatus {
+export interface DataMoveStatusSummary {
   readonly move: string;
   readonly state: JournalState["state"];
   readonly app: string;
@@ -49,9 +49,9 @@ export interface MoveStatus {
  */
 export function computeDataMoveStatus(
   entries: readonly JournalEntry[],
-  { commands }: Pick<MoveSettings, "commands">,
+  { commands }: Pick<DataMoveSettings, "commands">,
   now: Date,
-): MoveStatus {
+): DataMoveStatusSummary {
   const [start] = entries;
   if (start?.event !== "start")
     throw new Error("the journal's first entry is not the start of a move. Fix: inspect the journal");
@@ -65,8 +65,8 @@ export function computeDataMoveStatus(
   const undoBegan = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-begin" && entry.step === step)?.at;
   // An undo after legacy has restarted halts trading and stops legacy's processes a second time. That halt is measured
-  // from the completion of `UNDO_TRADING_HALT_STEP`.
-  const again = { halted: undoneAt(UNDO_TRADING_HALT_STEP), stopped: undoBegan("start") };
+  // from the completion of `HALT_TRADING_FOR_UNDO_STEP_ID`.
+  const again = { halted: undoneAt(HALT_TRADING_FOR_UNDO_STEP_ID), stopped: undoBegan("start") };
   const from = { halted: again.halted ?? freeze.halted, stopped: again.stopped ?? freeze.stopped };
   const until = {
     halted: rewindHalt
@@ -109,7 +109,7 @@ export function computeDataMoveStatus(
   };
 }
 
-function nextCommands(journalState: JournalState, commands: MoveSettings["commands"]): string[] {
+function nextCommands(journalState: JournalState, commands: DataMoveSettings["commands"]): string[] {
   const { resume, undo } = commands;
   if (journalState.state === "undone" && journalState.rewindHalt) return describePostUndoTradingHalt(commands);
   if (journalState.state === "undoing") return [`finish the undo: ${undo}`];
@@ -126,7 +126,7 @@ const STATE_LABELS: Readonly<Record<JournalState["state"], string>> = {
 };
 const STEP_MARKS = { done: "done  ", begun: "BEGUN ", undone: "undone", waiting: "      " } as const;
 
-export function formatStatus(status: MoveStatus): string {
+export function formatStatus(status: DataMoveStatusSummary): string {
   const over = status.state === "finished" || status.state === "undone";
   return [
     `Data move ${status.move}: ${STATE_LABELS[status.state]}`,
@@ -138,7 +138,7 @@ export function formatStatus(status: MoveStatus): string {
           `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatDuration(took * 1_000)}`}`,
       ),
     ...formatTradingHaltDurations(status),
-    ...(status.backup && status.state === "finished" ? formatImportBackup(status.backup) : []).map(
+    ...(status.backup && status.state === "finished" ? formatPostImportBackupResult(status.backup) : []).map(
       (line) => `  ${line}`,
     ),
     ...(status.failure
@@ -153,7 +153,12 @@ export function formatStatus(status: MoveStatus): string {
 /**
  * Formats how long the processes were stopped and trading was halted, and highlights either if it is still in effect.
  */
-export function formatTradingHaltDurations({ now, halt, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
+export function formatTradingHaltDurations({
+  now,
+  halt,
+  haltedSeconds,
+  stoppedSeconds,
+}: DataMoveStatusSummary): string[] {
   const line = (what: string, took: number | undefined, isOngoing: boolean): string[] =>
     took === undefined
       ? []

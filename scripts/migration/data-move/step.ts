@@ -4,14 +4,14 @@ import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { UserError } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
 import type { PlatformSettings } from "../../systems/legacy/settings/compare";
-import type { MoveMeasurement } from "./estimate";
+import type { DataMoveSizeAndDurations } from "./estimate";
 import type { DataMoveStepResults } from "./facts";
 import type { MoveOptions } from "./journal";
 import type { DataMoveClients } from "./clients";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 
 /** An environment's settings for a data move. */
-export interface MoveSettings extends Pick<
+export interface DataMoveSettings extends Pick<
   Environment["dataMove"],
   | "convexUrl"
   | "envFiles"
@@ -50,7 +50,7 @@ export interface MoveSettings extends Pick<
 
 export interface DataMoveStepContext {
   readonly clients: DataMoveClients;
-  readonly settings: MoveSettings;
+  readonly settings: DataMoveSettings;
   readonly environment: string;
   /** The move's id. It is also part of the names of the backup files that the move writes on the legacy host. */
   readonly move: string;
@@ -59,7 +59,7 @@ export interface DataMoveStepContext {
    * Measurements from earlier moves, newest first.
    * @default none
    */
-  readonly measurements?: readonly MoveMeasurement[];
+  readonly measurements?: readonly DataMoveSizeAndDurations[];
   /**
    * Returns the results of a completed step.
    * @throws Error if the step has not completed
@@ -105,12 +105,12 @@ export interface StepTimestamps {
  * A phase of the data move. Legacy keeps trading during "prepare", and is halted during "freeze". From "thaw" on, the
  * legacy processes may write to the platform's Convex, so an undo loses those writes.
  */
-export type MovePhase = "prepare" | "freeze" | "thaw";
+export type DataMovePhase = "prepare" | "freeze" | "thaw";
 
 export interface DataMoveStep<K extends keyof DataMoveStepResults = keyof DataMoveStepResults> {
   readonly id: K;
   readonly title: string;
-  readonly phase: MovePhase;
+  readonly phase: DataMovePhase;
   /**
    * Whether the step changes neither legacy nor the platform.
    * @default false
@@ -134,7 +134,7 @@ export interface DataMoveStep<K extends keyof DataMoveStepResults = keyof DataMo
  * @param problems each states what is wrong, why it matters and how to fix it
  * @param next what to do once all problems are fixed
  */
-export function createMoveRefusalError(problems: readonly string[], next?: string): UserError {
+export function createDataMoveRefusalError(problems: readonly string[], next?: string): UserError {
   const list = problems.map((problem) => `  - ${problem}`);
   const lines = problems.length > 1 ? [`${problems.length} problems:`, ...list] : problems;
   return new UserError([...lines, ...(next === undefined ? [] : [`  ${next}`])].join("\n"), { problems });

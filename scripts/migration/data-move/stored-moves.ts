@@ -4,22 +4,22 @@ import { JournalFile, listMoveIds, type DataMoveJournal } from "./journal";
 import { hasOnlyRunPreflight, replayJournal } from "./state";
 import type { DataMoveConsulClient } from "./clients";
 
-export interface StoredMove {
+export interface StoredDataMove {
   readonly id: string;
   readonly folder: string;
   readonly journal: DataMoveJournal;
 }
 
 /** Returns the moves stored in `folder`, newest first. */
-export function listStoredMoves(folder: string, now?: () => Date): StoredMove[] {
+export function listStoredDataMoves(folder: string, now?: () => Date): StoredDataMove[] {
   return listMoveIds(folder)
     .reverse()
     .map((id) => ({ id, folder: join(folder, id), journal: new JournalFile(join(folder, id), now) }));
 }
 
 /** Releases any claims (locks in Consul) still held by data moves that have ended. */
-export async function releaseEndedMoveClaims(
-  storedMoves: readonly StoredMove[],
+export async function releaseClaimsOfEndedDataMoves(
+  storedMoves: readonly StoredDataMove[],
   keys: Pick<DataMoveConsulClient, "end">,
 ): Promise<void> {
   for (const { id, journal } of storedMoves) {
@@ -33,6 +33,6 @@ export async function releaseEndedMoveClaims(
  * Returns the newest move that got past its preflight. A move that was refused or killed in the preflight changed
  * nothing, and is ignored.
  */
-export function findLastMove(storedMoves: readonly StoredMove[]): StoredMove | undefined {
+export function findLastDataMove(storedMoves: readonly StoredDataMove[]): StoredDataMove | undefined {
   return storedMoves.find(({ journal }) => !hasOnlyRunPreflight(replayJournal(journal.entries())));
 }

@@ -7,7 +7,7 @@
  * interval, and always returns 202.
  */
 import { z } from "zod";
-import { BACKFILL_PATH, LONGEST_CALL } from "../../../contracts/http";
+import { BACKFILL_PATH, LONGEST_REQUEST_DURATION } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import { Unreachable, type HttpResponse } from "../http";
@@ -16,10 +16,10 @@ import type { CutoverSide } from "../sides";
 import { sendAppRequest } from "./request";
 
 /**
- * Timeout of an ingestion request. It exceeds the gateway's timeout (LONGEST_CALL), so that the gateway's error
+ * Timeout of an ingestion request. It exceeds the gateway's timeout (LONGEST_REQUEST_DURATION), so that the gateway's error
  * response is received.
  */
-const RESPONSE_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(30));
+const RESPONSE_TIMEOUT = LONGEST_REQUEST_DURATION.plus(Duration.seconds(30));
 /** Connection failures that occur before the request is sent. */
 const FAILURES_BEFORE_SEND = ["refused", "unrouted", "name", "untrusted", "not-tls", "client-certificate"];
 

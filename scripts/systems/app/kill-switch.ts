@@ -1,11 +1,11 @@
 /** Two clients for the app's kill switch: through its API, and directly in its database, for when no API runs. */
 import { z } from "zod";
 import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
-import { AGENT_CONFIG_PATH } from "../../../contracts/trading";
+import { TRADING_AGENT_CONFIG_ROUTE } from "../../../contracts/trading";
 import { Duration } from "../../../contracts/units";
 import {
-  CIRCUIT_BREAKER_REASON,
-  FALLBACK_AGENT_CONFIG_ID,
+  CIRCUIT_BREAKER_KILL_SWITCH_REASON,
+  PLACEHOLDER_TRADING_AGENT_CONFIG_ID,
   formatKillSwitchReason,
   KILL_SWITCH_API_PATH,
   parseKillSwitchReason,
@@ -89,10 +89,11 @@ export function createApiKillSwitchClient(
       return result;
     };
     // Read the kill switch from the trading agent's configuration, because a database failure is detectable there: the
-    // app returns FALLBACK_AGENT_CONFIG_ID. The kill switch's own GET route would report that failure as "off".
+    // app returns PLACEHOLDER_TRADING_AGENT_CONFIG_ID. The kill switch's own GET route would report that failure as "off".
     const read = async (): Promise<KillSwitch> => {
-      const config = tradingAgentConfigSchema.parse(await send(AGENT_CONFIG_PATH));
-      if (config.id === FALLBACK_AGENT_CONFIG_ID) throw new Error(`the API at ${address} cannot read its database`);
+      const config = tradingAgentConfigSchema.parse(await send(TRADING_AGENT_CONFIG_ROUTE));
+      if (config.id === PLACEHOLDER_TRADING_AGENT_CONFIG_ID)
+        throw new Error(`the API at ${address} cannot read its database`);
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     };
     const before = await read();
@@ -135,7 +136,7 @@ WHERE id = (SELECT id ${newest}) AND (${condition});`;
     action.kind === "enable"
       ? update(
           `true, ${sqlTextExpression(formatKillSwitchReason(action.halt))}`,
-          `${action.overwrite} OR NOT kill_switch OR kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
+          `${action.overwrite} OR NOT kill_switch OR kill_switch_reason = '${CIRCUIT_BREAKER_KILL_SWITCH_REASON}'`,
         )
       : action.kind === "clear"
         ? update("false, NULL", `starts_with(kill_switch_reason, '${KILL_SWITCH_REASON_PREFIX}')`)

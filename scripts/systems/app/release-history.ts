@@ -10,7 +10,7 @@ import { ConsulCluster, type ConsulKvEntry } from "../consul/cluster";
 /**
  * Value of `Release.functions` when the Convex functions came from the folder in `dataMove.app`, not from a release.
  */
-export const CONVEX_FUNCTIONS_FROM_DATA_MOVE = "data-move";
+export const DEPLOYED_BY_DATA_MOVE_MARKER = "data-move";
 
 const commitSchema = z.string().regex(/^[0-9a-f]{40}$/);
 const imageSchema = z.object({ digest: z.string().regex(/^sha256:[0-9a-f]{64}$/), source: z.string().nullable() });
@@ -24,7 +24,7 @@ const releaseSchema = z.object({
   subject: z.string(),
   images: z.object({ backend: imageSchema, frontend: imageSchema, rlService: imageSchema }),
   /** The commit whose Convex functions run with the images. */
-  functions: z.union([commitSchema, z.literal(CONVEX_FUNCTIONS_FROM_DATA_MOVE)]),
+  functions: z.union([commitSchema, z.literal(DEPLOYED_BY_DATA_MOVE_MARKER)]),
   /** ID of the release that `release roll-back` restores while this one is deployed. */
   previous: z.number().int().nullable(),
   /** For a rollback, the release that it restores. */
@@ -55,7 +55,7 @@ const historySchema = z.object({
 export type Release = z.output<typeof releaseSchema>;
 export type AppImages = Release["images"];
 /** The platform's health before a release, with which the release is compared. */
-export type ReleaseBaseline = z.output<typeof baselineSchema>;
+export type PreReleaseHealthBaseline = z.output<typeof baselineSchema>;
 export type ReleaseHistory = z.output<typeof historySchema>;
 
 export interface ReleaseHistoryStore {
@@ -120,7 +120,7 @@ export function hasSameImages(a: AppDigests, b: AppDigests): boolean {
  * Formats an image's `source` field in the image lock file: the image's tag, and the release's commit. If the image was
  * reused, that commit is newer than the one it was built from.
  */
-export function formatImageSource(tag: string | undefined, commit: string): string {
+export function formatImageLockSourceField(tag: string | undefined, commit: string): string {
   return tag === undefined || tag === commit ? commit : `${tag} ${commit}`;
 }
 
@@ -142,7 +142,7 @@ export function formatRelease({ id, commit }: Pick<Release, "id" | "commit">): s
 }
 
 /** Returns the commands that finish an unfinished release. @param gvfx the CLI's invocation */
-export function formatResumeHint({ commit, restores, failure }: Release, gvfx: string): string {
+export function formatUnfinishedReleaseHint({ commit, restores, failure }: Release, gvfx: string): string {
   if (restores !== undefined) return `${gvfx} release roll-back ${restores}`;
   if (failure !== undefined) return `${gvfx} release roll-back; or release another commit`;
   return `${gvfx} release ${abbreviateCommit(commit ?? "")} resumes it; ${gvfx} release roll-back undoes it`;

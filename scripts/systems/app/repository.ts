@@ -14,7 +14,7 @@ export const CONVEX_CONFIG_FILE = "convex.json";
 export const DEFAULT_FUNCTIONS_FOLDER = "convex/";
 
 /** Paths that are copied with the Convex functions: their configuration, and the packages that they may import. */
-export const CONVEX_DEPLOY_SUPPORT_PATHS = [CONVEX_CONFIG_FILE, "packages", "tsconfig.base.json"];
+export const CONVEX_CONFIG_AND_PACKAGE_PATHS = [CONVEX_CONFIG_FILE, "packages", "tsconfig.base.json"];
 
 /** Runs git, and returns its trimmed output. */
 export type GitRunner = (args: readonly string[]) => Promise<string>;
@@ -63,7 +63,7 @@ export async function listConvexDeployPaths(git: GitRunner, repository: string, 
       { revision },
       `the commit ${revision} has no folder ${functions} with Convex functions: it is not a commit of the app`,
     );
-  return [functions, ...(await Promise.all(CONVEX_DEPLOY_SUPPORT_PATHS.map(at))).filter(Boolean)];
+  return [functions, ...(await Promise.all(CONVEX_CONFIG_AND_PACKAGE_PATHS.map(at))).filter(Boolean)];
 }
 
 /** Replaces the folder `to` with a commit's Convex functions, their configuration and the packages they import. */

@@ -1,9 +1,9 @@
 /** Client for the app's trading controls on the legacy host. */
 import { z } from "zod";
-import { LONGEST_CALL } from "../../../contracts/http";
+import { LONGEST_REQUEST_DURATION } from "../../../contracts/http";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import { FALLBACK_AGENT_CONFIG_ID } from "../../../runtime/guardian/halt-record";
+import { PLACEHOLDER_TRADING_AGENT_CONFIG_ID } from "../../../runtime/guardian/halt-record";
 import { request, UnexpectedResponse, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
 
@@ -93,8 +93,10 @@ export function createLegacyApiClient(
         tradingAgentConfigSchema,
         "the legacy API's /agent/config",
       );
-      if (config.id === FALLBACK_AGENT_CONFIG_ID)
-        throw new TradingDatabaseUnavailable(`GET /agent/config answers its fallback, "${FALLBACK_AGENT_CONFIG_ID}"`);
+      if (config.id === PLACEHOLDER_TRADING_AGENT_CONFIG_ID)
+        throw new TradingDatabaseUnavailable(
+          `GET /agent/config answers its fallback, "${PLACEHOLDER_TRADING_AGENT_CONFIG_ID}"`,
+        );
       return { enabled: config.kill_switch, reason: config.kill_switch_reason ?? null };
     },
     async setKillSwitch(agent, { enabled, reason }) {
@@ -116,7 +118,7 @@ export function createLegacyApiClient(
     // Reconciliation needs a long timeout: the app queries the exchange for each open order, one at a time.
     reconcile: async () =>
       parseResponse(
-        await send("POST", "/ops/trading/reconcile", { responseTimeout: LONGEST_CALL }),
+        await send("POST", "/ops/trading/reconcile", { responseTimeout: LONGEST_REQUEST_DURATION }),
         reconcileSchema,
         "the legacy API's /ops/trading/reconcile",
       ),

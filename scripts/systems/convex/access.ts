@@ -4,7 +4,7 @@ import { JOBS } from "../../../contracts/services";
 import type { Connection } from "../connection";
 import { createCommandHints } from "../connect";
 import { omitCredentialVariables } from "../credentials";
-import { connectToLegacyCheckout } from "../legacy/connect";
+import { createLegacyCheckoutScriptRunner } from "../legacy/connect";
 import { inspectLegacyConvexBackend, type LegacyConvexBackend } from "../legacy/convex-backend";
 import { readConvexDevAdminKey } from "../legacy/convex-dev-key";
 import { LOGIN_ENVIRONMENT_SCRIPT, wrapToRunInCheckout, wrapInLoginEnvironment } from "../legacy/shell";
@@ -51,7 +51,7 @@ export function createConvexAccess(connection: Connection, side: CutoverSide): C
     adminKey: cached,
     ...(side === "legacy" && {
       inspectBackend: () =>
-        inspectLegacyConvexBackend(connectToLegacyCheckout(connection), connection.env.legacy.convexUrl),
+        inspectLegacyConvexBackend(createLegacyCheckoutScriptRunner(connection), connection.env.legacy.convexUrl),
     }),
     log:
       side === "nomad"
@@ -117,7 +117,7 @@ async function readLegacyKey(connection: Connection): Promise<string> {
 }
 
 const findConvexDevKey = async (connection: Connection): Promise<string | undefined> =>
-  readConvexDevAdminKey(connectToLegacyCheckout(connection), connection.env.legacy.convexUrl);
+  readConvexDevAdminKey(createLegacyCheckoutScriptRunner(connection), connection.env.legacy.convexUrl);
 
 async function runLegacyKeyCommand({ env, variables, machine }: Connection): Promise<string> {
   const { checkout, commands } = env.legacy;

@@ -9,9 +9,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { readText } from "../../../contracts/text-file";
 import type { ProcessEnvVariables } from "../../command/io";
-import { CONVEX_DEPLOY_SUPPORT_PATHS } from "../app/repository";
+import { CONVEX_CONFIG_AND_PACKAGE_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
-import { currentWriteGuard, abortAlsoOnClaimRevoked } from "../../command/write-guard";
+import { currentWriteGuard, combineWithClaimRevokedSignal } from "../../command/write-guard";
 import { isPrivateUrl } from "../proxy";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
@@ -21,7 +21,7 @@ const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
  * Marker file in a node_modules folder that was saved for a release. Such a folder contains only the dependencies of
  * that release's Convex functions.
  */
-export const RELEASE_PACKAGES_MARKER_FILE = ".gvfx-kept";
+export const SAVED_NODE_MODULES_MARKER_FILE = ".gvfx-kept";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
  * the CLI), and variables from which the CLI would detect that it runs under automation.
@@ -190,13 +190,13 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
   if (!existsSync(join(source, functions)))
     throw new CliFailure(`${source} has no folder ${functions} with Convex functions; name the app's checkout`);
   await cp(join(source, functions), join(folder, functions), { recursive: true });
-  for (const path of CONVEX_DEPLOY_SUPPORT_PATHS.filter((name) => existsSync(join(source, name))))
+  for (const path of CONVEX_CONFIG_AND_PACKAGE_PATHS.filter((name) => existsSync(join(source, name))))
     await cp(join(source, path), join(folder, path), { recursive: true });
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
   // Copy a node_modules folder that was saved for a release. If symlinked, its packages could not import `convex` from
   // the temporary project.
-  if (existsSync(join(modules, RELEASE_PACKAGES_MARKER_FILE)))
+  if (existsSync(join(modules, SAVED_NODE_MODULES_MARKER_FILE)))
     return cp(modules, join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
   // Resolve the functions' other imports from the app's node_modules.
   for (const name of await readdir(modules))
@@ -214,7 +214,7 @@ async function runCli(
 ): Promise<void> {
   const key = await access.adminKey();
   await currentWriteGuard()?.check();
-  const signal = abortAlsoOnClaimRevoked(interrupt);
+  const signal = combineWithClaimRevokedSignal(interrupt);
   const isDirect = isPrivateUrl(new URL(access.address));
   const kept = Object.fromEntries(
     INHERITED_VARIABLES.filter((name) => !(isDirect && /_proxy$/i.test(name))).flatMap((name) =>

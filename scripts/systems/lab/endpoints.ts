@@ -1,5 +1,5 @@
 /** A lab's endpoints and their credentials. Tokens are shown only on request. */
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { Environment, Lab } from "../../../environments/schema";
 import { buildNomadCaEnvVariables } from "../client-variables";
 import type { EndpointListingOptions } from "../connection";
@@ -113,7 +113,7 @@ export function formatLabShellExports(
     ),
   };
   return Object.entries(variables)
-    .flatMap(([name, value]) => (value === undefined ? [] : [`export ${name}=${quoted(value)}`]))
+    .flatMap(([name, value]) => (value === undefined ? [] : [`export ${name}=${quoteShellWord(value)}`]))
     .join("\n");
 }
 

@@ -1,6 +1,6 @@
 /** Lists the lab's machines from the environment's settings. */
 import { EXTRA_CLIENT_MACHINE, DOWNLOAD_SERVER_MACHINE } from "../../../constructs/lab/members";
-import { containerAddress, containerName, CONTROL_ADDRESS } from "../../../constructs/lab/names";
+import { containerAddress, containerName, HEADSCALE_DUMMY_ADDRESS } from "../../../constructs/lab/names";
 import type { Environment, Lab } from "../../../environments/schema";
 
 /** The purpose of a lab machine. A `node` runs Docker and a Nomad client in addition to a Nomad server. */
@@ -57,7 +57,7 @@ export function listLabMachines(env: Environment, lab: Lab): LabMachineDefinitio
           machine("operator", "operator", lab.tailnet.operator),
           machine("guest", "guest", lab.tailnet.guest),
           ...(env.egress ? [machine("exit", "exit", lab.tailnet.exit)] : []),
-          machine("control", "control", containerAddress(lab, CONTROL_ADDRESS)),
+          machine("control", "control", containerAddress(lab, HEADSCALE_DUMMY_ADDRESS)),
         ]
       : []),
   ];

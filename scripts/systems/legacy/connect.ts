@@ -34,13 +34,13 @@ export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal
   createLegacyHostClient(buildLegacyProcessSettings(connection.env), createScriptRunner(connection, signal));
 
 /** Returns a runner for scripts in the legacy host's checkout, as its login user. */
-export const connectToLegacyCheckout = (connection: Connection, signal?: AbortSignal): ScriptRunner =>
+export const createLegacyCheckoutScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner =>
   createCheckoutScriptRunner(createScriptRunner(connection, signal), connection.env.legacy.checkout);
 
 /** Returns a client for the Postgres database that the legacy app's TIMESCALE_URL variable points to. */
 export function connectToLegacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove } = connection.env;
-  const run = connectToLegacyCheckout(connection, signal);
+  const run = createLegacyCheckoutScriptRunner(connection, signal);
   const host = connectToLegacyHost(connection, signal);
   return {
     address: "the database of TIMESCALE_URL on the legacy host",

@@ -1,6 +1,6 @@
 /** Reads the admin key of a local deployment of `npx convex dev` on the legacy host. */
 import { z } from "zod";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { decodeTextBytes } from "../../../contracts/text-file";
 import { parseJson } from "../../command/json";
 import { BASE_SHELL_FUNCTIONS, type ScriptRunner } from "./shell";
@@ -14,7 +14,7 @@ const deploymentConfigSchema = z.object({ adminKey: z.string(), deploymentName: 
  */
 export async function readConvexDevAdminKey(run: ScriptRunner, url: string): Promise<string | undefined> {
   const lines = await run(`${BASE_SHELL_FUNCTIONS}
-name=$(curl -fs -m 30 ${quoted(`${url.replace(/\/+$/, "")}/instance_name`)} </dev/null) || exit 0
+name=$(curl -fs -m 30 ${quoteShellWord(`${url.replace(/\/+$/, "")}/instance_name`)} </dev/null) || exit 0
 case "$name" in ''|*[!A-Za-z0-9_-]*) exit 0 ;; esac
 for file in .convex/local/default/config.json "$HOME"/.convex/*convex-backend-state/"$name"/config.json; do
   [ ! -r "$file" ] || echo "config $name $(b64 <"$file")"

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Functions that inspect processes on the legacy host; PROCESS_SHELL_FUNCTIONS in processes.ts documents them.
+# Functions that inspect processes on the legacy host; PROCESS_INSPECTION_SHELL_FUNCTIONS in processes.ts documents them.
 # Linux and macOS both list processes with ps. For details, macOS uses `ps -E` and lsof. Linux uses /proc, which needs
 # no package and, unlike lsof, shows a container's connections.
 #

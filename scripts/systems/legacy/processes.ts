@@ -8,7 +8,7 @@ import { BASE_SHELL_FUNCTIONS } from "./shell";
  * each established TCP connection) and `in_container`. Also defines `addresses_of HOST`, `list_parents` (prints
  * "process PID PARENT") and `matching TEXT` (prints "PID ARGUMENTS").
  */
-export const PROCESS_SHELL_FUNCTIONS = [
+export const PROCESS_INSPECTION_SHELL_FUNCTIONS = [
   BASE_SHELL_FUNCTIONS,
   loadShellScript("scripts/systems/legacy/process-functions.sh").trimEnd(),
 ].join("\n");

@@ -1,6 +1,6 @@
 /** Scripts that run psql on the legacy host. */
-import { quoted } from "../../../contracts/shell";
-import { LOGIN_PATH_SCRIPT } from "./shell";
+import { quoteShellWord } from "../../../contracts/shell";
+import { IMPORT_LOGIN_SHELL_PATH_SCRIPT } from "./shell";
 
 /** Session settings that fix the output format, so that row hashes are comparable between Postgres servers. */
 const SESSION_OPTIONS =
@@ -8,7 +8,7 @@ const SESSION_OPTIONS =
 
 /** Wraps a script to run in bash with the PATH of the user's login shell, which includes Homebrew's programs. */
 export const wrapInBash = (body: string): string =>
-  `${LOGIN_PATH_SCRIPT}\nbash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`;
+  `${IMPORT_LOGIN_SHELL_PATH_SCRIPT}\nbash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`;
 
 export const PSQL_COMMAND = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 
@@ -17,7 +17,7 @@ export const PSQL_COMMAND = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
  * @param variables from `formatLibpqEnvAssignments`
  */
 export const libpqExportCommand = (variables: string): string =>
-  `export ${variables} PGOPTIONS=${quoted(SESSION_OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
+  `export ${variables} PGOPTIONS=${quoteShellWord(SESSION_OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
 
 export const buildPsqlScript = (variables: string, sql: string): string =>
   `${libpqExportCommand(variables)}\n${PSQL_COMMAND} <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
@@ -40,7 +40,7 @@ export function formatLibpqEnvAssignments(url: string): string {
     ...(searchParams.get("sslmode") ? { PGSSLMODE: searchParams.get("sslmode")! } : {}),
   };
   return Object.entries(values)
-    .map(([name, value]) => `${name}=${quoted(value)}`)
+    .map(([name, value]) => `${name}=${quoteShellWord(value)}`)
     .join(" ");
 }
 

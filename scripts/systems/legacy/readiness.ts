@@ -1,6 +1,6 @@
 /** Read-only checks that the legacy host supports every operation that the migration to Nomad will run on it. */
-import { quoted } from "../../../contracts/shell";
-import { PROCESS_SHELL_FUNCTIONS } from "./processes";
+import { quoteShellWord } from "../../../contracts/shell";
+import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
 import { LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";
 import { DATABASE_WRITER_PROCESSES, type HostStatus } from "./types";
 
@@ -32,7 +32,7 @@ export async function findReadinessProblems(
       .map((probe) => `if (${probe.test}) </dev/null >/dev/null 2>&1; then echo ok ${probes.indexOf(probe)}; fi`)
       .join("\n");
   const lines = await run(
-    `(\n${PROCESS_SHELL_FUNCTIONS}\n${tests(inSession)}\n)\n${LOGIN_ENVIRONMENT_SCRIPT}\nload_login_environment\n${tests(inLogin)}`,
+    `(\n${PROCESS_INSPECTION_SHELL_FUNCTIONS}\n${tests(inSession)}\n)\n${LOGIN_ENVIRONMENT_SCRIPT}\nload_login_environment\n${tests(inLogin)}`,
   );
   return probes.filter((_, index) => !lines.includes(`ok ${index}`)).map(({ problem }) => problem);
 }
@@ -65,7 +65,7 @@ function inspectionProbes({ writers }: HostStatus): Probe[] {
 }
 
 const fileProbe = (path: string): Probe => ({
-  test: `file=$(target_of ${quoted(path)}); [ ! -e "$file" ] || { [ -w "$file" ] && [ -w "$(dirname "$file")" ] && [ -w "$(dirname ${quoted(path)})" ]; }`,
+  test: `file=$(target_of ${quoteShellWord(path)}); [ ! -e "$file" ] || { [ -w "$file" ] && [ -w "$(dirname "$file")" ] && [ -w "$(dirname ${quoteShellWord(path)})" ]; }`,
   problem: `the SSH user may not replace ${path} in the legacy checkout. Fix: make the file and its directory writable for that user`,
 });
 
@@ -76,7 +76,7 @@ function commandProbes(command: string): Probe[] {
   const unit = /^systemctl ((?:--user )?)(?:start|stop) ([\w@.-]+)$/.exec(command);
   return [
     {
-      test: `bash -n -c ${quoted(command)}`,
+      test: `bash -n -c ${quoteShellWord(command)}`,
       problem: `bash on the legacy host cannot parse "${command}". Fix: correct it in legacy.commands`,
     },
     ...parseProgramNames(command).map((program) => ({

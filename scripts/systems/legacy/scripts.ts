@@ -3,9 +3,9 @@
  * base64-encoded.
  */
 import { loadShellScript } from "../../../constructs/shell-script";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
-import { PROCESS_SHELL_FUNCTIONS } from "./processes";
+import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
 import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT_SCRIPT, wrapInLoginEnvironment } from "./shell";
 
 /** Number of trailing output lines shown when a start command fails. */
@@ -26,11 +26,11 @@ export function buildHostInspectionScript(
   variables: readonly string[],
 ): string {
   return [
-    PROCESS_SHELL_FUNCTIONS,
+    PROCESS_INSPECTION_SHELL_FUNCTIONS,
     loadShellScript("scripts/systems/legacy/inspect-host.sh", { VARIABLE_NAMES: variables.join("|") }).trimEnd(),
     ...writers.flatMap(({ name, pidFile, program }) => [
-      `running ${name} ${quoted(pidFile)}`,
-      `others ${name} ${quoted(program)}`,
+      `running ${name} ${quoteShellWord(pidFile)}`,
+      `others ${name} ${quoteShellWord(program)}`,
     ]),
   ].join("\n");
 }
@@ -41,7 +41,7 @@ export function buildHostInspectionScript(
  */
 export function buildCheckUrlScript(url: string): string {
   return `command -v curl >/dev/null || { echo "curl is not on the legacy host. Fix: install it" >&2; exit 1; }
-if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes
+if curl -fsS -o /dev/null -m 10 ${quoteShellWord(url)} </dev/null; then echo yes
 elif [ $? -ne 7 ]; then echo failing; fi 2>/dev/null; exit 0`;
 }
 
@@ -51,7 +51,7 @@ elif [ $? -ne 7 ]; then echo failing; fi 2>/dev/null; exit 0`;
  */
 export function buildReadFileScript(path: string): string {
   return `${BASE_SHELL_FUNCTIONS}
-file=${quoted(path)}
+file=${quoteShellWord(path)}
 [ -f "$file" ] || exit 0
 [ -r "$file" ] || { echo "the SSH user may not read $file" >&2; exit 1; }
 echo "text $(b64 <"$file")"`;
@@ -68,9 +68,9 @@ export function buildReplaceFileScript(
 ): string {
   return `${BASE_SHELL_FUNCTIONS}
 set -eu
-file=$(target_of ${quoted(path)})
+file=$(target_of ${quoteShellWord(path)})
 [ "$(sum <"$file")" = ${expected} ] || { echo "${path} was changed by someone else in the meantime" >&2; exit 3; }
-${backup === undefined ? "" : `if [ ! -e ${quoted(backup)} ]; then cp -p "$file" ${quoted(`${backup}.new`)}; mv ${quoted(`${backup}.new`)} ${quoted(backup)}; fi`}
+${backup === undefined ? "" : `if [ ! -e ${quoteShellWord(backup)} ]; then cp -p "$file" ${quoteShellWord(`${backup}.new`)}; mv ${quoteShellWord(`${backup}.new`)} ${quoteShellWord(backup)}; fi`}
 new=$(mktemp "$file.XXXXXX")
 trap 'rm -f "$new"' EXIT
 cp -p "$file" "$new"
@@ -88,7 +88,7 @@ mv -f "$new" "$file"`;
 export function buildReadEnvValuesScript(path: string, keys: readonly string[]): string {
   const inner =
     'set -a; . "./$1" >/dev/null 2>&1; shift; for key; do if [ -n "${!key+x}" ]; then echo "value $key $(printf %s "${!key}" | base64 | tr -d "\\n")"; fi; done';
-  return `if [ -f ${quoted(path)} ]; then env -i HOME="$HOME" PATH="$PATH" bash -c ${quoted(inner)} _ ${[path, ...keys].map(quoted).join(" ")} </dev/null; fi`;
+  return `if [ -f ${quoteShellWord(path)} ]; then env -i HOME="$HOME" PATH="$PATH" bash -c ${quoteShellWord(inner)} _ ${[path, ...keys].map(quoteShellWord).join(" ")} </dev/null; fi`;
 }
 
 /**
@@ -109,10 +109,10 @@ export function buildStopProcessScript({
   const tenths = Math.ceil(grace.seconds * 10);
   return `${BASE_SHELL_FUNCTIONS}
 ${LOGIN_ENVIRONMENT_SCRIPT}
-file=${quoted(pidFile)}
+file=${quoteShellWord(pidFile)}
 pid=$(pid_in "$file"); [ -n "$pid" ] || exit 0
 args=$(args_of "$pid") || exit 0
-case "$args" in *${quoted(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
+case "$args" in *${quoteShellWord(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
 # Waits until the process has exited, or its PID has been reused.
 gone() { n=0; while now=$(args_of "$pid") && [ "$now" = "$args" ]; do n=$((n + 1)); [ "$n" -le "$1" ] || return 1; sleep 0.1; done; }
 ${

@@ -3,7 +3,7 @@
  * own scripts.
  */
 import { loadShellScript } from "../../../constructs/shell-script";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 
 /** Here-document delimiter, chosen not to match any line of an env file. */
 const HEREDOC_DELIMITER = "GVFX_END_OF_SCRIPT";
@@ -30,7 +30,7 @@ export function wrapToRunInCheckout(checkout: string, body: string): string {
     'as_login() { if [ "$(id -u)" -eq 0 ] && [ -n "${SUDO_USER:-}" ]; then sudo -n -H -u "$SUDO_USER" sh -s; else sh -s; fi; }',
     `as_login <<'${HEREDOC_DELIMITER}'`,
     '[ ! -d "/run/user/$(id -u)" ] || export XDG_RUNTIME_DIR="${XDG_RUNTIME_DIR:-/run/user/$(id -u)}"',
-    `cd ${quoted(checkout)} || exit 1`,
+    `cd ${quoteShellWord(checkout)} || exit 1`,
     body,
     HEREDOC_DELIMITER,
     "exit $?",
@@ -47,7 +47,7 @@ export const LOGIN_ENVIRONMENT_SCRIPT = loadShellScript("scripts/systems/legacy/
  * Shell code that imports only PATH from the login shell, so that the user's PGHOSTADDR or PGSERVICE cannot redirect a
  * program.
  */
-export const LOGIN_PATH_SCRIPT = `${LOGIN_ENVIRONMENT_SCRIPT}
+export const IMPORT_LOGIN_SHELL_PATH_SCRIPT = `${LOGIN_ENVIRONMENT_SCRIPT}
 gvfx_path=$(load_login_environment; printf %s "$PATH") || exit 1
 PATH=$gvfx_path:$PATH`;
 
@@ -56,7 +56,7 @@ PATH=$gvfx_path:$PATH`;
  * LOGIN_ENVIRONMENT_SCRIPT.
  */
 export const wrapInLoginEnvironment = (command: string): string =>
-  `(load_login_environment; exec bash -c ${quoted(command)}) </dev/null`;
+  `(load_login_environment; exec bash -c ${quoteShellWord(command)}) </dev/null`;
 
 /** Shell functions for encoding, hashing, resolving symlinks and reading PID files. */
 export const BASE_SHELL_FUNCTIONS = loadShellScript("scripts/systems/legacy/base-functions.sh").trimEnd();

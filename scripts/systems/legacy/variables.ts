@@ -5,7 +5,7 @@ import type { LegacyHost } from "./types";
 export const CONVEX_URL_VARIABLE = "CONVEX_URL";
 export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
 /** The environment variable that makes the app keep its trading data in Postgres. The app cannot trade without it. */
-export const TRADING_IN_POSTGRES_ENV_VARIABLE = POSTGRES_STORAGE_FLAGS.trading;
+export const STORE_TRADING_IN_POSTGRES_ENV_FLAG = POSTGRES_STORAGE_FLAGS.trading;
 /** Variables that each make the app keep part of its data in the Postgres database at TIMESCALE_URL. */
 export const POSTGRES_STORAGE_ENV_FLAGS: readonly PostgresStorageFlag[] = Object.values(POSTGRES_STORAGE_FLAGS);
 

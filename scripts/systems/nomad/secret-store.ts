@@ -1,7 +1,7 @@
 /** Stores secrets in Nomad Variables, one variable for each secret path in contracts/secrets.ts. */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
-import { secretVariable } from "../../../contracts/secrets";
+import { getSecretVariablePath } from "../../../contracts/secrets";
 import { secretHistoryVariable } from "../../../constructs/access/secret-rights";
 import { errorMessage } from "../../command/format";
 import { RejectedToken } from "../credentials";
@@ -15,7 +15,7 @@ import {
   type SecretStore,
   type StoredSecret,
 } from "../secret-store";
-import { extractServerErrorMessage, requireStatus200WithReason } from "../store-error";
+import { extractServerErrorMessage, requireStatus200OrThrowServerReason } from "../store-error";
 import { NomadApi, type NomadEndpoint } from "./api";
 import { variableSchema } from "./schemas";
 import { NomadVariablesClient } from "./variables";
@@ -41,11 +41,13 @@ export class NomadSecretStore implements SecretStore {
   async read(path: string): Promise<StoredSecret | undefined> {
     // Try the next server after a short delay (a hedged request): a restore reads secrets while the data node, often
     // the first server, is down.
-    const response = await this.api.send(`/v1/var/${secretVariable(path)}`, { hedged: true });
+    const response = await this.api.send(`/v1/var/${getSecretVariablePath(path)}`, { hedged: true });
     if (response.status === 404) return undefined;
     if (response.status === 403) throw await this.explainDenial(path, "read", response);
-    const what = `Nomad's ${secretVariable(path)}`;
-    const { Items, ModifyIndex } = storedSchema.parse(parseJsonBody(requireStatus200WithReason(response, what), what));
+    const what = `Nomad's ${getSecretVariablePath(path)}`;
+    const { Items, ModifyIndex } = storedSchema.parse(
+      parseJsonBody(requireStatus200OrThrowServerReason(response, what), what),
+    );
     const fields = Object.fromEntries(Object.entries(Items).filter(([name]) => name !== PLACEHOLDER));
     return { fields, version: ModifyIndex };
   }
@@ -58,7 +60,7 @@ export class NomadSecretStore implements SecretStore {
     if (before && replacesValue(before.fields, fields))
       await this.put(path, secretHistoryVariable(path, before.version), before.fields, 0);
     const content = Object.keys(items).length > 0 ? items : { [PLACEHOLDER]: "empty" };
-    if (await this.put(path, secretVariable(path), content, before?.version ?? 0)) return;
+    if (await this.put(path, getSecretVariablePath(path), content, before?.version ?? 0)) return;
     // A write that is resent after a lost response conflicts with its own first attempt, so report a conflict only if
     // the stored fields differ.
     const now = await this.read(path);
@@ -69,8 +71,10 @@ export class NomadSecretStore implements SecretStore {
   async list(folder: string): Promise<SecretListing> {
     let paths: string[] = [];
     try {
-      const variables = await new NomadVariablesClient(this.api.endpoint).list(secretVariable(folder).slice(0, -1));
-      paths = variables.map((variable) => variable.slice(secretVariable("").length));
+      const variables = await new NomadVariablesClient(this.api.endpoint).list(
+        getSecretVariablePath(folder).slice(0, -1),
+      );
+      paths = variables.map((variable) => variable.slice(getSecretVariablePath("").length));
       // Nomad silently omits variables that the token may not list. To detect that, read a variable that does not
       // exist: this is denied unless the token's ACL policy covers the whole folder.
       await this.read(`${folder}unused-name`);
@@ -93,7 +97,7 @@ export class NomadSecretStore implements SecretStore {
     });
     if (response.status === 409) return false;
     if (response.status === 403) throw await this.explainDenial(path, "write", response);
-    requireStatus200WithReason(response, `Writing Nomad's ${variable}`, Object.values(items));
+    requireStatus200OrThrowServerReason(response, `Writing Nomad's ${variable}`, Object.values(items));
     return true;
   }
 

@@ -5,7 +5,7 @@ import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema } from "./schemas";
 
 /** A task that has started at least once. Times are Unix milliseconds. */
-export interface TaskWithLogs {
+export interface StartedTask {
   readonly allocation: string;
   readonly name: string;
   readonly node: string;
@@ -48,7 +48,7 @@ export class NomadTaskLogs {
   }
 
   /** Lists the tasks of all allocations of a job and of its periodic runs, oldest first. */
-  async tasks(job: string): Promise<TaskWithLogs[]> {
+  async tasks(job: string): Promise<StartedTask[]> {
     const list = await this.api.read("/v1/allocations?stale&task_states=true", "Nomad's allocations");
     return allocationsSchema
       .parse(list ?? [])
@@ -75,7 +75,7 @@ export class NomadTaskLogs {
    * returns one entry each for stdout and stderr.
    * @throws LogsUnavailable
    */
-  async files({ allocation, name }: TaskWithLogs): Promise<LogFile[]> {
+  async files({ allocation, name }: StartedTask): Promise<LogFile[]> {
     const response = await this.api.send(`/v1/client/fs/ls/${allocation}?path=alloc/logs`);
     if (response.status === 403)
       return STREAMS.map((stream) => ({

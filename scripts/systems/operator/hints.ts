@@ -1,5 +1,5 @@
 /** The troubleshooting commands that messages suggest to the operator of a real (non-lab) environment. */
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
@@ -31,7 +31,7 @@ export function createOperatorCommandHints(env: Environment): SuggestedCommandLi
     vault: `${gvfx} doctor`,
     sealed: "docs/runbooks/vault-sealed.md",
     configuration: (node) => on(node, `ls -l ${configDir}`),
-    onLegacy: (words) => `ssh -p ${ssh.port} ${ssh.user}@${ssh.host ?? tailnetAddress} ${quoted(words)}`,
+    onLegacy: (words) => `ssh -p ${ssh.port} ${ssh.user}@${ssh.host ?? tailnetAddress} ${quoteShellWord(words)}`,
     vaultName: "Vault",
   };
 }

@@ -1,7 +1,7 @@
 /** Prepares an operator's shell for cdktf and for the Nomad, Consul and Vault CLIs. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import type { ProcessEnvVariables } from "../../command/io";
 import { buildNomadCaEnvVariables } from "../client-variables";
@@ -20,7 +20,7 @@ export function formatOperatorShellExports(env: Environment, variables: ProcessE
     CONSUL_HTTP_ADDR: consul.address,
     VAULT_ADDR: vault && (vault.operatorAddress ?? vault.address),
     VAULT_NAMESPACE: vault?.namespace,
-  }).flatMap(([name, value]) => (value === undefined ? [] : [`export ${name}=${quoted(value)}`]));
+  }).flatMap(([name, value]) => (value === undefined ? [] : [`export ${name}=${quoteShellWord(value)}`]));
   return [...exports, ...formatReaderTokenExports(env, variables)].join("\n");
 }
 
@@ -33,7 +33,7 @@ function formatReaderTokenExports({ backend }: Environment, variables: ProcessEn
   const state = resolve(backend.folder, "foundation.tfstate");
   if (!existsSync(state)) return [];
   return [
-    `export NOMAD_TOKEN="$(${quoted(terraformBinary(variables))} output -state=${quoted(state)} -raw reader-token)"`,
+    `export NOMAD_TOKEN="$(${quoteShellWord(terraformBinary(variables))} output -state=${quoteShellWord(state)} -raw reader-token)"`,
     `export ${DEFAULT_TOKEN_VARIABLE}="$NOMAD_TOKEN"`,
   ];
 }

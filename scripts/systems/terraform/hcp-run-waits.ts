@@ -21,7 +21,7 @@ const WAIT_REASONS: readonly (readonly [pattern: RegExp, reason: string])[] = [
 ];
 
 /** Returns a handler for Terraform's output lines that logs why an HCP Terraform run is waiting. */
-export function createRunWaitReasonLogger(stack: string, log: (line: string) => void): (line: string) => void {
+export function createHcpRunWaitReasonLogger(stack: string, log: (line: string) => void): (line: string) => void {
   let run = "";
   return (line) => {
     run = /^https:\/\/\S+\/runs\/run-\S+$/.exec(line)?.[0] ?? run;

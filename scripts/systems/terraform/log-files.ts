@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 export const MAX_LOG_FILES_PER_COMMAND = 10;
 
 /** Returns the path for a new run's log, and deletes the oldest logs of the same stack and command. */
-export function allocateLogFile(environment: string, stack: string, command: string): string {
+export function pruneLogsAndGetNewLogPath(environment: string, stack: string, command: string): string {
   const folder = resolve(".gvfx", environment, "logs");
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const prefix = `${stack}-${command}-`;

@@ -12,7 +12,7 @@ import { RunFailed } from "../run";
  * Returns a Nomad client with the stack's deploy token; undefined if the token or the CA is unavailable, in which case
  * only Terraform reports progress.
  */
-export function connectAsDeployer(env: Environment, stack: string): NomadApi | undefined {
+export function connectToNomadWithDeployToken(env: Environment, stack: string): NomadApi | undefined {
   const token = { ...process.env, ...buildTerraformCredentialEnv(env, stack) }.NOMAD_TOKEN;
   const ca = findNomadCa(env);
   if (!token || !ca) return undefined;
@@ -45,7 +45,7 @@ export async function explainApplyError(
       { cause: error },
     );
   const jobs = parseFailedJobs(error.transcript);
-  const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
+  const nomad = jobs.length > 0 ? connectToNomadWithDeployToken(env, stack) : undefined;
   if (!nomad) return error;
   const failures = await Promise.all(jobs.map((job) => findFailedDeployment(nomad, job, began).catch(() => undefined)));
   const reasons = failures.flatMap((failure) =>

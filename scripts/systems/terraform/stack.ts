@@ -9,7 +9,7 @@ import type { RunResult } from "../run";
 import { terraformBinary } from "./binary";
 
 /** Runs Terraform in a stack's folder. @throws RunFailed when its status is not accepted */
-export type RunTerraform = (args: readonly string[], accept: readonly number[]) => Promise<RunResult>;
+export type TerraformRunner = (args: readonly string[], accept: readonly number[]) => Promise<RunResult>;
 
 /**
  * Arguments of `terraform init`. "-upgrade" is needed because the lock file may hold an earlier release's provider
@@ -66,7 +66,7 @@ function initMarkerPath(folder: string): string {
  * @throws RunFailed when planning fails
  */
 export async function savePlan(
-  terraform: RunTerraform,
+  terraform: TerraformRunner,
   file: string,
   options: readonly string[] = [],
 ): Promise<unknown> {

@@ -3,7 +3,7 @@
  * process from renewing its locks.
  */
 import { join } from "node:path";
-import { environmentSelector } from "../../../environments/load";
+import { getGvfxEnvValue } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import { SOURCE_ROOT } from "../../../environments/source-root";
 import { run, RunFailed } from "../run";
@@ -16,7 +16,7 @@ import { run, RunFailed } from "../run";
 export async function synthesizeInChildProcess(name: string): Promise<void> {
   try {
     await run(process.execPath, [join(SOURCE_ROOT, "scripts", "synth.cjs")], {
-      env: { GVFX_ENV: environmentSelector(name), CDKTF_OUTDIR: outputFolder(name) },
+      env: { GVFX_ENV: getGvfxEnvValue(name), CDKTF_OUTDIR: outputFolder(name) },
     });
   } catch (error) {
     const message = error instanceof RunFailed && error.transcript.trim();

@@ -1,21 +1,21 @@
 /** Runs Terraform on the synthesized stacks of a real environment or a lab. */
 import { join, resolve } from "node:path";
 import { z } from "zod";
-import { findMissingState, setPlanRefusal } from "../../../constructs/state/missing-state";
+import { findMissingState, syncMissingStateGuardFile } from "../../../constructs/state/missing-state";
 import { makeStatesPrivate } from "../../../constructs/state/privacy";
 import type { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { terraformBinary } from "./binary";
 import { requireExistingState } from "../../../constructs/state/former-states";
-import { createRunWaitReasonLogger } from "./hcp-run-waits";
+import { createHcpRunWaitReasonLogger } from "./hcp-run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
 import { CommandInterrupted } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { showNotice } from "../../command/notices";
 import { buildNoProxyEnv } from "../proxy";
 import { run, RunFailed, type RunResult, type RunOptions } from "../run";
-import { allocateLogFile } from "./log-files";
+import { pruneLogsAndGetNewLogPath } from "./log-files";
 import { readSynthesizedStacks } from "./manifest";
 import { explainApplyError } from "./nomad";
 import { TerraformOutputSummarizer, type TerraformSummaryCallbacks } from "./output-summary";
@@ -28,7 +28,7 @@ import {
   PLAN_ARGUMENTS,
   savePlan,
   type ApplyOptions,
-  type RunTerraform,
+  type TerraformRunner,
 } from "./stack";
 import { synthesizeCached } from "./synth-cache";
 import { buildTerraformCredentialEnv } from "../connect";
@@ -102,7 +102,7 @@ export class Terraform {
     requireExistingState(this.env, stack);
     // If the stack's state was missing during synthesis, the synthesized stack makes `terraform plan` fail. Remove that
     // safeguard, because the state may have been restored since.
-    setPlanRefusal(this.folder(stack), undefined);
+    syncMissingStateGuardFile(this.folder(stack), undefined);
     makeStatesPrivate(this.env);
     // Always report progress: any command may be the first to need the providers, whose download can take minutes.
     await ensureInitialized(this.folder(stack), () => this.runLogged(stack, INIT_ARGUMENTS, { say, notify }));
@@ -139,7 +139,7 @@ export class Terraform {
   ): Promise<unknown> {
     await this.init(stack, output);
     // Never log `terraform show -json`, which prints sensitive values.
-    const terraform: RunTerraform = (args, accept) =>
+    const terraform: TerraformRunner = (args, accept) =>
       args[0] === "plan" ? this.runLogged(stack, args, { accept, ...output }) : this.terraform(stack, args, { accept });
     return savePlan(terraform, file, refresh ? [] : ["-refresh=false"]);
   }
@@ -241,7 +241,7 @@ export class Terraform {
     { say, notify, onLine, ...options }: ChangeOptions & Pick<RunOptions, "accept" | "ownGroup">,
   ): Promise<RunResult> {
     const [command] = args;
-    const log = allocateLogFile(this.env.name, stack, command);
+    const log = pruneLogsAndGetNewLogPath(this.env.name, stack, command);
     const summary = new TerraformOutputSummarizer(`${stack} ${command}`, { say, notify }, this.shownWarnings);
     if (command === "apply" || command === "destroy") summary.notify(`Terraform's full log: ${log}`);
     try {
@@ -266,7 +266,7 @@ export class Terraform {
     { onLine, ...options }: Omit<RunOptions, "cwd" | "env">,
     onWait: (line: string) => void = showNotice,
   ): Promise<RunResult> {
-    const waits = this.env.backend.kind === "hcp" ? createRunWaitReasonLogger(stack, onWait) : undefined;
+    const waits = this.env.backend.kind === "hcp" ? createHcpRunWaitReasonLogger(stack, onWait) : undefined;
     return run(terraformBinary(), args, {
       ...options,
       onLine: waits === undefined ? onLine : (line: string): void => (onLine?.(line), waits(line)),

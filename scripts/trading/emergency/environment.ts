@@ -29,7 +29,7 @@ const UNUSED_SECTIONS: readonly (keyof Environment)[] = [
  * Parses an environment, ignoring invalid sections that the trading commands do not use.
  * @throws EnvironmentError if any other section is invalid
  */
-export function parseEnvironmentForTrading(label: string, file: unknown): Environment {
+export function parseEnvironmentForTradingCommands(label: string, file: unknown): Environment {
   try {
     return parseEnvironment(label, file);
   } catch (error) {

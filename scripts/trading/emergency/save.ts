@@ -9,7 +9,7 @@ import { join, relative, resolve } from "node:path";
 import { shellScriptSources } from "../../../constructs/shell-script";
 import { compileSources } from "../../../environments/compile.cjs";
 import { isEnvironmentFilePath } from "../../../environments/from-file";
-import { environmentSelector } from "../../../environments/load";
+import { getGvfxEnvValue } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { SOURCE_ROOT } from "../../../environments/source-root";
 import { errorMessage } from "../../command/format";
@@ -29,7 +29,7 @@ export function saveStandaloneTradingCli(
 ): void {
   if (sources === undefined) return;
   const file = standaloneTradingCliPath(env);
-  const given = environmentSelector(env.name);
+  const given = getGvfxEnvValue(env.name);
   const selector = isEnvironmentFilePath(given) ? resolve(given) : given;
   const inputs = createHash("sha256")
     .update(JSON.stringify([sources, env]))

@@ -16,7 +16,7 @@ import { CURRENT_STREAM_FILE, STREAM_FILES } from "../../../../contracts/backup-
 import { UNPINNED_IMAGES } from "../../../../contracts/images";
 import { port } from "../../../../contracts/units";
 import type { Environment } from "../../../../environments/schema";
-import { runCollectStep } from "../../../../runtime/backup/collect";
+import { collectBackupData } from "../../../../runtime/backup/collect";
 import { BackupRunFolder } from "../../../../runtime/backup/run";
 import { silentProgress } from "../../../../scripts/command/progress";
 import { restoreCommands } from "../../../../scripts/data/restore/command";
@@ -108,7 +108,7 @@ export class BackupNode {
     await Promise.all([
       this.runTask("restic", run),
       this.runTask("database", run),
-      runCollectStep(
+      collectBackupData(
         folder,
         testSettings(url, { environment: this.env.name, buckets: ["convex-files"], stepMs: 300_000 }),
         {

@@ -4,9 +4,9 @@ import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { machine } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { APP_DATABASE, BACKUP_ROLE, convexDatabase, walArguments } from "../../../../constructs/jobs/postgres";
-import { REFERENCE_RATES } from "../../../../contracts/disk-forecast";
-import { quoted } from "../../../../contracts/shell";
+import { APP_DATABASE, BACKUP_ROLE, toConvexDatabaseName, walArguments } from "../../../../constructs/jobs/postgres";
+import { REFERENCE_WRITE_RATES } from "../../../../contracts/disk-forecast";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { parseFingerprint, type TableFingerprint } from "../../../../scripts/data/restore/verify/fingerprint";
 import { SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../../contracts/fingerprint-sql";
 import { environment } from "../../../jobs/support/example-environment";
@@ -42,7 +42,7 @@ export class AcceleratedDatabase {
 
   /** Starts the server with as much history as a trim keeps. WAL segments are smallest, to suit the scale. */
   async start(): Promise<void> {
-    const convex = convexDatabase(environment.dataPlane.convexInstance);
+    const convex = toConvexDatabaseName(environment.dataPlane.convexInstance);
     const options = `-k ${this.folder} -c listen_addresses= -c fsync=off -c max_wal_size=1GB ${walArguments(environment.dataPlane.backup.maxSlotWal).join(" ")}`;
     await this.sh(`install -d -m 700 ${AS_OWNER && "-o postgres"} ${this.folder}
       ${AS_OWNER} initdb -U postgres -A trust -E UTF8 --data-checksums --wal-segsize=1 --no-sync
@@ -69,7 +69,7 @@ export class AcceleratedDatabase {
     if (time > this.now()) this.setClock(time);
     const [since, until] = [this.writtenUntil, this.now()];
     this.writtenUntil = until;
-    const walBytes = Math.round((((until - since) / DAY_MS) * REFERENCE_RATES.walPerDay.bytes) / this.scale);
+    const walBytes = Math.round((((until - since) / DAY_MS) * REFERENCE_WRITE_RATES.walPerDay.bytes) / this.scale);
     await this.sql(`SELECT pg_current_wal_insert_lsn() + ${walBytes} AS due \\gset
       ${this.ingest(since, until)} CALL update_candles(:'due')`);
   }
@@ -79,7 +79,7 @@ export class AcceleratedDatabase {
   }
 
   sql(text: string, database = APP_DATABASE): Promise<string> {
-    return this.sh(`printf '%s\\n' ${quoted(text)} | psql -XqAt -v ON_ERROR_STOP=1 ${database}`);
+    return this.sh(`printf '%s\\n' ${quoteShellWord(text)} | psql -XqAt -v ON_ERROR_STOP=1 ${database}`);
   }
 
   async sh(script: string): Promise<string> {

@@ -1,18 +1,18 @@
 /** The guide's text, and the trim job's task. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { trimJob } from "../../../../constructs/jobs/trim";
-import { quoted } from "../../../../contracts/shell";
+import { buildMarketDataTrimJob } from "../../../../constructs/jobs/trim";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { everything, pinned } from "../../../jobs/support/example-environment";
 
-const [task] = trimJob(everything, pinned).group.tasks;
+const [task] = buildMarketDataTrimJob(everything, pinned).group.tasks;
 const { PGHOST: _host, PGPORT: _port, ...variables } = task.env!;
 
 export const GUIDE = readFileSync(join(__dirname, "../../../../docs/guides/maintenance.md"), "utf8");
 /** The task's script and variables, for the server at PGHOST and PGPORT. */
 export const TRIM_COMMAND = [
   ...Object.entries({ ...variables, PGUSER: "postgres", APP_DB_PASSWORD: "" }).map(
-    ([name, value]) => `export ${name}=${quoted(value)}`,
+    ([name, value]) => `export ${name}=${quoteShellWord(value)}`,
   ),
   task.templates![1].data,
 ].join("\n");

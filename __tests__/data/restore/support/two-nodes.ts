@@ -13,7 +13,7 @@ import { port } from "../../../../contracts/units";
 import { silentProgress } from "../../../../scripts/command/progress";
 import type { RestoreClients } from "../../../../scripts/data/restore/restore-access";
 import { restoreCommands } from "../../../../scripts/data/restore/command";
-import { buildMarkVerifiedScript } from "../../../../scripts/data/restore/swap/swap";
+import { buildMarkRestoreVerifiedScript } from "../../../../scripts/data/restore/swap/swap";
 import { RESTORED_VOLUMES } from "../../../../scripts/data/restore/types";
 import type { TradingHaltState } from "../../../../scripts/trading/state";
 import { manifest, POINT } from "./facts";
@@ -130,7 +130,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
       put(`${restored}/raw/manifest.json`, JSON.stringify(manifest()));
       for (const volume of RESTORED_VOLUMES) put(`${restored}/volumes/${volume}/new`);
       const { status, complaint } = await sh(
-        buildMarkVerifiedScript(at(restored), at(restored, "raw"), at(restored, "read-back"), {
+        buildMarkRestoreVerifiedScript(at(restored), at(restored, "raw"), at(restored, "read-back"), {
           point: POINT,
           from: { kind: "local", node: "server-2" },
         }),

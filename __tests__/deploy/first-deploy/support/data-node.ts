@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../../contracts/volumes";
+import { VOLUME_INIT_PERMIT_FILE, STATEFUL_JOBS } from "../../../../contracts/volumes";
 import type { Environment } from "../../../../environments/schema";
 import type { VolumeInitializationClients } from "../../../../scripts/deploy/first-deploy/volumes";
 
@@ -30,7 +30,7 @@ export class DataNodeDouble implements VolumeInitializationClients {
   knownJobs = async (): Promise<string[]> => this.jobs;
 
   permits(): string[] {
-    return STATEFUL_JOBS.filter((job) => existsSync(join(this.root, job, FIRST_BOOT_PERMIT)));
+    return STATEFUL_JOBS.filter((job) => existsSync(join(this.root, job, VOLUME_INIT_PERMIT_FILE)));
   }
 
   /** Creates the files that each job's first start would leave. */
@@ -39,7 +39,7 @@ export class DataNodeDouble implements VolumeInitializationClients {
       const folder = join(this.root, job, job === "gvfx-postgres" ? "pgdata" : ".minio.sys");
       mkdirSync(folder, { recursive: true });
       writeFileSync(join(folder, "PG_VERSION"), "17\n");
-      rmSync(join(this.root, job, FIRST_BOOT_PERMIT), { force: true });
+      rmSync(join(this.root, job, VOLUME_INIT_PERMIT_FILE), { force: true });
     }
   }
 

@@ -1,6 +1,6 @@
 /** The whole guardian with its production settings, among doubles of the platform, Prometheus and the destination. */
 import { guardianJob } from "../../../../constructs/jobs/guardian";
-import { programModules } from "../../../../constructs/jobs/program";
+import { readRuntimeProgramFiles } from "../../../../constructs/jobs/program";
 import { ruleFile } from "../../../../constructs/metrics/rules";
 import type { GuardianConfig } from "../../../../runtime/guardian/config";
 import { SILENCES_VARIABLE, type OpenPagesResponse, type Silence } from "../../../../runtime/guardian/paging/silences";
@@ -53,7 +53,7 @@ export class Simulation {
   heartbeatReply = "OK";
   isPrometheusUp = true;
   guardian!: GuardianProcess;
-  bundle = programModules("guardian")["guardian.mjs"];
+  bundle = readRuntimeProgramFiles("guardian")["guardian.mjs"];
   settings: GuardianConfig = {
     ...SETTINGS,
     alerts: { ...SETTINGS.alerts, destination: DESTINATION, deadManUrl: `${DESTINATION}alive` },

@@ -1,6 +1,6 @@
 /** Calls the exchange double's market side in this process, at a chosen time. */
 import { ExchangeDouble } from "../../../../lab/doubles/exchange/app";
-import type { Behavior } from "../../../../lab/doubles/exchange/behavior";
+import type { ExchangeBehavior } from "../../../../lab/doubles/exchange/behavior";
 import { StreamSession } from "../../../../lab/doubles/exchange/stream-session";
 
 export const MINUTE = 60_000;
@@ -30,7 +30,7 @@ export class MarketClient {
   now = NOW;
   address = "10.0.0.9";
 
-  constructor(behavior: Partial<Behavior> = {}) {
+  constructor(behavior: Partial<ExchangeBehavior> = {}) {
     this.exchange.configure(behavior);
   }
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CUTOVER_VARIABLES } from "../../../../contracts/variables";
+import { CUTOVER_LEDGER_PATH_PREFIX } from "../../../../contracts/variables";
 import { EMPTY_LEDGER_HEAD, findLedgerHead } from "../../../../scripts/migration/cutover/ledger-entry";
 import { LedgerConflictError } from "../../../../scripts/migration/cutover/ledger";
 import { NomadVariableLedger } from "../../../../scripts/migration/cutover/nomad-ledger";
@@ -25,7 +25,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     folder = mkdtempSync(join(tmpdir(), "gvfx-ledger-"));
     processes.clear();
     const variables = new NomadVariablesClient(endpoint());
-    for (const path of await variables.list(CUTOVER_VARIABLES)) await variables.remove(path);
+    for (const path of await variables.list(CUTOVER_LEDGER_PATH_PREFIX)) await variables.remove(path);
   });
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -97,8 +97,8 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
   });
 
   test("the lock of a process killed on another machine expires after 10 s plus the lock delay", async () => {
-    await ask("PUT", `/v1/var/${CUTOVER_VARIABLES}/lock?lock-acquire`, {
-      Path: `${CUTOVER_VARIABLES}/lock`,
+    await ask("PUT", `/v1/var/${CUTOVER_LEDGER_PATH_PREFIX}/lock?lock-acquire`, {
+      Path: `${CUTOVER_LEDGER_PATH_PREFIX}/lock`,
       Namespace: endpoint().namespace,
       Items: { by: "dead@gone", pid: "9", since: "2026-01-01T12:00:00.000Z" },
       Lock: { ID: "5e0ac6a0-0000-4000-8000-000000000001", TTL: "10s", LockDelay: "1s" },
@@ -126,8 +126,8 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
     const { id } = JSON.parse(readFileSync(join(folder, "operator@laptop", "lock.json"), "utf8")) as { id: string };
     expect(
       (
-        await ask("PUT", `/v1/var/${CUTOVER_VARIABLES}/lock?lock-release`, {
-          Path: `${CUTOVER_VARIABLES}/lock`,
+        await ask("PUT", `/v1/var/${CUTOVER_LEDGER_PATH_PREFIX}/lock?lock-release`, {
+          Path: `${CUTOVER_LEDGER_PATH_PREFIX}/lock`,
           Namespace: endpoint().namespace,
           Lock: { ID: id },
         })

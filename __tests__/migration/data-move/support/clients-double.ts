@@ -5,8 +5,8 @@ import type { SqliteExportPlan } from "../../../../scripts/data/convex/sqlite-ex
 import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, POSTGRES_STORAGE_ENV_FLAGS } from "../../../../scripts/systems/legacy/variables";
 import { formatKillSwitchReason, isKillSwitchLatched } from "../../../../runtime/guardian/halt-record";
-import { hasAssignment } from "../../../../scripts/migration/data-move/env-file";
-import type { MoveSettings } from "../../../../scripts/migration/data-move/step";
+import { isVariableSetInEnvFile } from "../../../../scripts/migration/data-move/env-file";
+import type { DataMoveSettings } from "../../../../scripts/migration/data-move/step";
 import type {
   Clock,
   ConvexAdminClient,
@@ -32,7 +32,7 @@ export const NEW_URL = "http://100.64.0.11:3210";
 /** Where the env file of `startState` differs from the example's settings. */
 export const ACCEPTED_DIFFERENCES = ["LAST", "MARKET_GOLD_PAIRS"];
 
-export const SETTINGS: MoveSettings = {
+export const SETTINGS: DataMoveSettings = {
   convexUrl: NEW_URL,
   envFiles: ["backend/.env", ".env.local"],
   room: Size.parse("1GiB"),
@@ -156,7 +156,7 @@ export class ClientsDouble implements DataMoveClients {
       envValues: async (path, keys) =>
         Object.fromEntries(
           keys.flatMap((key) =>
-            hasAssignment(state.files[path] ?? "", key) ? [[key, this.envValue(path, key)!]] : [],
+            isVariableSetInEnvFile(state.files[path] ?? "", key) ? [[key, this.envValue(path, key)!]] : [],
           ),
         ),
       stop: async (writer) => void (this.faults.comesBack === writer || (state.running[writer] = false)),

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
-import { isOn, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
+import { isEnvFlagEnabled, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import { Duration } from "../../../../contracts/units";
 import { silentProgress } from "../../../../scripts/command/progress";
-import { moveCommands } from "../../../../scripts/migration/data-move/command";
-import type { MoveStatus } from "../../../../scripts/migration/data-move/status";
+import { createDataMoveCommands } from "../../../../scripts/migration/data-move/command";
+import type { DataMoveStatusSummary } from "../../../../scripts/migration/data-move/status";
 import { parsed } from "../../../command/support/parsed";
 import { expectTranscript } from "../../../command/support/transcript";
 import { environment as production } from "../../../jobs/support/example-environment";
@@ -26,7 +26,7 @@ function alike({ state, processVariables }: ClientsDouble): typeof environment {
   const switches = Object.fromEntries(
     Object.values(POSTGRES_STORAGE_FLAGS).map((key) => {
       const [, value] = new RegExp(`^${key}=(.*)$`, "m").exec(texts) ?? [];
-      return [key, String(isOn(value) || isOn(processVariables[key]))];
+      return [key, String(isEnvFlagEnabled(value) || isEnvFlagEnabled(processVariables[key]))];
     }),
   );
   const { api, worker } = environment.tuning;
@@ -60,7 +60,7 @@ export class Operator {
   async types(...args: readonly string[]): Promise<Reported> {
     const [out, said]: string[][] = [[], []];
     const program = new Command("data").exitOverride();
-    for (const command of moveCommands(() => alike(this.clients), {
+    for (const command of createDataMoveCommands(() => alike(this.clients), {
       variables: {},
       write: (text) => out.push(text),
       logError: (text) => said.push(text),
@@ -79,8 +79,8 @@ export class Operator {
   }
 
   /** Returns the state of the latest move. */
-  async state(): Promise<MoveStatus["state"]> {
-    return (JSON.parse((await this.types("move", "status", "--json")).out) as MoveStatus).state;
+  async state(): Promise<DataMoveStatusSummary["state"]> {
+    return (JSON.parse((await this.types("move", "status", "--json")).out) as DataMoveStatusSummary).state;
   }
 
   /**

@@ -2,7 +2,7 @@
 import type { JournalEntry, DataMoveJournal, NewJournalEntry } from "../../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../../scripts/migration/data-move/state";
-import type { MoveSettings } from "../../../../scripts/migration/data-move/step";
+import type { DataMoveSettings } from "../../../../scripts/migration/data-move/step";
 import { runPreflight } from "../../../../scripts/migration/data-move/steps/preflight";
 import { silentProgress } from "../../../../scripts/command/progress";
 import { ClientsDouble, Killed, SETTINGS } from "./clients-double";
@@ -92,7 +92,7 @@ export type Plant = (clients: ClientsDouble) => void;
 /** Returns the blockers that a move finds before it changes anything. */
 export async function problems(
   plant: Plant,
-  settings: Partial<MoveSettings> = {},
+  settings: Partial<DataMoveSettings> = {},
   clients = new ClientsDouble(),
 ): Promise<readonly string[]> {
   plant(clients);

@@ -10,9 +10,9 @@ import { planCutover } from "../../../../scripts/migration/cutover/planner";
 import type { LegacyProcess } from "../../../../scripts/migration/cutover/clients";
 import { undoDataMove } from "../../../../scripts/migration/cutover/adapters/data-move";
 import {
-  releaseEndedMoveClaims,
-  findLastMove,
-  type StoredMove,
+  releaseClaimsOfEndedDataMoves,
+  findLastDataMove,
+  type StoredDataMove,
 } from "../../../../scripts/migration/data-move/stored-moves";
 import { performMove, undoMove, type MoveRunOptions } from "../../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../../scripts/migration/data-move/state";
@@ -129,11 +129,11 @@ export class Machines {
   }
 
   /** Runs `gvfx data move`, with --resume if a move is unfinished. */
-  async move(process: Process, processes: Processes, kept: StoredMove[]): Promise<void> {
-    const last = findLastMove(kept);
+  async move(process: Process, processes: Processes, kept: StoredDataMove[]): Promise<void> {
+    const last = findLastDataMove(kept);
     const state = last && replayJournal(last.journal.entries()).state;
     if (kept.some(({ id }) => this.claims.some((claim) => claim.id === id)) && state !== "open" && state !== "undoing")
-      return releaseEndedMoveClaims(kept, this.claimsOf(process, processes));
+      return releaseClaimsOfEndedDataMoves(kept, this.claimsOf(process, processes));
     if (last && state === "undoing") return undoMove(await this.mover(process, processes, last), false);
     if (last && state === "open") return performMove(await this.mover(process, processes, last));
     const id = `m${++this.moveNumber}`;
@@ -143,8 +143,8 @@ export class Machines {
   }
 
   /** Runs `gvfx data move undo`, with --give-up-new-writes if that is required. */
-  async undo(process: Process, processes: Processes, kept: readonly StoredMove[]): Promise<void> {
-    const last = findLastMove(kept);
+  async undo(process: Process, processes: Processes, kept: readonly StoredDataMove[]): Promise<void> {
+    const last = findLastDataMove(kept);
     if (last && replayJournal(last.journal.entries()).state !== "undone")
       await undoMove(await this.mover(process, processes, last), true);
   }
@@ -152,7 +152,7 @@ export class Machines {
   private async mover(
     process: Process,
     processes: Processes,
-    { journal, folder }: StoredMove,
+    { journal, folder }: StoredDataMove,
     hold = (move: string): Promise<HeldClaim> => this.claimsOf(process, processes).take("data-move", move),
   ): Promise<MoveRunOptions> {
     const { legacy } = this;
@@ -183,7 +183,7 @@ export class Machines {
     process: Process,
     processes: Processes,
     direction: CutoverDirection,
-    kept: readonly StoredMove[],
+    kept: readonly StoredDataMove[],
     data = false,
   ): Promise<void> {
     const planned = planCutover(
@@ -227,7 +227,7 @@ export class Machines {
     };
   }
 
-  private cutoverClients(process: Process, processes: Processes, kept: readonly StoredMove[]): CutoverDouble {
+  private cutoverClients(process: Process, processes: Processes, kept: readonly StoredDataMove[]): CutoverDouble {
     const { state } = this.legacy;
     const view = new CutoverDouble();
     const link = (name: string, get: () => unknown, set: (to: never) => void): void =>

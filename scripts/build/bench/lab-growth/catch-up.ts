@@ -30,7 +30,7 @@ export function hasFinishedCandleBackfill(runs: readonly CandleRun[]): boolean {
  * Limits the candle history that the exchange's test double serves to `coverage.history`. Backfilling its full history
  * would take the worker more than ten hours.
  */
-export async function shortenExchangeHistory(env: Environment): Promise<void> {
+export async function limitLabExchangeCandleHistory(env: Environment): Promise<void> {
   const lab = requireLab(env);
   const exchange = listLabMachines(env, lab).find(({ name }) => name === "exchange")!;
   const from = Date.now() - env.coverage.history.milliseconds;

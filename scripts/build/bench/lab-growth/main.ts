@@ -8,10 +8,10 @@ import { parseDuration } from "../../../command/options";
 import { connect, requireLab } from "../../../systems/connect";
 import { createConvexAccess } from "../../../systems/convex/access";
 import { ConvexInstance } from "../../../systems/convex/instance";
-import { shortenExchangeHistory, waitForCandleBackfill } from "./catch-up";
+import { limitLabExchangeCandleHistory, waitForCandleBackfill } from "./catch-up";
 import { sampleDiskAndMemoryUsage } from "./sampler";
 import { appendSample, readSamples } from "./samples";
-import { formatGrowth, summarizeGrowth } from "./summary";
+import { formatDiskAndMemoryGrowth, summarizeDiskAndMemoryGrowth } from "./summary";
 
 interface GrowthOptions {
   readonly for: Duration;
@@ -34,7 +34,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
       "the lab runs a test double of the worker, whose database writes differ from the real worker's.\n" +
         "Fix: GVFX_APP_SOURCE=CHECKOUT npm run lab, or measure the double with --no-wait",
     );
-  await shortenExchangeHistory(env);
+  await limitLabExchangeCandleHistory(env);
   if (wait) await waitForCandleBackfill(convex, say);
 
   const file = `.gvfx/lab/growth/${new Date().toISOString().replaceAll(":", "-")}.jsonl`;
@@ -59,7 +59,7 @@ new Command("npm run bench:growth --")
   .option("--summarize <file>", "print the figures of an earlier or interrupted run")
   .action(async (options: GrowthOptions) => {
     const file = options.summarize ?? (await recordSamples(options));
-    console.log(formatGrowth(summarizeGrowth(readSamples(file))));
+    console.log(formatDiskAndMemoryGrowth(summarizeDiskAndMemoryGrowth(readSamples(file))));
   })
   .parseAsync()
   .catch((error: unknown) => {

@@ -1,8 +1,8 @@
 /** Reads sizes, row counters and memory use from a running lab. */
 import { volumeFolder } from "../../../../constructs/cluster/nomad-agent";
-import { APP_DATABASE, convexDatabase } from "../../../../constructs/jobs/postgres";
+import { APP_DATABASE, toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { containerName } from "../../../../constructs/lab/names";
-import { isOn, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
+import { isEnvFlagEnabled, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import { CONVEX_BUCKETS, JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
 import type { Environment } from "../../../../environments/schema";
@@ -12,7 +12,7 @@ import type { ConvexInstance } from "../../../systems/convex/instance";
 import { DockerClient } from "../../../systems/docker";
 import { createLabClients } from "../../../systems/lab/clients";
 import { readLabEndpointsAndCredentials } from "../../../systems/lab/credentials";
-import type { GrowthSample } from "./samples";
+import type { DiskAndMemoryUsageSample } from "./samples";
 
 /** The job of each measured task. */
 const JOB_BY_TASK = { convex: JOBS.convex, postgres: JOBS.postgres, api: JOBS.api, worker: JOBS.worker } as const;
@@ -32,7 +32,10 @@ export function parseMemoryStat(text: string): number {
 }
 
 /** @throws Error if a measured job is not running, or a system does not respond */
-export async function sampleDiskAndMemoryUsage(env: Environment, convex: ConvexInstance): Promise<GrowthSample> {
+export async function sampleDiskAndMemoryUsage(
+  env: Environment,
+  convex: ConvexInstance,
+): Promise<DiskAndMemoryUsageSample> {
   const tasks = await listMeasuredTasks(env);
   const [postgres, worker] = ["postgres", "worker"].map((name) => tasks.find(({ task }) => task === name)!);
   /** Runs an SQL query whose rows are (name, number) pairs, and returns the numbers by name. */
@@ -52,7 +55,7 @@ export async function sampleDiskAndMemoryUsage(env: Environment, convex: ConvexI
     const sql = `SELECT current_database() || '.' || relname, ${column} FROM pg_stat_user_tables`;
     return {
       ...(await select(APP_DATABASE, sql)),
-      ...(await select(convexDatabase(env.dataPlane.convexInstance), sql)),
+      ...(await select(toConvexDatabaseName(env.dataPlane.convexInstance), sql)),
     };
   };
   const marketSwitch = await engineOf(worker).text([
@@ -63,7 +66,7 @@ export async function sampleDiskAndMemoryUsage(env: Environment, convex: ConvexI
   ]);
   return {
     at: Date.now(),
-    marketData: isOn(marketSwitch) ? "Postgres" : "Convex",
+    marketData: isEnvFlagEnabled(marketSwitch) ? "Postgres" : "Convex",
     databaseBytes: await select(
       "postgres",
       "SELECT datname, pg_database_size(oid) FROM pg_database WHERE NOT datistemplate",
@@ -89,7 +92,7 @@ async function listMeasuredTasks(env: Environment): Promise<RunningTask[]> {
   });
 }
 
-async function inspectTask(task: RunningTask): Promise<GrowthSample["tasks"][string]> {
+async function inspectTask(task: RunningTask): Promise<DiskAndMemoryUsageSample["tasks"][string]> {
   const format = '{{.State.StartedAt}} {{index .Config.Labels "gvfx.double"}}';
   const inspected = await engineOf(task).text(["container", "inspect", "--format", format, task.container]);
   const [startedAt, double] = inspected.trim().split(" ");

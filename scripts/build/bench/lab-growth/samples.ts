@@ -26,15 +26,15 @@ const sampleSchema = z.object({
   tasks: z.record(z.string(), z.object({ memoryBytes: z.number(), startedAt: z.string(), isDouble: z.boolean() })),
 });
 
-export type GrowthSample = z.infer<typeof sampleSchema>;
+export type DiskAndMemoryUsageSample = z.infer<typeof sampleSchema>;
 
-export function appendSample(file: string, sample: GrowthSample): void {
+export function appendSample(file: string, sample: DiskAndMemoryUsageSample): void {
   mkdirSync(dirname(file), { recursive: true });
   appendFileSync(file, `${JSON.stringify(sample)}\n`);
 }
 
 /** Reads a file of samples. Ignores an unfinished last line, which a killed run may leave. */
-export function readSamples(file: string): GrowthSample[] {
+export function readSamples(file: string): DiskAndMemoryUsageSample[] {
   const lines = readFileSync(file, "utf8").split("\n").slice(0, -1);
   return lines.map((line, index) => {
     try {

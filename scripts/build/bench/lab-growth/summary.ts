@@ -1,7 +1,7 @@
 /** Computes and formats hourly rates from the samples of `npm run bench:growth`. */
 import { Duration } from "../../../../contracts/units";
 import { formatColumns, formatCount, formatDuration } from "../../../command/format";
-import type { GrowthSample } from "./samples";
+import type { DiskAndMemoryUsageSample } from "./samples";
 
 type NumbersByName = Readonly<Record<string, number>>;
 
@@ -24,7 +24,7 @@ interface MemoryTrend {
 interface GrowthSummary {
   readonly samples: number;
   readonly elapsedMs: number;
-  readonly last: GrowthSample;
+  readonly last: DiskAndMemoryUsageSample;
   readonly perHour: {
     readonly databaseBytes: NumbersByName;
     readonly walBytes: number;
@@ -44,7 +44,7 @@ const increase = (values: readonly number[]): number =>
 const listNames = (records: readonly object[]): string[] => [...new Set(records.flatMap(Object.keys))].sort();
 
 /** @throws Error if there are fewer than two samples */
-export function summarizeGrowth(samples: readonly GrowthSample[]): GrowthSummary {
+export function summarizeDiskAndMemoryGrowth(samples: readonly DiskAndMemoryUsageSample[]): GrowthSummary {
   if (samples.length < 2)
     throw new Error(`a rate needs two samples, and there are ${samples.length}.\nFix: sample for longer (--for)`);
   const elapsedMs = difference(samples.map(({ at }) => at));
@@ -73,7 +73,7 @@ export function summarizeGrowth(samples: readonly GrowthSample[]): GrowthSummary
   };
 }
 
-function computeMemoryTrend(task: string, samples: readonly GrowthSample[]): MemoryTrend {
+function computeMemoryTrend(task: string, samples: readonly DiskAndMemoryUsageSample[]): MemoryTrend {
   const points = samples.flatMap(({ at, tasks }) => (task in tasks ? [{ at, ...tasks[task] }] : []));
   const bytes = points.map(({ memoryBytes }) => memoryBytes);
   const meanTime = sum(points.map(({ at }) => at)) / points.length;
@@ -92,7 +92,7 @@ function computeMemoryTrend(task: string, samples: readonly GrowthSample[]): Mem
 const formatMegabytes = (bytes: number): string => (Number.isFinite(bytes) ? (bytes / 1e6).toFixed(1) : "-");
 const formatRows = (count: number): string => formatCount(Math.round(count));
 
-export function formatGrowth({ samples, elapsedMs, last, perHour, memory }: GrowthSummary): string {
+export function formatDiskAndMemoryGrowth({ samples, elapsedMs, last, perHour, memory }: GrowthSummary): string {
   const { databaseBytes, walBytes, bucketBytes, insertedRows, updatedRows, documents } = perHour;
   const total = (values: NumbersByName): number => sum(Object.values(values));
   const storage = [

@@ -1,7 +1,7 @@
 /** Conformance checks of the schema changes that a release can push. */
 import { cp, mkdtemp, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { readIndexCounts } from "../size";
+import { readIndexCountPerTable } from "../size";
 import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
 import { buildOneTableSnapshotFiles, importSnapshotFromFiles } from "./imports";
 
@@ -55,7 +55,7 @@ export const SCHEMA_CHECKS: readonly ConformanceCheck[] = [
         deploy(context, strict),
         /: ✖ Schema validation failed.* in table "notes" does not match the schema/,
       );
-      requireEqual("indexes, with the two built-in ones", (await readIndexCounts(context.instance))("notes"), 3);
+      requireEqual("indexes, with the two built-in ones", (await readIndexCountPerTable(context.instance))("notes"), 3);
     },
   },
   {

@@ -1,9 +1,13 @@
 /** Tells the operator what state a restore left, and which command to run next. */
 import { RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comparison";
-import { LEGACY_WRITERS_WARNING } from "../plan/plan";
+import { STOP_LEGACY_WORKER_AND_API_WARNING } from "../plan/plan";
 import { discardOldDataCommandLine, inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "../types";
 
-export const STEPS_BEFORE_VOLUME_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
+export const SHUTDOWN_STEPS_BEFORE_VOLUME_SWAP: readonly RestoreStep["kind"][] = [
+  "stop-backups",
+  "stop-jobs",
+  "prove-idle",
+];
 
 /** Returns the ordered steps that the operator must take before trading resumes on restored data. */
 export function listStepsToResumeTrading(environment: string, gvfx: string): string[] {
@@ -11,7 +15,7 @@ export function listStepsToResumeTrading(environment: string, gvfx: string): str
     "the API, the worker and any other job that writes stay stopped. " +
       `Kill switches are restored too: one set after the restore point is off again. ` +
       `Later orders exist only at the exchange`,
-    LEGACY_WRITERS_WARNING,
+    STOP_LEGACY_WORKER_AND_API_WARNING,
     `to halt trading and then start the app of "${environment}": ${gvfx} data restore --start`,
     `trading stays halted until you reconcile with the exchange (${RECONCILE_RUNBOOK_PATH}) and run ${gvfx} trading resume; ` +
       "see docs/runbooks/resume-trading.md",
@@ -30,7 +34,7 @@ export function describeRestoreFailure(
   const undo = `${gvfx} data restore --undo --confirm ${environment}`;
   // If an earlier run was interrupted while swapping volumes, they are still inconsistent. Give the advice for a failed
   // swap even when this run failed at an earlier step.
-  switch (plan.begun && STEPS_BEFORE_VOLUME_SWAP.includes(at) ? "swap" : at) {
+  switch (plan.begun && SHUTDOWN_STEPS_BEFORE_VOLUME_SWAP.includes(at) ? "swap" : at) {
     case "stop-backups":
     case "stop-jobs":
     case "prove-idle":

@@ -1,10 +1,10 @@
 /** `gvfx data fingerprint`: prints the row count and hash of every table in the live Postgres. */
 import { hostVolume } from "../../../../contracts/volumes";
 import { JOBS } from "../../../../contracts/services";
-import { convexDatabase } from "../../../../constructs/jobs/postgres";
+import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { runScript } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
-import { buildLiveFingerprintScript } from "../verify/database";
+import { buildLiveDatabaseFingerprintScript } from "../verify/database";
 import { parseFingerprint } from "../verify/fingerprint";
 
 export async function printLiveDatabaseFingerprint(
@@ -17,9 +17,9 @@ export async function printLiveDatabaseFingerprint(
   const fingerprint = parseFingerprint(
     await runScript(
       machine,
-      buildLiveFingerprintScript(
+      buildLiveDatabaseFingerprintScript(
         `${volumesRoot}/${hostVolume(JOBS.postgres)}`,
-        convexDatabase(env.dataPlane.convexInstance),
+        toConvexDatabaseName(env.dataPlane.convexInstance),
       ),
       { variables: access.sshVariables, signal },
     ),

@@ -1,6 +1,6 @@
 /** The `gvfx data restore` options that follow an in-place restore: `--undo`, `--start` and `--discard-old`. */
 import { UserError } from "../../../command/errors";
-import { takeClaimOrConfirmSkip } from "../../../procedure/open-claims";
+import { takeClaimOrAskToContinueWithout } from "../../../procedure/open-claims";
 import { withLocks, type ProcedureEndState } from "../../../procedure/lock-lifetime";
 import { createProgressBarReporter } from "../../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../../procedure/runner";
@@ -9,20 +9,20 @@ import { runScript } from "../../../systems/ssh";
 import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
 import { listStepsToResumeTrading } from "./advice";
-import { HALF_DONE_DATA_PLANE_DEPLOYABLE, RESTORE_CLAIM_LOCK_ID } from "../procedure";
+import { UNFINISHED_RESTORE_END_STATE, RESTORE_CONSUL_LOCK_ID } from "../procedure";
 import {
   maxRestoreDowntime,
   startJobsInDependencyOrder,
   stopJobsInDependencyOrder,
   jobStopTimeout,
-  type DataJobControl,
+  type RestoreJobClient,
 } from "../swap/jobs";
 import { formatTradingHaltedNotice, requireTradingHalted } from "../swap/halt";
-import { buildListUnfinishedSwapsScript } from "../plan/node-facts";
+import { buildListUnfinishedVolumeSwapsScript } from "../plan/node-facts";
 import { prefixScriptWithLockCheck, type RestoreRun } from "../node/owner";
 import {
   buildDiscardOldDataScript,
-  buildListVolumeUsersScript,
+  buildListVolumeProcessesScript,
   formatFileTimestamp,
   buildUndoPrecheckScript,
   buildUndoSwapScript,
@@ -99,7 +99,7 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
   const { env, access, now } = context;
   const { run, mutex } = createRestoreRunWithNodeLock(context, env.dataPlane.node, takeOver);
   const { volumesRoot, on } = dataNodeRunner(context, run);
-  let jobs: DataJobControl;
+  let jobs: RestoreJobClient;
   let ran: readonly string[];
   let end: ProcedureEndState = { state: "half-done" };
   let hasSwapBegun = false;
@@ -112,7 +112,7 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
         .filter(({ id, state }) => !DATA_PLANE_JOBS.includes(id) && state === "running")
         .map(({ id }) => id);
     },
-    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_LOCK_ID),
+    claim: () => takeClaimOrAskToContinueWithout(context, "restore", RESTORE_CONSUL_LOCK_ID),
     steps: [planSteps],
     async onFailure(step, error) {
       if (step === "start-jobs") return;
@@ -139,13 +139,13 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
   }
 
   async function swapBack(): Promise<void> {
-    const users = (await on(buildListVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
+    const users = (await on(buildListVolumeProcessesScript(volumesRoot))).filter((line) => line.startsWith("user "));
     if (users.length > 0)
       throw new Error(`a volume is still in use, so the previous data was not swapped back in: ${users.join("; ")}`);
     await haltTradingBeforeVolumeSwap(context);
     hasSwapBegun = true;
     output.push(...(await on(buildUndoSwapScript(volumesRoot, formatFileTimestamp(now())))));
-    end = HALF_DONE_DATA_PLANE_DEPLOYABLE;
+    end = UNFINISHED_RESTORE_END_STATE;
   }
 }
 
@@ -157,14 +157,14 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
 async function recoverFromFailedUndo(
   context: RestoreCommandContext,
   run: RestoreRun,
-  jobs: DataJobControl,
+  jobs: RestoreJobClient,
   ran: readonly string[],
   hasSwapBegun: boolean,
 ): Promise<{ readonly restarted: boolean; readonly advice: string }> {
   const { env, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context, run);
   const again = `to resume: ${gvfx} data restore --undo --confirm ${env.name}`;
-  const half = await on(buildListUnfinishedSwapsScript(volumesRoot)).catch(() => undefined);
+  const half = await on(buildListUnfinishedVolumeSwapsScript(volumesRoot)).catch(() => undefined);
   if (half === undefined)
     return {
       restarted: false,
@@ -196,7 +196,7 @@ async function recoverFromFailedUndo(
 
 function defineStartStep(
   { env }: RestoreCommandContext,
-  jobs: DataJobControl,
+  jobs: RestoreJobClient,
   ids: readonly string[],
 ): RunnableProcedureStep {
   return {
@@ -211,7 +211,7 @@ function defineStartStep(
 export async function startJobsAfterRestore(context: RestoreCommandContext): Promise<number> {
   const { env, access, write, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context);
-  const half = await on(buildListUnfinishedSwapsScript(volumesRoot));
+  const half = await on(buildListUnfinishedVolumeSwapsScript(volumesRoot));
   if (half.length > 0)
     throw new Error(
       `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
@@ -244,7 +244,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   const procedure: Procedure = {
     // Take the restore's claim (its lock in Consul), so that no running restore can stop these jobs again. `--start`
     // does not take the restore lock on the node, so nothing else prevents that.
-    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_LOCK_ID, false),
+    claim: () => takeClaimOrAskToContinueWithout(context, "restore", RESTORE_CONSUL_LOCK_ID, false),
     beforeStep: async () => context.markChanged(),
     steps: [
       { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), id: "start-data-plane" },
@@ -257,7 +257,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
       // After a failed `--start`, the app may need a deploy to recover. That deploy starts the API, so allow it only if
       // trading was halted, or did not need to be.
       return halts && !halted
-        ? HALF_DONE_DATA_PLANE_DEPLOYABLE
+        ? UNFINISHED_RESTORE_END_STATE
         : { state: "half-done", deployable: ["data-plane", "app"] };
     },
   };

@@ -1,11 +1,11 @@
 /** Builds a restore's report: the counts and hashes of the restored data, and the timings. */
 import type { BackupManifest } from "../../../../contracts/backup";
 import type { Environment } from "../../../../environments/schema";
-import { formatAcceptDamageOption, type RestoredDataDefect, type DamageKind } from "../verify/damage";
+import { formatAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "../verify/damage";
 import type { TableFingerprint } from "../verify/fingerprint";
 import { summarizeBuckets } from "../verify/object-overlay";
-import type { RestoreResult, StepRecord } from "../procedure";
-import type { BackupStreamReplay, RestoreMode, RestorePlan } from "../types";
+import type { RestoreResult, RestoreStepResult } from "../procedure";
+import type { BackupStreamReplayRange, RestoreMode, RestorePlan } from "../types";
 import type { WalCommit } from "../verify/wal-replay";
 
 /** Time by which a scheduled backup may start late, because of Nomad's scheduling and image pulls. */
@@ -46,7 +46,7 @@ export interface RestoreReport {
   readonly recoveryPointLimitSeconds: number | undefined;
   /** The measured RTO: time until the data is verified and, for an in-place restore, in use again. */
   readonly recoverySeconds: number;
-  readonly steps: readonly StepRecord[];
+  readonly steps: readonly RestoreStepResult[];
   readonly postgres:
     | { readonly version: string; readonly systemIdentifier: string; readonly files: number; readonly bytes: number }
     | undefined;
@@ -66,7 +66,10 @@ export interface RestoreReport {
   /** The corruption checks that this restore ran. */
   readonly checked: readonly ("tables" | "indexes" | "page checksums")[];
   /** The kinds of data corruption that `--accept-damage` allowed, and each defect found. Absent without that option. */
-  readonly damage?: { readonly accepted: readonly DamageKind[]; readonly affected: readonly RestoredDataDefect[] };
+  readonly damage?: {
+    readonly accepted: readonly RestoredDataDefectKind[];
+    readonly affected: readonly RestoredDataDefect[];
+  };
   readonly warnings: readonly string[];
   readonly error: string | undefined;
   readonly next: readonly string[];
@@ -146,7 +149,7 @@ export function buildRestoreReport(
 
 function listVerificationWarnings(
   { fingerprint, stream }: RestoreResult,
-  accepted: readonly DamageKind[] = [],
+  accepted: readonly RestoredDataDefectKind[] = [],
 ): string[] {
   const warnings: string[] = [];
   if (fingerprint?.checksums === false)
@@ -174,7 +177,7 @@ function listVerificationWarnings(
 function maxRecoveryPointAge(
   { dataPlane: { backup } }: Pick<Environment, "dataPlane">,
   { startedAt, finishedAt }: BackupManifest,
-  replay: BackupStreamReplay | undefined,
+  replay: BackupStreamReplayRange | undefined,
 ): number | undefined {
   if (replay && replay.to < replay.until) return undefined;
   if (replay?.source.kind === "live") return backup.maxLag.seconds + START_DELAY_ALLOWANCE_SECONDS;

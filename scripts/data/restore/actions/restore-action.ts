@@ -1,22 +1,22 @@
 /** Runs `gvfx data restore`: inspects the nodes, plans, confirms, executes and reports. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { convexDatabase } from "../../../../constructs/jobs/postgres";
+import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { ProblemError } from "../../../../contracts/problem";
 import type { Environment } from "../../../../environments/schema";
 import { EXIT_CODE } from "../../../command/exit-codes";
-import { takeClaimOrConfirmSkip } from "../../../procedure/open-claims";
+import { takeClaimOrAskToContinueWithout } from "../../../procedure/open-claims";
 import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
 import { FAR_FUTURE_RECOVERY_TIME } from "../select/clock-step";
-import { parseDamageKinds, type RestoredDataDefect, type DamageKind } from "../verify/damage";
+import { parseAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "../verify/damage";
 import { matchPostgresImage, type PostgresImageMatch } from "../plan/postgres-image";
-import { RESTORE_CLAIM_LOCK_ID, runRestore } from "../procedure";
-import { maxRestoreDowntime, type DataJobControl } from "../swap/jobs";
+import { RESTORE_CONSUL_LOCK_ID, runRestore } from "../procedure";
+import { maxRestoreDowntime, type RestoreJobClient } from "../swap/jobs";
 import { inspectJobs, inspectNodes } from "../plan/inspection";
 import { parseTimeOrAge, parseRecoveryTime, type TargetNodeAndTime } from "./time-options";
 import { planRestore } from "../plan/plan";
-import { chooseRestorePoint, requireNewestRecoveryPoint, type RestorePointSelector } from "../select/points";
+import { chooseRestorePoint, requireTargetIsNewestRecoveryPoint, type RestorePointSelector } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { findRestoreRecord, listVerifiedRestoreRecords } from "../verify/record";
 import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";
@@ -78,7 +78,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
     );
     return 1;
   }
-  const jobs: DataJobControl | undefined = plan.request.mode === "in-place" ? access.jobs() : undefined;
+  const jobs: RestoreJobClient | undefined = plan.request.mode === "in-place" ? access.jobs() : undefined;
   // If an earlier run already fetched and verified the data, do not open the backup repository: it or its key may be
   // lost.
   const sources = plan.steps.some(({ kind }) => kind === "fetch")
@@ -101,14 +101,14 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
   const execution = await runRestore(plan, operations, {
     mutex,
     async claim() {
-      const claim = jobs && (await takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_LOCK_ID));
+      const claim = jobs && (await takeClaimOrAskToContinueWithout(context, "restore", RESTORE_CONSUL_LOCK_ID));
       context.markChanged();
       return claim;
     },
     beforeSwap: () => haltTradingBeforeVolumeSwap(context),
     progress: context.progress,
     signal: context.signal,
-    convexDatabase: convexDatabase(env.dataPlane.convexInstance),
+    convexDatabase: toConvexDatabaseName(env.dataPlane.convexInstance),
     bytes,
     gvfx,
     downtime: (stopped) => maxRestoreDowntime(env, stopped),
@@ -141,7 +141,7 @@ async function inspectAndPlan(
   const { env, access, signal, progress, gvfx } = context;
   const mode: RestoreMode = options.inPlace ? "in-place" : options.rehearse ? "rehearse" : "beside";
   const selector = parseSelector(options, now, gvfx);
-  const accept = options.acceptDamage && parseDamageKinds(options.acceptDamage);
+  const accept = options.acceptDamage && parseAcceptDamageOption(options.acceptDamage);
   const inspecting = progress.step("inspect the nodes and the backups");
   const [nodes, jobs] = await Promise.all([
     inspectNodes(env, access, signal),
@@ -235,12 +235,12 @@ async function choosePointFromRepository(
   selector: RestorePointSelector,
   place: string,
   destination: string,
-  accept: readonly DamageKind[] | undefined,
+  accept: readonly RestoredDataDefectKind[] | undefined,
 ): Promise<RestorePointWithSource> {
   const { env, gvfx } = context;
   const backups = await findBackups(context, place, { nodes, destination });
   const point = chooseRestorePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
-  if (accept?.includes("unmarked-wal")) requireNewestRecoveryPoint(backups, point, selector);
+  if (accept?.includes("unmarked-wal")) requireTargetIsNewestRecoveryPoint(backups, point, selector);
   const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(

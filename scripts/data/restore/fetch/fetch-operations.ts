@@ -5,9 +5,9 @@ import { streamBetweenNodes } from "../../../systems/ssh-stream";
 import { retry } from "../../../../runtime/shared/retry";
 import {
   buildDumpSnapshotScript,
-  buildArchiveLiveStreamScript,
+  buildTarLiveBackupStreamScript,
   buildPrepareFolderCommands,
-  streamSnapshotExtractionFolder,
+  backupStreamExtractionFolder,
   buildRestoreSnapshotScript,
   fetchedBackupStreamFolder,
   buildUntarCommand,
@@ -62,16 +62,21 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
     if (!replay) return;
     const { source, cluster } = replay;
     if (source.kind === "snapshot")
-      return void (await fetchSnapshot(source, streamSnapshotExtractionFolder(folder), onBytes));
+      return void (await fetchSnapshot(source, backupStreamExtractionFolder(folder), onBytes));
     const root = env.nodes.find(({ name }) => name === source.node)!.volumesRoot;
     await (source.node === request.target
-      ? runOnTarget(buildArchiveLiveStreamScript(root, replay, fetchedBackupStreamFolder(folder)))
-      : transfer(source.node, buildArchiveLiveStreamScript(root, replay), fetchedBackupStreamFolder(folder), onBytes));
+      ? runOnTarget(buildTarLiveBackupStreamScript(root, replay, fetchedBackupStreamFolder(folder)))
+      : transfer(
+          source.node,
+          buildTarLiveBackupStreamScript(root, replay),
+          fetchedBackupStreamFolder(folder),
+          onBytes,
+        ));
     // Fetch the snapshots of Nomad, Consul and Vault only for a `--beside` restore, because no other mode keeps them.
     if (cluster !== undefined && request.mode === "beside")
       await fetchSnapshot(
         { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
-        streamSnapshotExtractionFolder(folder),
+        backupStreamExtractionFolder(folder),
         () => undefined,
       ).catch((error: Error) => {
         // Tolerate a backup without snapshots of Nomad, Consul or Vault: the environment may have disabled them.

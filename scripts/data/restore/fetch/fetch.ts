@@ -2,15 +2,15 @@
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { STREAM_FILES, STREAM_SNAPSHOT_PATHS, STREAMS_FOLDER } from "../../../../contracts/backup-stream";
 import { JOBS } from "../../../../contracts/services";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
 import { RESTORE_STATE_FILE } from "../plan/node-facts";
 import { buildOpenRepositoryCommands, buildResticSecretFiles, type ResticRepository } from "../node/repository";
 import { wrapRemoteShellScript } from "../node/shell";
-import type { BackupStreamReplay } from "../types";
+import type { BackupStreamReplayRange } from "../types";
 
 /** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
-export function streamSnapshotExtractionFolder(folder: string): string {
+export function backupStreamExtractionFolder(folder: string): string {
   return `${folder}/raw/replay`;
 }
 
@@ -19,7 +19,7 @@ export function streamSnapshotExtractionFolder(folder: string): string {
  * restic snapshot or the node that is still receiving the stream.
  */
 export function fetchedBackupStreamFolder(folder: string): string {
-  return `${streamSnapshotExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
+  return `${backupStreamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
 }
 
 /**
@@ -27,8 +27,8 @@ export function fetchedBackupStreamFolder(folder: string): string {
  * regardless of their target time and `--accept-damage` value.
  */
 export function buildPrepareFolderCommands(folder: string): string {
-  return `folder=${quoted(folder)}
-for old in ${quoted(folder.replace(/(-[0-9a-f]{8})-[^/]*$/, "$1"))}*; do
+  return `folder=${quoteShellWord(folder)}
+for old in ${quoteShellWord(folder.replace(/(-[0-9a-f]{8})-[^/]*$/, "$1"))}*; do
   [ "$(cat "$old/${RESTORE_STATE_FILE}" 2>/dev/null)" != unfinished ] || rm -rf "$old"
 done
 [ ! -e "$folder" ] || fail "$folder already exists and was not left by an interrupted restore. Fix: inspect it and move it away"
@@ -57,7 +57,7 @@ export function buildDumpSnapshotScript(repository: ResticRepository, { id, path
  * see command lines.
  */
 export function buildUntarCommand(into: string): string {
-  return `umask 077; mkdir -p ${quoted(into)} && exec tar -x -f - --numeric-owner -C ${quoted(into)}`;
+  return `umask 077; mkdir -p ${quoteShellWord(into)} && exec tar -x -f - --numeric-owner -C ${quoteShellWord(into)}`;
 }
 
 /** Returns a script that restores a snapshot to a local folder, and prints "bytes N" every two seconds. */
@@ -68,15 +68,15 @@ export function buildRestoreSnapshotScript(
 ): string {
   return wrapRemoteShellScript(
     `container=gvfx-restore-restic-$$
-mkdir -p ${quoted(into)}
-${buildOpenRepositoryCommands(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
+mkdir -p ${quoteShellWord(into)}
+${buildOpenRepositoryCommands(repository, `--name "$container" --volume ${quoteShellWord(into)}:/restore`)}
 read_repository restore ${id} --target /restore ${path ? `--include ${path} ` : ""}>/dev/null &
 running=$!
 ticks=0
 while kill -0 "$running" 2>/dev/null; do
   sleep 0.1
   ticks=$((ticks + 1))
-  [ $((ticks % 20)) != 0 ] || echo "bytes $(du -sb ${quoted(into)} 2>/dev/null | cut -f 1)"
+  [ $((ticks % 20)) != 0 ] || echo "bytes $(du -sb ${quoteShellWord(into)} 2>/dev/null | cut -f 1)"
 done
 wait "$running"
 container=`,
@@ -96,9 +96,9 @@ container=`,
  * @param into folder on the same node in which to extract the archive.
  * @default write it to standard output
  */
-export function buildArchiveLiveStreamScript(
+export function buildTarLiveBackupStreamScript(
   volumesRoot: string,
-  { stream, base }: BackupStreamReplay,
+  { stream, base }: BackupStreamReplayRange,
   into?: string,
 ): string {
   const { identity, mark, wal, objects } = STREAM_FILES;
@@ -106,10 +106,10 @@ export function buildArchiveLiveStreamScript(
   const replaced = `a new base backup replaced the stream in ${live} since this restore point was chosen. Fix: repeat the command`;
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/fetch/archive-live-stream.sh", {
-      LIVE_FOLDER: quoted(live),
-      BASE_FILE: quoted(`${live}/${STREAM_FILES.base}`),
-      BASE_ID: quoted(base),
-      REPLACED_MESSAGE: quoted(replaced),
+      LIVE_FOLDER: quoteShellWord(live),
+      BASE_FILE: quoteShellWord(`${live}/${STREAM_FILES.base}`),
+      BASE_ID: quoteShellWord(base),
+      REPLACED_MESSAGE: quoteShellWord(replaced),
       IDENTITY_FILE: identity,
       MARK_FILE: mark,
       WAL_FOLDER: wal,

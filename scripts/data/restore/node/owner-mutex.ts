@@ -5,7 +5,7 @@ import type { HeldMutex } from "../../../procedure/lock-lifetime";
 import { runScript } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
 import {
-  buildRunCleanupScript,
+  buildRestoreRunCleanupScript,
   LOCK_ACQUIRED_OUTPUT,
   restoreLockFolder,
   describeHeldRestoreLock,
@@ -52,7 +52,7 @@ export function createRestoreRunWithNodeLock(
       await Promise.all(
         env.nodes
           .filter(({ name }) => name !== node)
-          .map(({ name }) => on(name, buildRunCleanupScript([takeOver])).catch(() => undefined)),
+          .map(({ name }) => on(name, buildRestoreRunCleanupScript([takeOver])).catch(() => undefined)),
       );
     return { release };
   }

@@ -2,7 +2,7 @@
  * The per-node restore lock, which keeps concurrent runs from removing each other's work. The lock is a folder in the
  * node's volumesRoot, containing one file named after the owning run's id.
  */
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { RESTORE_CONTAINER_LABEL, wrapRemoteShellScript, SECRETS_FOLDER_PREFIX } from "./shell";
 import type { RestoreProblem, RestoreLockOwner } from "../types";
 
@@ -55,12 +55,12 @@ export function describeHeldRestoreLock(
 
 /** Prefixes a script with the run's id, which then labels its containers and secret folders. */
 export function prefixScriptWithRunId({ id }: Pick<RestoreRun, "id">, text: string): string {
-  return `gvfx_run=${quoted(id)}\n${text}`;
+  return `gvfx_run=${quoteShellWord(id)}\n${text}`;
 }
 
 /** Prefixes a script with the run's id and lock path, so that it fails if another run has taken over the lock. */
 export function prefixScriptWithLockCheck({ id, owner }: Pick<RestoreRun, "id" | "owner">, text: string): string {
-  return prefixScriptWithRunId({ id }, `gvfx_owner=${quoted(owner)}\n${text}`);
+  return prefixScriptWithRunId({ id }, `gvfx_owner=${quoteShellWord(owner)}\n${text}`);
 }
 
 /**
@@ -77,9 +77,9 @@ export function buildAcquireLockScript({ id, owner, takenOver }: RestoreRun, who
 ${removeRunResourcesCommands(takenOver)}
 fi
 `;
-  return wrapRemoteShellScript(`owner=${quoted(owner)}
+  return wrapRemoteShellScript(`owner=${quoteShellWord(owner)}
 ${take}if ${takenOver === undefined ? "" : `mv "$owner/${takenOver}" "$owner/${id}" 2>/dev/null || `}problem=$(mkdir "$owner" 2>&1); then
-  printf '%s\\n' ${quoted(who)} >"$owner/${id}"
+  printf '%s\\n' ${quoteShellWord(who)} >"$owner/${id}"
   echo ${LOCK_ACQUIRED_OUTPUT}
 else
   [ -d "$owner" ] || fail "the restore lock cannot be created on this node: $problem"
@@ -89,7 +89,9 @@ fi`);
 
 /** Returns a script that releases the lock. It does nothing if another run has taken the lock over. */
 export function buildReleaseLockScript({ id, owner }: RestoreRun): string {
-  return wrapRemoteShellScript(`if rm ${quoted(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoted(owner)}; fi`);
+  return wrapRemoteShellScript(
+    `if rm ${quoteShellWord(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoteShellWord(owner)}; fi`,
+  );
 }
 
 function removeRunResourcesCommands(run: string): string {
@@ -98,6 +100,6 @@ rm -rf ${SECRETS_FOLDER_PREFIX}${run}.*`;
 }
 
 /** Returns a script that removes the containers and secrets of only the given restore runs. */
-export function buildRunCleanupScript(runs: readonly string[]): string {
+export function buildRestoreRunCleanupScript(runs: readonly string[]): string {
   return wrapRemoteShellScript(runs.map(removeRunResourcesCommands).join("\n"));
 }

@@ -1,6 +1,6 @@
 /** Shell code that runs restic on a node, in the platform's restic image. */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../../contracts/backup";
 import { JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
@@ -51,11 +51,11 @@ export function buildResticSecretFiles({ key, place }: ResticRepository): Secret
 export function resticDockerCommand({ image, place }: ResticRepository, entrypoint: string, mount = ""): string {
   const at =
     place.kind === "local"
-      ? `--network none --volume ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)}:${BACKUP_MOUNT} --env RESTIC_REPOSITORY=${LOCAL_REPOSITORY}`
-      : `--env-file "$secrets/env" --env AWS_DEFAULT_REGION=${quoted(place.region)} --env RESTIC_REPOSITORY=${quoted(place.repository)}`;
+      ? `--network none --volume ${quoteShellWord(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)}:${BACKUP_MOUNT} --env RESTIC_REPOSITORY=${LOCAL_REPOSITORY}`
+      : `--env-file "$secrets/env" --env AWS_DEFAULT_REGION=${quoteShellWord(place.region)} --env RESTIC_REPOSITORY=${quoteShellWord(place.repository)}`;
   return (
     `docker run --rm --log-driver none ${DOCKER_RUN_LABEL_OPTION} --volume "$secrets":/run/gvfx:ro --env ` +
-    `RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoted(image)}`
+    `RESTIC_PASSWORD_FILE=/run/gvfx/key ${at} ${mount} --entrypoint ${entrypoint} ${quoteShellWord(image)}`
   );
 }
 
@@ -81,12 +81,12 @@ export function buildOpenRepositoryCommands(repository: ResticRepository, mount 
   // Test whether the disk is writable, so that the script can pass --no-lock if it is not. On a read-only disk, restic
   // keeps retrying its lock instead of failing.
   const writable =
-    place.kind === "local" ? `[ -w ${quoted(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)} ]` : "true";
+    place.kind === "local" ? `[ -w ${quoteShellWord(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)} ]` : "true";
   return loadShellScript("scripts/data/restore/node/open-repository.sh", {
     RUN_RESTIC: resticDockerCommand(repository, "restic", mount),
     IS_WRITABLE: writable,
     LOCK_WAIT_SECONDS,
-    IMAGE: quoted(repository.image),
+    IMAGE: quoteShellWord(repository.image),
     PULL_IMAGE: buildPullImageCommand(repository.image),
     FAIL_WITH_RESTIC_ERROR: FAIL_WITH_RESTIC_ERROR_SCRIPT,
   });

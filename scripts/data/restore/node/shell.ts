@@ -3,7 +3,7 @@
  * command line.
  */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 
 /** Contents of secret files, by name. "key" is written to $secrets/key on the node. */
 export type SecretFiles = Readonly<Record<string, string>>;
@@ -66,7 +66,7 @@ export function buildPullImageCommand(image: string): string {
   const advice =
     `${image} cannot be pulled, and the restore runs images only by digest. ` +
     "Fix: docs/guides/restore.md#an-image-cannot-be-pulled";
-  return `docker pull --quiet ${quoted(image)} >/dev/null || fail ${quoted(advice)}`;
+  return `docker pull --quiet ${quoteShellWord(image)} >/dev/null || fail ${quoteShellWord(advice)}`;
 }
 
 /** Label of every container that a restore starts, with the run's id as the value. */

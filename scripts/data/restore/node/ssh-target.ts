@@ -2,7 +2,7 @@
 import type { ImageLock } from "../../../../contracts/images";
 import type { Environment } from "../../../../environments/schema";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../../systems/ssh";
-import type { DataJobControl } from "../swap/jobs";
+import type { RestoreJobClient } from "../swap/jobs";
 import type { ResticRepository } from "./repository";
 import { prefixScriptWithLockCheck, type RestoreRun } from "./owner";
 import type { RestorePlan } from "../types";
@@ -26,7 +26,7 @@ export interface SshDependencies {
   /** The backup repository and credentials. Undefined if an earlier restore already fetched and verified the data. */
   readonly sources: RepositoryAndObjectStoreCredentials | undefined;
   /** Nomad job client. Only an in-place restore needs it. */
-  readonly jobs: DataJobControl | undefined;
+  readonly jobs: RestoreJobClient | undefined;
   /** Environment variables for the ssh process. */
   readonly variables: RunScriptOptions["variables"];
   readonly signal: AbortSignal;

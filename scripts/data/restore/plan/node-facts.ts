@@ -1,11 +1,11 @@
 /** The read-only script that inspects a node before a restore, and the parser for its output. */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { LOCAL_REPOSITORY, BACKUP_MOUNT } from "../../../../contracts/backup";
 import { JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
 import { restoreLockFolder, parseLockOwner, PRINT_LOCK_OWNER_SCRIPT } from "../node/owner";
-import { parseRestoreRecord, PRINT_RESTORE_RECORD_SHELL } from "../verify/record";
+import { parseRestoreRecord, PRINT_RESTORE_RECORD_SCRIPT } from "../verify/record";
 import { RESTORE_CONTAINER_LABEL, wrapRemoteShellScript } from "../node/shell";
 import {
   RESTORE_FOLDER_PREFIX,
@@ -33,22 +33,22 @@ export const UNDONE_RESTORE_FOLDER_INFIX = ".undone-";
  */
 export const SWAP_TIMESTAMP_FILE = "stamp";
 /** Marker file in a node's volumesRoot that exists while an undo is in progress. */
-export const UNDO_MARKER_FILE = ".gvfx-restore-undo";
+export const UNDO_IN_PROGRESS_MARKER_FILE = ".gvfx-restore-undo";
 
 /**
  * Shell code that prints "begun FOLDER" for each restore that was interrupted while replacing the live volumes, and
  * "undoing" for an interrupted `--undo`. Requires $root.
  */
-export const PRINT_UNFINISHED_SWAPS_SCRIPT = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
-[ ! -e "$root/${UNDO_MARKER_FILE}" ] || echo undoing`;
+export const PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT = `for half in "$root"/${RESTORE_FOLDER_PREFIX}*/${SWAP_TIMESTAMP_FILE}; do [ ! -e "$half" ] || echo "begun \${half%/*}"; done
+[ ! -e "$root/${UNDO_IN_PROGRESS_MARKER_FILE}" ] || echo undoing`;
 
 /** Returns a script that reports any restore or `--undo` that was interrupted while replacing the live volumes. */
-export function buildListUnfinishedSwapsScript(volumesRoot: string): string {
-  return wrapRemoteShellScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SCRIPT}`);
+export function buildListUnfinishedVolumeSwapsScript(volumesRoot: string): string {
+  return wrapRemoteShellScript(`root=${quoteShellWord(volumesRoot)}\n${PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT}`);
 }
 
 /** Returns the path of the restic repository on a node. */
-export function repositoryFolder(volumesRoot: string): string {
+export function resticRepositoryFolder(volumesRoot: string): string {
   return `${volumesRoot}/${hostVolume(JOBS.backup)}${LOCAL_REPOSITORY.slice(BACKUP_MOUNT.length)}`;
 }
 
@@ -57,7 +57,7 @@ export function repositoryFolder(volumesRoot: string): string {
  * found through mountinfo, which identifies a bind mount by its device and its path in that file system, regardless of
  * the mount point.
  */
-export const VOLUME_USERS_SHELL_FUNCTION = `users_of() {
+export const LIST_VOLUME_PROCESSES_SHELL_FUNCTION = `users_of() {
   docker ps --filter "volume=$1" --format 'container {{.Names}}' 2>/dev/null || true
   [ -d "$1" ] || return 0
   at=$(findmnt --noheadings --first-only --output TARGET --target "$1")
@@ -74,19 +74,19 @@ export const VOLUME_USERS_SHELL_FUNCTION = `users_of() {
 export function buildInspectNodeScript(volumesRoot: string, images: readonly string[]): string {
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/plan/inspect-node.sh", {
-      VOLUMES_ROOT: quoted(volumesRoot),
+      VOLUMES_ROOT: quoteShellWord(volumesRoot),
       PROGRAMS: REQUIRED_PROGRAMS.join(" "),
-      REPOSITORY_CONFIG: quoted(`${repositoryFolder(volumesRoot)}/config`),
-      DEFINE_USERS_OF: VOLUME_USERS_SHELL_FUNCTION,
-      VOLUMES: RESTORED_VOLUMES.map(quoted).join(" "),
-      IMAGES: images.map(quoted).join(" "),
+      REPOSITORY_CONFIG: quoteShellWord(`${resticRepositoryFolder(volumesRoot)}/config`),
+      DEFINE_USERS_OF: LIST_VOLUME_PROCESSES_SHELL_FUNCTION,
+      VOLUMES: RESTORED_VOLUMES.map(quoteShellWord).join(" "),
+      IMAGES: images.map(quoteShellWord).join(" "),
       RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
       STATE_FILE: RESTORE_STATE_FILE,
-      PRINT_RECORD: PRINT_RESTORE_RECORD_SHELL,
-      PRINT_UNFINISHED_SWAPS: PRINT_UNFINISHED_SWAPS_SCRIPT,
+      PRINT_RECORD: PRINT_RESTORE_RECORD_SCRIPT,
+      PRINT_UNFINISHED_SWAPS: PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT,
       BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
       UNDONE: UNDONE_RESTORE_FOLDER_INFIX,
-      LOCK_FOLDER: quoted(restoreLockFolder(volumesRoot)),
+      LOCK_FOLDER: quoteShellWord(restoreLockFolder(volumesRoot)),
       PRINT_LOCK_OWNER: PRINT_LOCK_OWNER_SCRIPT,
       CONTAINER_LABEL: RESTORE_CONTAINER_LABEL,
     }),

@@ -25,7 +25,7 @@ import {
 const DISK_SPACE_FACTOR = 1.1;
 
 /** Warns that the legacy host's worker or API may still write to Convex. A restore cannot detect or stop them. */
-export const LEGACY_WRITERS_WARNING =
+export const STOP_LEGACY_WORKER_AND_API_WARNING =
   "a restore does not stop a legacy worker or API that uses this Convex: " +
   "stop it yourself first, and keep it stopped until the orders are reconciled";
 
@@ -322,7 +322,7 @@ function planNotes(
   list.push(
     "writes after the restore point are not restored: later orders exist only at the exchange; reconcile them before trading resumes (docs/runbooks/resume-trading.md)",
   );
-  list.push(LEGACY_WRITERS_WARNING);
+  list.push(STOP_LEGACY_WORKER_AND_API_WARNING);
   if (!stopped.some((id) => DATA_PLANE_JOBS.includes(id)) && Array.isArray(jobs))
     list.push(
       `no data-plane job is pinned to ${target.name} yet (${jobs

@@ -5,7 +5,7 @@
 import { COLLATION_VERSION_COMMAND, type BackupManifest } from "../../../../contracts/backup";
 import { imageReference } from "../../../../contracts/images";
 import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { imageLockPath } from "../../../systems/image-lock";
 import { runScript } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
@@ -73,9 +73,9 @@ async function readImageVersions(
   image: string,
   mayPull: boolean,
 ): Promise<{ readonly major: number; readonly collation: string } | undefined> {
-  const print = quoted(`postgres --version && { ${COLLATION_VERSION_COMMAND}; }`);
-  const script = `docker image inspect ${quoted(image)} >/dev/null 2>&1 || ${mayPull ? buildPullImageCommand(image) : "{ echo absent; return; }"}
-docker run --rm --log-driver none --network none --entrypoint /bin/sh ${quoted(image)} -c ${print}`;
+  const print = quoteShellWord(`postgres --version && { ${COLLATION_VERSION_COMMAND}; }`);
+  const script = `docker image inspect ${quoteShellWord(image)} >/dev/null 2>&1 || ${mayPull ? buildPullImageCommand(image) : "{ echo absent; return; }"}
+docker run --rm --log-driver none --network none --entrypoint /bin/sh ${quoteShellWord(image)} -c ${print}`;
   const [version, collation] = await runScript(access.machine(node), wrapRemoteShellScript(script), {
     variables: access.sshVariables,
     signal,

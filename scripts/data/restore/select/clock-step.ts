@@ -22,7 +22,7 @@ export function parseClockStep(text: string | undefined): BackwardClockStep | un
 /**
  * Orders two backward jumps of the data node's clock by WAL position. Positive if `a` is later; undefined sorts first.
  */
-export function compareClockSteps(a: BackwardClockStep | undefined, b: BackwardClockStep | undefined): number {
+export function compareClockStepsByLsn(a: BackwardClockStep | undefined, b: BackwardClockStep | undefined): number {
   return Number(parseLsn(a?.lsn ?? "0/0") - parseLsn(b?.lsn ?? "0/0"));
 }
 

@@ -6,14 +6,14 @@ import {
   STREAM_SNAPSHOT_TAG,
   streamRecoveryPointSchema,
   STREAMS_FOLDER,
-  TAG_PREFIXES,
+  RESTIC_STREAM_TAG_PREFIXES,
 } from "../../../../contracts/backup-stream";
 import { ProblemError } from "../../../../contracts/problem";
 import { JOBS } from "../../../../contracts/services";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
 import { parseClockStep } from "./clock-step";
-import { repositoryFolder } from "../plan/node-facts";
+import { resticRepositoryFolder } from "../plan/node-facts";
 import type { BaseBackup, BackupCatalog, BackupStreamSource } from "./ranges";
 import {
   resticDockerCommand,
@@ -40,7 +40,7 @@ export const NO_REPOSITORY_OUTPUT = "no repository";
  * the caller disconnects because another node answered first.
  */
 const scriptPreamble = (volumesRoot: string): string => `trap 'exit 141' PIPE
-volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
+volume=${quoteShellWord(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
 
 /**
  * Shell code that prints the latest position of each backup stream that the node is receiving. It runs before `restic
@@ -56,7 +56,7 @@ done`;
  * and takes no lock.
  */
 export function buildListBackupsScript(repository: ResticRepository, volumesRoot: string): string {
-  const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY_OUTPUT}; return; }\n${PRINT_STREAMS}`;
+  const local = `[ -e ${quoteShellWord(`${resticRepositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY_OUTPUT}; return; }\n${PRINT_STREAMS}`;
   return wrapRemoteShellScript(
     `${scriptPreamble(volumesRoot)}
 echo connected
@@ -89,7 +89,7 @@ rm -r "$PWD"`;
     `${scriptPreamble(volumesRoot)}
 cache=$volume/${MANIFEST_CACHE_FOLDER}
 mkdir "$cache" 2>/dev/null || true
-${resticDockerCommand(repository, "sh")} -ec ${quoted(dump)} >"$secrets/manifests"
+${resticDockerCommand(repository, "sh")} -ec ${quoteShellWord(dump)} >"$secrets/manifests"
 while read -r id manifest; do
   [ -n "$manifest" ] || { echo "none $id"; continue; }
   printf 'point %s\\n%s\\n' "$id" "$manifest"
@@ -139,8 +139,8 @@ export function parseBackupListing(lines: readonly string[], node: string, names
   for (const { id, time, hostname, tags, original, summary } of snapshots) {
     if (hostname !== namespace || !tags) continue;
     const tag = (prefix: string): string => tags.find((each) => each.startsWith(prefix))?.slice(prefix.length) ?? "";
-    const { stream, run, base, from, until } = TAG_PREFIXES;
-    const step = parseClockStep(tag(TAG_PREFIXES.step));
+    const { stream, run, base, from, until } = RESTIC_STREAM_TAG_PREFIXES;
+    const step = parseClockStep(tag(RESTIC_STREAM_TAG_PREFIXES.step));
     const link = { stream: tag(stream), run: tag(run), from: new Date(tag(from)), step };
     const end = new Date(tag(until));
     if (tags.includes(SNAPSHOT_TAG))

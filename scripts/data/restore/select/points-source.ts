@@ -4,7 +4,7 @@ import { Duration } from "../../../../contracts/units";
 import { errorMessage } from "../../../command/format";
 import { runScript, SshFailure } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
-import { findNewestRestorePoint, MAX_LIVE_STREAM_LAG } from "./points";
+import { findNewestRestorePoint, MAX_LIVE_BACKUP_STREAM_LAG } from "./points";
 import {
   buildListBackupsScript,
   buildPrintManifestsScript,
@@ -104,7 +104,7 @@ function newestRecoveryTime(listing: BackupListing): number {
 }
 
 const hasCurrentBackups = (listing: BackupListing): boolean =>
-  Math.abs(+listing.at - newestRecoveryTime(listing)) < MAX_LIVE_STREAM_LAG.milliseconds;
+  Math.abs(+listing.at - newestRecoveryTime(listing)) < MAX_LIVE_BACKUP_STREAM_LAG.milliseconds;
 
 /** Lists the backups on all nodes in parallel, and disconnects from nodes whose response is no longer needed. */
 async function listBackupsOnNodes(

@@ -1,7 +1,7 @@
 /** Pure functions that select the requested recovery point. */
 import { ProblemError } from "../../../../contracts/problem";
 import { Duration } from "../../../../contracts/units";
-import { compareClockSteps, type BackwardClockStep } from "./clock-step";
+import { compareClockStepsByLsn, type BackwardClockStep } from "./clock-step";
 import {
   formatRange,
   listReplaySpans,
@@ -16,7 +16,7 @@ import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../types
  * Maximum age at which a node's newest recovery point counts as current. A node within this limit is still receiving
  * WAL, so no other node has newer backups.
  */
-export const MAX_LIVE_STREAM_LAG = Duration.seconds(10);
+export const MAX_LIVE_BACKUP_STREAM_LAG = Duration.seconds(10);
 
 export interface RestorePointSelector {
   /** Selects the newest recovery point at or before this time. */
@@ -46,8 +46,8 @@ function findSpan(spans: readonly WalReplaySpan[], time: Date): WalReplaySpan | 
     .sort(
       (a, b) =>
         Number(b.stream > a.stream) - Number(b.stream < a.stream) ||
-        compareClockSteps(b.state.step, a.state.step) ||
-        compareClockSteps(b.base.link?.step, a.base.link?.step) ||
+        compareClockStepsByLsn(b.state.step, a.state.step) ||
+        compareClockStepsByLsn(b.base.link?.step, a.base.link?.step) ||
         +b.from - +a.from ||
         isLive(a) - isLive(b) ||
         +a.until - +b.until,
@@ -63,11 +63,12 @@ export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): Resto
   const all = listReplaySpans(catalog);
   const current = all.filter(
     ({ state, until }) =>
-      state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_LIVE_STREAM_LAG.milliseconds,
+      state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_LIVE_BACKUP_STREAM_LAG.milliseconds,
   );
   // A backup made before the data node's clock was set back is older than those made afterwards, whatever its time.
   const isSuperseded = (part?: { readonly stream: string; readonly step?: BackwardClockStep }): boolean =>
-    !at && all.some(({ stream, state }) => stream === part?.stream && compareClockSteps(state.step, part.step) > 0);
+    !at &&
+    all.some(({ stream, state }) => stream === part?.stream && compareClockStepsByLsn(state.step, part.step) > 0);
   // A stream that is still being received has the newest recovery point, whatever the times of the snapshots.
   const receiving = !at && current.length > 0;
   const spans = receiving ? current : all.filter(({ state }) => !isSuperseded(state));
@@ -143,7 +144,7 @@ export function chooseRestorePoint(
  * requires.
  * @throws ProblemError otherwise, because the replay would continue beyond the time that the operator chose
  */
-export function requireNewestRecoveryPoint(
+export function requireTargetIsNewestRecoveryPoint(
   catalog: BackupCatalog,
   { replay }: RestorePoint,
   { at, to }: RestorePointSelector,

@@ -1,6 +1,6 @@
 /** Pure functions that compute the time ranges recoverable from a repository and the live streams. */
-import { compareClockSteps, type BackwardClockStep } from "./clock-step";
-import type { BackupStreamReplay, RestorePoint } from "../types";
+import { compareClockStepsByLsn, type BackwardClockStep } from "./clock-step";
+import type { BackupStreamReplayRange, RestorePoint } from "../types";
 
 export interface BaseBackup extends RestorePoint {
   /** If this restic snapshot was copied from another repository, its id in that repository. */
@@ -21,7 +21,7 @@ export interface BaseBackup extends RestorePoint {
  * A source of streamed WAL and objects: a restic snapshot, or the live folder on a node. It holds every change from the
  * base backup with run id `base` up to `until`.
  */
-export type BackupStreamSource = Omit<BackupStreamReplay, "to"> & { readonly step?: BackwardClockStep };
+export type BackupStreamSource = Omit<BackupStreamReplayRange, "to"> & { readonly step?: BackwardClockStep };
 
 export interface BackupCatalog {
   /** Base backups, newest first. */
@@ -58,8 +58,8 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
     const own = ofStream.find(({ run }) => run === state.base);
     const cluster = state.source.kind === "live" && newestSnapshot(streams, stream);
     return ofStream.flatMap((link) => {
-      if (!own || (compareClockSteps(link.step, own.step) || +link.from - +own.from) < 0) return [];
-      const order = compareClockSteps(link.step, step);
+      if (!own || (compareClockStepsByLsn(link.step, own.step) || +link.from - +own.from) < 0) return [];
+      const order = compareClockStepsByLsn(link.step, step);
       // If the data node's clock was set back after this base backup, to a time before the backup, the recoverable span
       // starts at that earlier time.
       const from = step && order < 0 && step.time < link.from ? step.time : link.from;
@@ -76,7 +76,7 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
 function newestSnapshot(streams: readonly BackupStreamSource[], of: string): string | undefined {
   return streams
     .filter(({ stream }) => stream === of)
-    .sort((a, b) => compareClockSteps(b.step, a.step) || +b.until - +a.until)
+    .sort((a, b) => compareClockStepsByLsn(b.step, a.step) || +b.until - +a.until)
     .flatMap(({ source }) => (source.kind === "snapshot" ? [source.id] : []))[0];
 }
 

@@ -7,7 +7,7 @@ import { RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comp
 import { UserError } from "../../../command/errors";
 import { errorMessage } from "../../../command/format";
 import type { Connection } from "../../../systems/connection";
-import { createSqlOnlyKillSwitchDatabase, createTradingHaltClients } from "../../../trading/access";
+import { createDirectSqlKillSwitchAccess, createTradingHaltClients } from "../../../trading/access";
 import { createConsulHaltStore } from "../../../trading/halt-store";
 import { haltTrading } from "../../../trading/operations";
 import { judgeGatewayHalt, type TradingHaltState } from "../../../trading/state";
@@ -47,7 +47,7 @@ export function storeTradingHaltInConsul(
 export function haltTradingAfterRestore(connection: Connection, now: Date): Promise<TradingHaltState> {
   const access = {
     ...createTradingHaltClients(connection),
-    listDatabases: () => [createSqlOnlyKillSwitchDatabase(connection)],
+    listDatabases: () => [createDirectSqlKillSwitchAccess(connection)],
   };
   const options = { wait: Duration.seconds(0), say: () => undefined };
   return haltTrading(access, { since: now.toISOString(), reason: HALT_REASON }, options);

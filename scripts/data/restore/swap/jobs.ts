@@ -1,7 +1,7 @@
 /** Stops the Nomad jobs while a restore swaps their volumes, and restarts them with their registered specifications. */
 import { z } from "zod";
 import { ProblemError } from "../../../../contracts/problem";
-import { DATA_PLANE_JOBS, JOBS, listAppWriters } from "../../../../contracts/services";
+import { DATA_PLANE_JOBS, JOBS, listAppDataWriterJobs } from "../../../../contracts/services";
 import { Duration } from "../../../../contracts/units";
 import { statefulHealthyDeadline } from "../../../../constructs/jobs/stateful";
 import { pollUntil } from "../../../command/poll";
@@ -62,7 +62,7 @@ type JobTimeoutSettings = Pick<Environment, "dataPlane" | "lease" | "tuning" | "
  * @param lostNode the former data node, if it is down
  */
 export function stopJobsInDependencyOrder(
-  jobs: DataJobControl,
+  jobs: RestoreJobClient,
   env: JobTimeoutSettings,
   ids: readonly string[],
   lostNode?: string,
@@ -71,7 +71,7 @@ export function stopJobsInDependencyOrder(
 }
 
 export function startJobsInDependencyOrder(
-  jobs: DataJobControl,
+  jobs: RestoreJobClient,
   env: JobTimeoutSettings,
   ids: readonly string[],
 ): Promise<void> {
@@ -83,7 +83,7 @@ async function runTiers(tiers: readonly string[][], change: (id: string) => Prom
 }
 
 /** The Nomad job operations that a restore needs. */
-export interface DataJobControl {
+export interface RestoreJobClient {
   facts(): Promise<readonly JobFacts[]>;
   /**
    * Stops a job and waits until all its allocations have ended.
@@ -123,7 +123,7 @@ function postgresImage(job: RegisteredJob): string | undefined {
   return tasks.flatMap((task) => server.safeParse(task).data?.Config.image ?? [])[0];
 }
 
-export class NomadDataJobControl implements DataJobControl {
+export class NomadRestoreJobClient implements RestoreJobClient {
   private readonly api: NomadApi;
   private readonly operator: NomadOperatorClient;
   private readonly namespace: string;
@@ -131,7 +131,7 @@ export class NomadDataJobControl implements DataJobControl {
   constructor(
     endpoint: NomadEndpoint,
     private readonly gvfx: string,
-    private readonly writers: readonly string[] = listAppWriters({}),
+    private readonly writers: readonly string[] = listAppDataWriterJobs({}),
   ) {
     this.api = new NomadApi(endpoint);
     this.operator = new NomadOperatorClient(endpoint);

@@ -1,10 +1,10 @@
 /** Stops the jobs, swaps the verified volumes in, and starts the jobs again. */
 import { JOBS } from "../../../../contracts/services";
-import { startJobsInDependencyOrder, stopJobsInDependencyOrder, jobStopTimeout, type DataJobControl } from "./jobs";
+import { startJobsInDependencyOrder, stopJobsInDependencyOrder, jobStopTimeout, type RestoreJobClient } from "./jobs";
 import type { RestoreOperations } from "../operations";
 import { wrapRemoteShellScript } from "../node/shell";
 import {
-  buildListVolumeUsersScript,
+  buildListVolumeProcessesScript,
   buildRemoveRestoreFolderScript,
   formatFileTimestamp,
   buildSwapVolumesScript,
@@ -36,7 +36,7 @@ export function createVolumeSwapOperations(
       await stopJobsInDependencyOrder(requireJobs(jobs), env, ids, lostNode);
     },
     volumeUsers: async () =>
-      (await runUninterruptible(buildListVolumeUsersScript(volumesRoot)))
+      (await runUninterruptible(buildListVolumeProcessesScript(volumesRoot)))
         .filter((line) => line.startsWith("user "))
         .map((line) => line.slice("user ".length)),
     async swap() {
@@ -52,7 +52,7 @@ export function createVolumeSwapOperations(
   };
 }
 
-function requireJobs(jobs: DataJobControl | undefined): DataJobControl {
+function requireJobs(jobs: RestoreJobClient | undefined): RestoreJobClient {
   if (!jobs) throw new Error("this restore has no Nomad client, so no job can be stopped or started; use --in-place");
   return jobs;
 }

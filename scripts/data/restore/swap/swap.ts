@@ -1,22 +1,22 @@
 /** Scripts that swap restored volumes in and out by renaming them. Each can be rerun after an interruption. */
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
-import { quoted } from "../../../../contracts/shell";
-import { streamSnapshotExtractionFolder } from "../fetch/fetch";
+import { quoteShellWord } from "../../../../contracts/shell";
+import { backupStreamExtractionFolder } from "../fetch/fetch";
 import {
   PRE_RESTORE_FOLDER_INFIX,
-  PRINT_UNFINISHED_SWAPS_SCRIPT,
+  PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT,
   SWAP_TIMESTAMP_FILE,
   RESTORE_STATE_FILE,
-  UNDO_MARKER_FILE,
+  UNDO_IN_PROGRESS_MARKER_FILE,
   UNDONE_RESTORE_FOLDER_INFIX,
-  VOLUME_USERS_SHELL_FUNCTION,
+  LIST_VOLUME_PROCESSES_SHELL_FUNCTION,
 } from "../plan/node-facts";
 import { wrapRemoteShellScript } from "../node/shell";
 import { RESTORE_METADATA_FOLDER, buildWriteRestoreRecordCommand } from "../verify/record";
 import { RESTORE_FOLDER_PREFIX, RESTORED_VOLUMES, type RestorePointWithSource } from "../types";
 
-const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoted).join(" ");
+const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoteShellWord).join(" ");
 
 /** Formats a time in UTC for use in file and folder names: 20261126T030000Z. */
 export function formatFileTimestamp(moment: Date): string {
@@ -25,10 +25,10 @@ export function formatFileTimestamp(moment: Date): string {
 
 /** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
 export function buildMovePgdataScript(folder: string, run: string): string {
-  return wrapRemoteShellScript(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
+  return wrapRemoteShellScript(`volume=${quoteShellWord(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
 mkdir -p "$volume"
 chmod 0755 "$volume"
-[ -e "$volume/pgdata" ] || mv ${quoted(`${run}/postgres`)} "$volume/pgdata"
+[ -e "$volume/pgdata" ] || mv ${quoteShellWord(`${run}/postgres`)} "$volume/pgdata"
 chmod 0700 "$volume/pgdata"`);
 }
 
@@ -36,37 +36,37 @@ chmod 0700 "$volume/pgdata"`);
  * Returns a script that marks a restore's folder as verified, and removes the files that only the verification needed.
  * @param restored identifies the backup. It is saved in the folder, next to the backup's manifest
  */
-export function buildMarkVerifiedScript(
+export function buildMarkRestoreVerifiedScript(
   folder: string,
   run: string,
   readBack: string,
   restored: Omit<RestorePointWithSource, "manifest">,
 ): string {
   return wrapRemoteShellScript(
-    `for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] ` +
-      `|| fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, ` +
+    `for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoteShellWord(`${folder}/volumes`)}/$volume 2>/dev/null)" ] ` +
+      `|| fail ${quoteShellWord(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, ` +
       `so the restore is not verified"; done
-rm -rf ${quoted(readBack)}
-mkdir -p ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}`)}
-for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}`)}/; done
-for newer in ${quoted(`${streamSnapshotExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
+rm -rf ${quoteShellWord(readBack)}
+mkdir -p ${quoteShellWord(`${folder}/${RESTORE_METADATA_FOLDER}`)}
+for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoteShellWord(run)}/$part ] || mv ${quoteShellWord(run)}/$part ${quoteShellWord(`${folder}/${RESTORE_METADATA_FOLDER}`)}/; done
+for newer in ${quoteShellWord(`${backupStreamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
   [ -s "$newer" ] || continue
-  mkdir -p ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}/cluster`)}
-  mv -f "$newer" ${quoted(`${folder}/${RESTORE_METADATA_FOLDER}/cluster`)}/
+  mkdir -p ${quoteShellWord(`${folder}/${RESTORE_METADATA_FOLDER}/cluster`)}
+  mv -f "$newer" ${quoteShellWord(`${folder}/${RESTORE_METADATA_FOLDER}/cluster`)}/
 done
 ${buildWriteRestoreRecordCommand(folder, restored)}
-rm -rf ${quoted(`${folder}/raw`)}
+rm -rf ${quoteShellWord(`${folder}/raw`)}
 sync
-echo ${restored.point.accept ? "damaged" : "proven"} >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`,
+echo ${restored.point.accept ? "damaged" : "proven"} >${quoteShellWord(`${folder}/${RESTORE_STATE_FILE}`)}`,
   );
 }
 
 /** Returns a script that prints "user VOLUME WHO" for each container or process that uses a volume. */
-export function buildListVolumeUsersScript(volumesRoot: string): string {
-  return wrapRemoteShellScript(`${VOLUME_USERS_SHELL_FUNCTION}
+export function buildListVolumeProcessesScript(volumesRoot: string): string {
+  return wrapRemoteShellScript(`${LIST_VOLUME_PROCESSES_SHELL_FUNCTION}
 for volume in ${QUOTED_VOLUME_NAMES}; do
-  users_of ${quoted(volumesRoot)}/$volume | while read -r user; do echo "user $volume $user"; done
-  [ ! -e ${quoted(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid still exists"
+  users_of ${quoteShellWord(volumesRoot)}/$volume | while read -r user; do echo "user $volume $user"; done
+  [ ! -e ${quoteShellWord(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid still exists"
 done`);
 }
 
@@ -77,10 +77,10 @@ done`);
 export function buildSwapVolumesScript(volumesRoot: string, folder: string, stamp: string): string {
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/swap/swap.sh", {
-      VOLUMES_ROOT: quoted(volumesRoot),
-      RESTORE_FOLDER: quoted(folder),
+      VOLUMES_ROOT: quoteShellWord(volumesRoot),
+      RESTORE_FOLDER: quoteShellWord(folder),
       VOLUMES: QUOTED_VOLUME_NAMES,
-      STAMP: quoted(stamp),
+      STAMP: quoteShellWord(stamp),
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
       STATE_FILE: RESTORE_STATE_FILE,
       BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
@@ -95,11 +95,11 @@ export function buildSwapVolumesScript(volumesRoot: string, folder: string, stam
  */
 function selectUndoCommands(volumesRoot: string): string {
   return loadShellScript("scripts/data/restore/swap/select-undo.sh", {
-    VOLUMES_ROOT: quoted(volumesRoot),
+    VOLUMES_ROOT: quoteShellWord(volumesRoot),
     VOLUMES: QUOTED_VOLUME_NAMES,
     RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
     STAMP_FILE: SWAP_TIMESTAMP_FILE,
-    UNDO_FILE: UNDO_MARKER_FILE,
+    UNDO_FILE: UNDO_IN_PROGRESS_MARKER_FILE,
     BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
     BEFORE_RESTORE_PATTERN: PRE_RESTORE_FOLDER_INFIX.replaceAll(".", "\\."),
   });
@@ -122,9 +122,9 @@ export function buildUndoSwapScript(volumesRoot: string, moment: string): string
     loadShellScript("scripts/data/restore/swap/undo.sh", {
       SELECT_UNDO: selectUndoCommands(volumesRoot),
       VOLUMES: QUOTED_VOLUME_NAMES,
-      UNDO_STAMP: quoted(moment),
+      UNDO_STAMP: quoteShellWord(moment),
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
-      UNDO_FILE: UNDO_MARKER_FILE,
+      UNDO_FILE: UNDO_IN_PROGRESS_MARKER_FILE,
       BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
       UNDONE: UNDONE_RESTORE_FOLDER_INFIX,
     }),
@@ -145,8 +145,8 @@ export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "be
   done
 done
 `;
-  return wrapRemoteShellScript(`root=${quoted(volumesRoot)}
-half=$(${PRINT_UNFINISHED_SWAPS_SCRIPT.replaceAll("\n", "; ")})
+  return wrapRemoteShellScript(`root=${quoteShellWord(volumesRoot)}
+half=$(${PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT.replaceAll("\n", "; ")})
 [ -z "$half" ] || fail "a restore on this node left the volumes partly swapped ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
   [ -f "$folder/${RESTORE_STATE_FILE}" ] || continue
@@ -158,8 +158,8 @@ done`);
 /** Returns a script that removes one restore's folder. It refuses a folder that no restore created. */
 export function buildRemoveRestoreFolderScript(folder: string): string {
   return wrapRemoteShellScript(
-    `[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || ` +
-      `fail ${quoted(`${folder} was not created by a restore, so it was not deleted`)}
-rm -rf ${quoted(folder)}`,
+    `[ ! -e ${quoteShellWord(folder)} ] || [ -f ${quoteShellWord(`${folder}/${RESTORE_STATE_FILE}`)} ] || ` +
+      `fail ${quoteShellWord(`${folder} was not created by a restore, so it was not deleted`)}
+rm -rf ${quoteShellWord(folder)}`,
   );
 }

@@ -5,7 +5,7 @@ import {
   NO_CHECKSUMS_NOTE,
 } from "../../../../constructs/jobs/postgres-integrity";
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { buildPostgresContainerLookupScript } from "../../../systems/platform-postgres";
 import { parseFingerprint } from "./fingerprint";
 import type { DatabaseVerificationResult } from "../operations";
@@ -76,7 +76,7 @@ for database in $(docker exec ${container} psql --username=postgres --dbname=pos
     `--tuples-only --no-align --command 'select datname from pg_database where datallowconn ` +
     `and not datistemplate'); do
   ${psqlCommand(TABLE_FINGERPRINTS_SQL, '"$database"', container, onError)}
-  [ "$database" != ${quoted(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container, onError)}
+  [ "$database" != ${quoteShellWord(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container, onError)}
 done`
   );
 }
@@ -102,20 +102,20 @@ export function buildVerifyDatabaseScript(
   const settings = [...POSTGRES_SETTINGS, ...target].map((setting) => `-c ${setting}`).join(" ");
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/verify/verify-database.sh", {
-      PG_HBA_RULE: quoted(PG_HBA_RULE),
-      STANDBY_SIGNAL: quoted(`${volume}/pgdata/standby.signal`),
-      RECOVERY_SIGNAL: quoted(`${volume}/pgdata/recovery.signal`),
+      PG_HBA_RULE: quoteShellWord(PG_HBA_RULE),
+      STANDBY_SIGNAL: quoteShellWord(`${volume}/pgdata/standby.signal`),
+      RECOVERY_SIGNAL: quoteShellWord(`${volume}/pgdata/recovery.signal`),
       REFUSED_PREFIX: POSTGRES_START_FAILURE_PREFIX,
       RUN_LABEL: DOCKER_RUN_LABEL_OPTION,
       PGDATA,
       POSTGRES_MOUNT,
-      VOLUME: quoted(volume),
-      IMAGE: quoted(image),
+      VOLUME: quoteShellWord(volume),
+      IMAGE: quoteShellWord(image),
       SETTINGS: settings,
       START_TIMEOUT_SECONDS,
       PRINT_FINGERPRINT: fingerprintCommands('"$container"', convexDatabase, "unreadable"),
-      CHECK_RELATIONS: quoted(CHECK_RELATIONS_SCRIPT),
-      CHECK_PAGES: quoted(CHECK_PAGES_SCRIPT),
+      CHECK_RELATIONS: quoteShellWord(CHECK_RELATIONS_SCRIPT),
+      CHECK_PAGES: quoteShellWord(CHECK_PAGES_SCRIPT),
     }),
     {},
     `${REMOVE_STDERR_FILE}; [ -z "\${container:-}" ] || docker rm --force "$container"; [ -z "\${hba:-}" ] || rm -rf "$hba"`,
@@ -137,7 +137,7 @@ export function parseDatabaseVerification(lines: readonly string[]): DatabaseVer
 }
 
 /** Returns a script that prints each table's row count and hash in the live Postgres, to compare with a restore. */
-export function buildLiveFingerprintScript(volume: string, convexDatabase: string): string {
+export function buildLiveDatabaseFingerprintScript(volume: string, convexDatabase: string): string {
   return wrapRemoteShellScript(
     `${buildPostgresContainerLookupScript(volume)}
 ${fingerprintCommands('"$container"', convexDatabase)}`,

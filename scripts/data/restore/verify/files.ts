@@ -2,10 +2,15 @@
  * Verifies restored files against the backup's manifests: sizes and hashes must match, and no file may be missing or
  * extra.
  */
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { createHash, type Hash } from "node:crypto";
 import { z } from "zod";
-import { inventoryLineSchema, RUN_FOLDER, type BackupManifest, type InventoryLine } from "../../../../contracts/backup";
+import {
+  inventoryLineSchema,
+  BACKUP_RUN_DATA_FOLDER,
+  type BackupManifest,
+  type InventoryLine,
+} from "../../../../contracts/backup";
 import { ProblemError } from "../../../../contracts/problem";
 import { wrapRemoteShellScript } from "../node/shell";
 
@@ -27,13 +32,13 @@ type HashAlgorithm = (typeof HASH_ALGORITHMS)[number];
 
 /** Returns the folder, within a restore's folder, that holds the base backup's extracted contents. */
 export function extractedBackupFolder(folder: string): string {
-  return `${folder}/raw${RUN_FOLDER}`;
+  return `${folder}/raw${BACKUP_RUN_DATA_FOLDER}`;
 }
 
 /** Returns a script that prints a file of the backup, and fails if the file is missing. */
 export function buildReadFileScript(path: string): string {
   return wrapRemoteShellScript(
-    `[ -f ${quoted(path)} ] || fail ${quoted(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoted(path)}`,
+    `[ -f ${quoteShellWord(path)} ] || fail ${quoteShellWord(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoteShellWord(path)}`,
   );
 }
 
@@ -43,9 +48,9 @@ export function buildReadFileScript(path: string): string {
  */
 export function buildHashFilesScript(folder: string, algorithm: HashAlgorithm = "sha256"): string {
   return wrapRemoteShellScript(
-    `[ -d ${quoted(folder)} ] || return 0
+    `[ -d ${quoteShellWord(folder)} ] || return 0
 work=$(mktemp -d)
-cd ${quoted(folder)}
+cd ${quoteShellWord(folder)}
 find . ! -type d ! -type f -printf 'other\\t%P\\n'
 find . -type f -printf '%s\\t%P\\n' >"$work/sizes"
 find . -type f -print0 | xargs -0 -r -P 2 -n 32 ${algorithm}sum >"$work/hashes"

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { BackupManifest, InventoryLine } from "../../../../contracts/backup";
 import { mirroredObjectSchema, type MirroredObject } from "../../../../contracts/backup-stream";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import type { FolderFileHashes } from "./files";
 import { wrapRemoteShellScript } from "../node/shell";
 
@@ -14,8 +14,8 @@ export interface ObjectVersion extends MirroredObject {
 
 /** Returns a script that prints every line of each object version's metadata file as "./NAME.json:LINE". */
 export function buildListObjectVersionsScript(objects: string): string {
-  return wrapRemoteShellScript(`[ -d ${quoted(objects)} ] || return 0
-cd ${quoted(objects)}
+  return wrapRemoteShellScript(`[ -d ${quoteShellWord(objects)} ] || return 0
+cd ${quoteShellWord(objects)}
 find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
 }
 
@@ -65,8 +65,10 @@ export function buildApplyObjectVersionsScript(from: string, into: string, versi
   return wrapRemoteShellScript(
     [
       ":",
-      ...[...folders].map((folder) => `mkdir -p ${quoted(folder)}`),
-      ...versions.map((each) => `mv -fT ${quoted(`${from}/${each.name}`)} ${quoted(`${into}/${objectPath(each)}`)}`),
+      ...[...folders].map((folder) => `mkdir -p ${quoteShellWord(folder)}`),
+      ...versions.map(
+        (each) => `mv -fT ${quoteShellWord(`${from}/${each.name}`)} ${quoteShellWord(`${into}/${objectPath(each)}`)}`,
+      ),
     ].join("\n"),
   );
 }

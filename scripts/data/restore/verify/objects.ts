@@ -3,7 +3,7 @@
  */
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { OBJECT_STORE_EXECUTABLE } from "../../../../contracts/images";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
 
 /** Timeout for MinIO to start. It normally responds within seconds, so a minute indicates an unhealthy machine. */
@@ -33,7 +33,7 @@ const MINIO_SERVER_COMMAND = `exec ${OBJECT_STORE_EXECUTABLE} server --address 1
  * Returns a script that starts MinIO on a new volume without a network, loads every bucket, and prints "loaded BUCKET"
  * for each.
  */
-export function buildLoadObjectsScript({
+export function buildLoadObjectsIntoMinioScript({
   serverImage,
   clientImage,
   from,
@@ -49,15 +49,15 @@ export function buildLoadObjectsScript({
   });
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/verify/load-objects.sh", {
-      VOLUME: quoted(volume),
-      SOURCE_FOLDER: quoted(from),
-      READ_BACK_FOLDER: quoted(readBack),
-      BUCKETS: quoted(buckets.join(" ")),
+      VOLUME: quoteShellWord(volume),
+      SOURCE_FOLDER: quoteShellWord(from),
+      READ_BACK_FOLDER: quoteShellWord(readBack),
+      BUCKETS: quoteShellWord(buckets.join(" ")),
       RUN_LABEL: DOCKER_RUN_LABEL_OPTION,
-      SERVER_IMAGE: quoted(serverImage),
-      SERVER_COMMAND: quoted(MINIO_SERVER_COMMAND),
-      CLIENT_IMAGE: quoted(clientImage),
-      CLIENT_SCRIPT: quoted(clientScript),
+      SERVER_IMAGE: quoteShellWord(serverImage),
+      SERVER_COMMAND: quoteShellWord(MINIO_SERVER_COMMAND),
+      CLIENT_IMAGE: quoteShellWord(clientImage),
+      CLIENT_SCRIPT: quoteShellWord(clientScript),
     }),
     { env: formatDockerEnvFile({ MINIO_ROOT_USER: rootUser, MINIO_ROOT_PASSWORD: rootPassword }) },
     '[ -z "${client:-}" ] || docker rm --force "$client"; [ -z "${server:-}" ] || docker rm --force "$server"',

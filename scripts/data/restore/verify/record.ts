@@ -2,10 +2,10 @@
  * The metadata (record) saved in a verified restore's folder: which backup it holds, and that backup's manifest. With
  * it, the folder can replace the live data even if the backup repository is lost.
  */
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { z } from "zod";
 import { parseBackupManifest } from "../../../../contracts/backup";
-import { DAMAGE_KINDS, type DamageKind } from "./damage";
+import { RESTORED_DATA_DEFECT_KINDS, type RestoredDataDefectKind } from "./damage";
 import {
   isUnreachableNode,
   restoreFolderSuffix,
@@ -42,9 +42,9 @@ const pointSchema = z.object({
       to: isoDateSchema,
     })
     .optional(),
-  accept: z.array(z.enum(DAMAGE_KINDS)).readonly().optional(),
+  accept: z.array(z.enum(RESTORED_DATA_DEFECT_KINDS)).readonly().optional(),
   damage: z
-    .array(z.object({ kind: z.enum(DAMAGE_KINDS), what: z.string() }))
+    .array(z.object({ kind: z.enum(RESTORED_DATA_DEFECT_KINDS), what: z.string() }))
     .readonly()
     .optional(),
   from: z.discriminatedUnion("kind", [
@@ -59,21 +59,21 @@ export function buildWriteRestoreRecordCommand(
   { point: { id, time, replay, accept }, from, damage }: Omit<RestorePointWithSource, "manifest">,
 ): string {
   const content: z.output<typeof pointSchema> = { id, time, replay, accept, damage, from };
-  return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RESTORE_METADATA_FOLDER}/${POINT_FILE}`)}`;
+  return `printf '%s\\n' ${quoteShellWord(JSON.stringify(content))} >${quoteShellWord(`${folder}/${RESTORE_METADATA_FOLDER}/${POINT_FILE}`)}`;
 }
 
 /**
  * Shell code that prints "record FOLDER POINT MANIFEST" for $folder. POINT and MANIFEST are the saved restore point and
  * backup manifest, in base64. Prints nothing if either is missing.
  */
-export const PRINT_RESTORE_RECORD_SHELL =
+export const PRINT_RESTORE_RECORD_SCRIPT =
   `if [ -f "$folder/${RESTORE_METADATA_FOLDER}/${POINT_FILE}" ] && [ -f ` +
   `"$folder/${RESTORE_METADATA_FOLDER}/manifest.json" ]; ` +
   `then echo "record $folder $(base64 -w 0 <"$folder/${RESTORE_METADATA_FOLDER}/${POINT_FILE}") $(base64 -w 0 ` +
   `<"$folder/${RESTORE_METADATA_FOLDER}/manifest.json")"; fi`;
 
 /**
- * Parses a restore's saved metadata, as printed by PRINT_RESTORE_RECORD_SHELL.
+ * Parses a restore's saved metadata, as printed by PRINT_RESTORE_RECORD_SCRIPT.
  * @param name the suffix of the restore folder's name, as built by `restoreFolderSuffix`
  * @param printed the POINT and MANIFEST fields of the printed line
  * @returns undefined if the metadata is unreadable or does not match the name. The caller then reads the backup
@@ -110,7 +110,7 @@ export function findRestoreRecord(
   records: readonly RestorePointWithSource[],
   snapshot: string | undefined,
   time?: Date,
-  accept?: readonly DamageKind[],
+  accept?: readonly RestoredDataDefectKind[],
 ): RestorePointWithSource | undefined {
   return snapshot === undefined || snapshot.length < SHORT_ID_DIGITS
     ? undefined

@@ -1,9 +1,14 @@
 /** Verifies the fetched files, WAL, database and objects on the target node. */
 import { imageReference } from "../../../../contracts/images";
-import { BACKUP_PATHS, parseBackupManifest, RUN_FOLDER, type BackupManifest } from "../../../../contracts/backup";
+import {
+  BACKUP_PATHS,
+  parseBackupManifest,
+  BACKUP_RUN_DATA_FOLDER,
+  type BackupManifest,
+} from "../../../../contracts/backup";
 import { STREAM_FILES } from "../../../../contracts/backup-stream";
 import { CONVEX_BUCKETS } from "../../../../contracts/services";
-import { convexDatabase } from "../../../../constructs/jobs/postgres";
+import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { settleAll } from "../../../command/settle";
 import { buildVerifyDatabaseScript, parseDatabaseVerification } from "./database";
 import { fetchedBackupStreamFolder } from "../fetch/fetch";
@@ -26,16 +31,16 @@ import {
   mergeObjectVersionsIntoInventory,
   buildApplyObjectVersionsScript,
 } from "./object-overlay";
-import { buildLoadObjectsScript } from "./objects";
+import { buildLoadObjectsIntoMinioScript } from "./objects";
 import { type RestoredFilesVerificationResult, type RestoreOperations } from "../operations";
-import { buildMovePgdataScript, buildMarkVerifiedScript } from "../swap/swap";
+import { buildMovePgdataScript, buildMarkRestoreVerifiedScript } from "../swap/swap";
 import { RESTORED_VOLUMES } from "../types";
 import {
   parseBackupStreamPosition,
   parseReplayEnd,
   buildScanWalScript,
   buildScanTrailingWalScript,
-  computeReplayEndForCommit,
+  computeWalReplayEndForCommit,
   parseCommitsAfterRecoveryPoint,
 } from "./wal-replay";
 import { type SshDependencies, createTargetNodeScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
@@ -49,7 +54,7 @@ export function createVerifyOperations(
   const readBack = `${folder}/read-back`;
   const [postgresVolume, objectVolume] = RESTORED_VOLUMES.map((volume) => `${folder}/volumes/${volume}`);
   const image = (role: "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
-  const extracted = (path: string): string => run + path.slice(RUN_FOLDER.length);
+  const extracted = (path: string): string => run + path.slice(BACKUP_RUN_DATA_FOLDER.length);
   const runOnTarget = createTargetNodeScriptRunner(dependencies);
   const readFile = async (path: string): Promise<string> => (await runOnTarget(buildReadFileScript(path))).join("\n");
   const hashFiles = async (...args: Parameters<typeof buildHashFilesScript>): Promise<FolderFileHashes> =>
@@ -111,7 +116,7 @@ export function createVerifyOperations(
       const unmarked = parseCommitsAfterRecoveryPoint(beyond, end);
       return {
         ...end,
-        ...(replayAll && unmarked && computeReplayEndForCommit(unmarked.lastCommit, postgres)),
+        ...(replayAll && unmarked && computeWalReplayEndForCommit(unmarked.lastCommit, postgres)),
         unmarked,
         objectProblems: problems,
         inventory: mergeObjectVersionsIntoInventory(inventory, versions),
@@ -120,14 +125,19 @@ export function createVerifyOperations(
     },
     async verifyDatabase(end) {
       const lines = await runOnTarget(
-        buildVerifyDatabaseScript(postgresImage, postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
+        buildVerifyDatabaseScript(
+          postgresImage,
+          postgresVolume,
+          toConvexDatabaseName(env.dataPlane.convexInstance),
+          end,
+        ),
       );
       return parseDatabaseVerification(lines);
     },
     async loadObjects({ inventory }) {
       const { objectstore } = requireRestoreCredentials(sources);
       await runOnTarget(
-        buildLoadObjectsScript({
+        buildLoadObjectsIntoMinioScript({
           serverImage: image("minio"),
           clientImage: image("minioClient"),
           from: extracted(BACKUP_PATHS.objects),
@@ -142,7 +152,9 @@ export function createVerifyOperations(
       return findRestoredObjectProblems(inventory, await hashFiles(readBack), "in the object store");
     },
     async markVerified(damage) {
-      await runOnTarget(buildMarkVerifiedScript(folder, run, readBack, { ...request, damage: accept && damage }));
+      await runOnTarget(
+        buildMarkRestoreVerifiedScript(folder, run, readBack, { ...request, damage: accept && damage }),
+      );
     },
   };
 }

@@ -11,11 +11,11 @@ import {
   streamRecoveryPointSchema,
   type StreamRecoveryPoint,
 } from "../../../../contracts/backup-stream";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { FAR_FUTURE_RECOVERY_TIME, parseClockStep, parseLsn } from "../select/clock-step";
 import { VerificationFailed } from "../verification-failed";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
-import type { BackupStreamReplay } from "../types";
+import type { BackupStreamReplayRange } from "../types";
 
 type PostgresBackupInfo = BackupManifest["postgres"];
 
@@ -53,7 +53,7 @@ export interface CommitsAfterLastRecoveryPoint {
  */
 export function parseBackupStreamPosition(
   texts: { identity: string; mark: string },
-  replay: BackupStreamReplay,
+  replay: BackupStreamReplayRange,
   base: PostgresBackupInfo,
 ): StreamRecoveryPoint {
   const identity = streamIdentitySchema.safeParse(parseJson(texts.identity)).data;
@@ -77,11 +77,11 @@ const COMMIT_DISORDER_MS = 2_000;
 function buildFindCommitsCommand(image: string, range: string, to: Date, stepLsn = ""): string {
   const format = (ms: number): string => new Date(ms).toISOString().replace("Z", "000Z");
   const program = loadShellScript("scripts/data/restore/verify/find-commits.awk");
-  const scan = `exec 2>&1; { pg_waldump --path /wal ${range} --rmgr Transaction; echo "status $?"; } | awk ${quoted(program)}`;
+  const scan = `exec 2>&1; { pg_waldump --path /wal ${range} --rmgr Transaction; echo "status $?"; } | awk ${quoteShellWord(program)}`;
   return (
     `docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env LC_ALL=C ` +
     `--env TARGET=${format(+to)} --env CLEARLY_LATER=${format(+to + COMMIT_DISORDER_MS)} --env STEP_LSN=${stepLsn} ` +
-    `--volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(scan)}`
+    `--volume "$wal":/wal:ro --entrypoint /bin/sh ${quoteShellWord(image)} -c ${quoteShellWord(scan)}`
   );
 }
 
@@ -107,8 +107,8 @@ export function buildScanWalScript(
 ): string {
   const range = `--timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn}`;
   return wrapRemoteShellScript(
-    `wal=${quoted(`${folders.pgdata}/pg_wal`)}
-stream=${quoted(`${folders.stream}/${STREAM_FILES.wal}`)}
+    `wal=${quoteShellWord(`${folders.pgdata}/pg_wal`)}
+stream=${quoteShellWord(`${folders.stream}/${STREAM_FILES.wal}`)}
 size=$(find "$wal" -maxdepth 1 -type f -printf '%s\\n' | sort -n | tail -n 1)
 for partial in "$stream"/*.partial; do
   # A segment that was only just created has no header yet.
@@ -116,7 +116,7 @@ for partial in "$stream"/*.partial; do
   truncate --size ">\${size:-0}" "$partial"
   mv "$partial" "\${partial%.partial}"
 done
-[ ! -d "$stream" ] || find "$stream" -type f -name ${quoted("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
+[ ! -d "$stream" ] || find "$stream" -type f -name ${quoteShellWord("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
 ${buildFindCommitsCommand(image, range, to, findStepLsn(base, mark, to))}`,
   );
 }
@@ -142,11 +142,14 @@ export function parseReplayEnd(
   if (next && parseLsn(next.lsn) < parseLsn(base.endLsn))
     throw new VerificationFailed([`the base backup holds a commit of ${next.time}, after ${to.toISOString()}`]);
   const clockStepped = lines.includes("stepped back") || findStepLsn(base, mark, to) !== undefined;
-  return { ...computeReplayEndForCommit(lastCommit, base), clockStepped };
+  return { ...computeWalReplayEndForCommit(lastCommit, base), clockStepped };
 }
 
 /** Returns the point at which WAL replay must stop to include the given commit. */
-export function computeReplayEndForCommit(lastCommit: WalCommit | undefined, base: PostgresBackupInfo): WalReplayEnd {
+export function computeWalReplayEndForCommit(
+  lastCommit: WalCommit | undefined,
+  base: PostgresBackupInfo,
+): WalReplayEnd {
   const afterBase = lastCommit && parseLsn(lastCommit.lsn) >= parseLsn(base.endLsn);
   return { lsn: afterBase ? lastCommit.lsn : undefined, lastCommit };
 }
@@ -160,7 +163,7 @@ export function buildScanTrailingWalScript(
 ): string {
   const range = `--timeline ${base.timeline} --start ${end.lastCommit?.lsn ?? base.checkpointLsn}`;
   return wrapRemoteShellScript(
-    `wal=${quoted(`${pgdata}/pg_wal`)}\n${buildFindCommitsCommand(image, range, FAR_FUTURE_RECOVERY_TIME)}`,
+    `wal=${quoteShellWord(`${pgdata}/pg_wal`)}\n${buildFindCommitsCommand(image, range, FAR_FUTURE_RECOVERY_TIME)}`,
   );
 }
 

@@ -1,5 +1,5 @@
 /** Derives the network flows from the job specifications, so that the topology diagram always matches them. */
-import { secretPathsFor, secretsOf } from "../../../../contracts/secrets";
+import { secretPathsFor, buildSecretCatalog } from "../../../../contracts/secrets";
 import { CLUSTER_PORTS, JOBS, type JobName } from "../../../../contracts/services";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import { hasTailnet, tailnetPolicy, tailnetTags } from "../../../../constructs/tailnet/policy";
@@ -146,7 +146,7 @@ function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): N
 /** Infers a job's flows to Postgres and the exchanges from the secrets that it may read. */
 function flowsImpliedBySecrets(env: Environment, from: JobName, specs: readonly JobSpec[]): NetworkFlow[] {
   const reads = (field: string): boolean =>
-    secretsOf(env).some((secret) => secret.field === field && secret.readers.includes(from));
+    buildSecretCatalog(env).some((secret) => secret.field === field && secret.readers.includes(from));
   return [
     ...(reads("TIMESCALE_URL") && specs.some((spec) => spec.id === JOBS.postgres)
       ? [{ from, to: JOBS.postgres, ports: [String(env.ports.postgres)], what: "via the secret TIMESCALE_URL" }]
@@ -169,7 +169,7 @@ function clusterFlows(env: Environment, { id, group: { tasks } }: JobSpec): Netw
           },
         ]
       : []),
-    ...(!env.vault && secretPathsFor(id, secretsOf(env)).length > 0
+    ...(!env.vault && secretPathsFor(id, buildSecretCatalog(env)).length > 0
       ? [
           {
             from: id,

@@ -1,6 +1,6 @@
 /** The preview's model of each job: count, placement, health checks and update strategy. */
 import type { ImageLock } from "../../../../contracts/images";
-import { ESSENTIAL_JOBS, JOB_KEYS, type JobKey, type JobName } from "../../../../contracts/services";
+import { SINGLETON_DATA_JOBS, JOB_KEYS, type JobKey, type JobName } from "../../../../contracts/services";
 import { JOB_BUILDERS } from "../../../../constructs/jobs/catalog";
 import { isScheduledGroup, type GroupSpec, type JobSpec, type Probe } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
@@ -65,7 +65,7 @@ export function buildJobModel(env: Environment, spec: JobSpec, stack: string): J
     ports: group.ports.map((p) => ({ label: p.label, to: p.to, node: p.static })),
     volume: group.volume?.source,
     resources: resourcesText(group),
-    kept: env.protect && ESSENTIAL_JOBS.includes(spec.id),
+    kept: env.protect && SINGLETON_DATA_JOBS.includes(spec.id),
     why: spec.rationale,
   };
 }

@@ -1,5 +1,10 @@
 /** The preview's model of the secrets: which are required, their paths, and who provides them. */
-import { pathsThatMustExist, type Secret, secretsOf, secretVariable } from "../../../../contracts/secrets";
+import {
+  listRequiredVaultPaths,
+  type Secret,
+  buildSecretCatalog,
+  getSecretVariablePath,
+} from "../../../../contracts/secrets";
 import { listDeployedJobNames } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { groupBy } from "../../../command/collections";
@@ -24,11 +29,11 @@ export function buildSecretPathModels(env: Environment): SecretPathModel[] {
       job === "operator" ? [] : lacks.map(({ secret }) => secret.field),
     ),
   );
-  const waitedFor = new Set(pathsThatMustExist(secretsOf(env)));
-  return [...groupBy(secretsOf(env), ({ path }) => path)]
+  const waitedFor = new Set(listRequiredVaultPaths(buildSecretCatalog(env)));
+  return [...groupBy(buildSecretCatalog(env), ({ path }) => path)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([path, secrets]) => ({
-      path: env.vault ? `${env.vault.kvMount}/${path}` : secretVariable(path),
+      path: env.vault ? `${env.vault.kvMount}/${path}` : getSecretVariablePath(path),
       mustExist: waitedFor.has(path),
       readers: [...new Set(secrets.flatMap(({ readers }) => readers))].filter((job) => deployed.includes(job)),
       fields: secrets.map(({ field, origin, required, purpose }) => ({

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { AwsV4Signer } from "aws4fetch";
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 
 export interface S3AccessKey {
   readonly accessKeyId: string;
@@ -41,7 +41,7 @@ export class BucketProbe {
     // A bucket with Object Lock requires a Content-MD5 header on uploads.
     const md5 = createHash("md5").update(TEST_OBJECT_BODY).digest("base64");
     if (method === "PUT") options.push("--data-binary", TEST_OBJECT_BODY, "--header", `Content-MD5: ${md5}`);
-    return `send ${[name, (await signer.sign()).url.href, "--request", method, ...options].map(quoted).join(" ")}`;
+    return `send ${[name, (await signer.sign()).url.href, "--request", method, ...options].map(quoteShellWord).join(" ")}`;
   }
 
   /** Runs a script of presigned S3 requests on the backup node. Returns a lookup from request name to response. */

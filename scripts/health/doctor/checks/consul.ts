@@ -3,13 +3,13 @@ import { consulAuthMethod } from "../../../../contracts/identity";
 import { kvPaths } from "../../../../contracts/kv";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { consulCurlHint, type ConsulServer } from "../../../systems/consul/client";
-import { AUTH_METHOD_DESCRIPTION } from "../../../systems/vault-ownership";
+import { NOMAD_AUTH_METHOD_DESCRIPTION } from "../../../systems/vault-ownership";
 import type { DoctorCheck } from "../check";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
 import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
-import { MAX_CONSUL_MINOR_VERSION_LAG, MIN_TOKEN_LIFETIME, MAX_CONSUL_VAULT_CLOCK_SKEW } from "../thresholds";
+import { MAX_CONSUL_MINOR_VERSION_LAG, MIN_CONSUL_VAULT_TOKEN_TTL, MAX_CONSUL_VAULT_CLOCK_SKEW } from "../thresholds";
 import { compareVersions, majorMinorVersion } from "../versions";
 
 const TOKEN_VARIABLE = "CONSUL_HTTP_TOKEN";
@@ -84,7 +84,7 @@ async function checkAuthMethod({ consul, env }: DoctorContext): Promise<CheckOut
   const methods = await consul.authMethods();
   if (!methods) return inconclusiveOutcome("the token may not list auth methods", SET_TOKEN_FIX);
   if (!methods.has(name)) return passedOutcome(`${name} is free: foundation creates it`);
-  return methods.get(name) === AUTH_METHOD_DESCRIPTION
+  return methods.get(name) === NOMAD_AUTH_METHOD_DESCRIPTION
     ? passedOutcome(name)
     : failedOutcome(
         `the auth method ${name} exists, but the foundation stack did not create it`,
@@ -184,9 +184,9 @@ async function checkDeployToken({ consul }: DoctorContext): Promise<CheckOutcome
   const own = await consul.ownToken();
   if (!own) return failedOutcome("Consul does not know the token", SET_TOKEN_FIX);
   const left = own.expires ? own.expires.getTime() - Date.now() : undefined;
-  if (left !== undefined && left < MIN_TOKEN_LIFETIME.milliseconds)
+  if (left !== undefined && left < MIN_CONSUL_VAULT_TOKEN_TTL.milliseconds)
     return failedOutcome(
-      `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_TOKEN_LIFETIME})`,
+      `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_CONSUL_VAULT_TOKEN_TTL})`,
       SET_TOKEN_FIX,
     );
   const mayWrite =

@@ -8,7 +8,7 @@ import {
   MINIO_FORK_IMAGE,
   type ImageRole,
 } from "../../../../contracts/images";
-import { imageLock } from "../../../../environments/files";
+import { readEnvironmentImageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
 import { formatImageBuildCommands, selectImageTagToPin } from "../../../deploy/first-deploy/pin-images";
@@ -25,9 +25,9 @@ import { REGISTRY_CREDENTIALS_HINT, missingRegistryLoginResult } from "./registr
 const BUILT_FROM_APP: readonly ImageRole[] = APP_IMAGE_ROLES;
 
 export function imageChecks(env: Environment): DoctorCheck[] {
-  let lock: ReturnType<typeof imageLock>;
+  let lock: ReturnType<typeof readEnvironmentImageLock>;
   try {
-    lock = imageLock(env);
+    lock = readEnvironmentImageLock(env);
   } catch (error) {
     const [what, fix = "correct the lock file"] = errorMessage(error).split("\nFix: ");
     return [

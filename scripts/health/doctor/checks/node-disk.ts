@@ -1,5 +1,5 @@
 /** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
-import { forecastDisk, REFERENCE_RATES, estimatePeakGrowthDays } from "../../../../contracts/disk-forecast";
+import { forecastDisk, REFERENCE_WRITE_RATES, estimatePeakGrowthDays } from "../../../../contracts/disk-forecast";
 import { Size, type Duration } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
@@ -8,22 +8,22 @@ import { formatBytes } from "../../../command/format";
 import type { DiskFacts, DockerFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
-  ASSUMED_DATA_SIZE,
+  DEFAULT_EXPECTED_APP_DATA_SIZE,
   ASSUMED_IMAGES_SIZE,
-  BACKUP_SPACE_FACTOR,
-  CONTAINERD_IMAGE_SPACE_FACTOR,
-  IMAGE_SPACE_FACTOR,
+  BACKUP_SPACE_PER_DATA_BYTE,
+  CONTAINERD_IMAGE_SIZE_MULTIPLIER,
+  DISK_SPACE_PER_IMAGE_BYTE,
   MIN_CONSUL_DISK_SPACE,
   MIN_FREE_INODE_FRACTION,
   MIN_SYNC_WRITE_SAMPLES,
   MIN_NOMAD_DISK_SPACE,
   MAX_DISK_SYNC_LATENCY_P99,
-  VOLUME_SPACE_FACTOR,
+  VOLUME_SPACE_PER_DATA_BYTE,
 } from "../thresholds";
 import { GRANT_SUDO_FIX, passWithWarning } from "../check";
 import { percentile } from "../../../command/collections";
 
-const expectedDataSize = ({ dataPlane }: Environment): Size => dataPlane.expectedSize ?? ASSUMED_DATA_SIZE;
+const expectedDataSize = ({ dataPlane }: Environment): Size => dataPlane.expectedSize ?? DEFAULT_EXPECTED_APP_DATA_SIZE;
 
 /** Returns the free space required at each path on a node. */
 export function requiredFreeSpace(
@@ -36,10 +36,12 @@ export function requiredFreeSpace(
   const volumes = volumesRoot(env, node);
   const { maxSlotWal } = env.dataPlane.backup;
   const data = expectedDataSize(env).mib;
-  const images = (env.images.expectedSize ?? ASSUMED_IMAGES_SIZE).mib * IMAGE_SPACE_FACTOR;
+  const images = (env.images.expectedSize ?? ASSUMED_IMAGES_SIZE).mib * DISK_SPACE_PER_IMAGE_BYTE;
   const keepsCompressed = docker?.state === "answers" && docker.usesContainerdStore;
-  const forImages = Size.mebibytes(Math.ceil(images * (keepsCompressed ? CONTAINERD_IMAGE_SPACE_FACTOR : 1)));
-  const stored = node.holdsData ? data * VOLUME_SPACE_FACTOR : Math.ceil(data * BACKUP_SPACE_FACTOR) + maxSlotWal.mib;
+  const forImages = Size.mebibytes(Math.ceil(images * (keepsCompressed ? CONTAINERD_IMAGE_SIZE_MULTIPLIER : 1)));
+  const stored = node.holdsData
+    ? data * VOLUME_SPACE_PER_DATA_BYTE
+    : Math.ceil(data * BACKUP_SPACE_PER_DATA_BYTE) + maxSlotWal.mib;
   // Require at least `BACKUP_DISK_RESERVE` even for little data, because backups stop when less is free.
   const forVolumes = Size.mebibytes(Math.max(stored, BACKUP_DISK_RESERVE.mib)).plus(maxSlotWal);
   return new Map([
@@ -58,7 +60,7 @@ function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap
   const { dataNode, backupNode } = forecastDisk(
     expectedDataSize(env).bytes,
     env.dataPlane.backup,
-    REFERENCE_RATES,
+    REFERENCE_WRITE_RATES,
     estimatePeakGrowthDays(env.marketDataRetention),
   );
   if (node.holdsData) return space.set(volumes, dataNode.total);
@@ -160,7 +162,7 @@ export function checkDiskSyncWriteLatency(
   );
 }
 
-export function checkVolumesFolder(node: ProbedNode, root: string, { files }: NodeFacts): CheckOutcome {
+export function checkHostVolumesFolderExists(node: ProbedNode, root: string, { files }: NodeFacts): CheckOutcome {
   const facts = files.get(root);
   if (!facts || facts.state === "hidden") return inconclusiveOutcome(`${root} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent")

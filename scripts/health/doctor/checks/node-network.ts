@@ -92,7 +92,7 @@ export function checkNodeReachesEndpoints(env: Environment, node: ProbedNode, { 
 }
 
 /** Checks that the public IP address from which the node calls the exchange is on the exchange API key's allowlist. */
-export function checkPublicAddressAllowlisted(
+export function checkEgressIpOnExchangeAllowlist(
   { addresses, addressServices, exitNodes }: NonNullable<Environment["egress"]>,
   node: ProbedNode,
   { publicAddress }: Pick<NodeFacts, "publicAddress">,

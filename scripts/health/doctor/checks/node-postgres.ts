@@ -3,7 +3,7 @@
  * the data was created with.
  */
 import { REINDEX_GUIDE, STALE_COLLATIONS_QUERY } from "../../../../contracts/postgres";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { errorMessage } from "../../../command/format";
 import { gvfxInvocation } from "../../../command/invocation";
@@ -28,7 +28,7 @@ export async function checkPostgresChecksumsAndCollation(
 
   const [answer = ""] = await onNode(
     `server=$(${buildPostgresContainerIdCommand(env)}) || exit
-[ -z "$server" ] || docker exec "$server" psql -U postgres -XAtc ${quoted(QUERY)}`,
+[ -z "$server" ] || docker exec "$server" psql -U postgres -XAtc ${quoteShellWord(QUERY)}`,
   ).catch((error: unknown) => [errorMessage(error)]);
   const [, checksums, stale] = /^(on|off)\|(.*)$/.exec(answer) ?? [];
   if (!checksums)

@@ -16,13 +16,13 @@ import {
   type ProbedNode,
 } from "../probe/plan";
 import { checkConsulAgentDns, checkConsulAgentSettings, checkConsulAgentTokens } from "./node-consul";
-import { checkNodeDiskSpace, checkDiskSyncWriteLatency, checkVolumesFolder } from "./node-disk";
+import { checkNodeDiskSpace, checkDiskSyncWriteLatency, checkHostVolumesFolderExists } from "./node-disk";
 import { checkNomadAgentCertificate, checkNodeCaFile, checkGossipKeyFile } from "./node-files";
 import { checkFirewallAllowsPlatformPorts } from "./node-firewall";
 import {
   checkNodeTailnetAddress,
   checkTailscaleKeyExpiry,
-  checkPublicAddressAllowlisted,
+  checkEgressIpOnExchangeAllowlist,
   checkNodeReachesEndpoints,
   checkDnsRecursors,
 } from "./node-network";
@@ -127,7 +127,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
     check("reach", "outbound connections", (facts) => checkNodeReachesEndpoints(env, node, facts)),
     check("recursors", "resolvers", (facts) => checkDnsRecursors(node, facts, resolvedName)),
     ...(app && egress
-      ? [check("public-address", "public address", (facts) => checkPublicAddressAllowlisted(egress, node, facts))]
+      ? [check("public-address", "public address", (facts) => checkEgressIpOnExchangeAllowlist(egress, node, facts))]
       : []),
     ...(existingConsul
       ? [
@@ -156,7 +156,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
         ]
       : []),
     ...(volumes !== undefined
-      ? [check("volumes", "volumes folder", (facts) => checkVolumesFolder(node, volumes, facts))]
+      ? [check("volumes", "volumes folder", (facts) => checkHostVolumesFolderExists(node, volumes, facts))]
       : []),
     ...(node.holdsData
       ? [

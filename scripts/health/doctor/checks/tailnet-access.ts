@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
-import { requiredScopes, requiredTags, type DeviceTagging } from "../../../../constructs/tailnet/requirements";
+import { requiredScopes, requiredTags, type DeviceTagRequirement } from "../../../../constructs/tailnet/requirements";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { TailnetDevice, TailscaleClient } from "../../../systems/tailscale";
 
@@ -109,10 +109,10 @@ function parsePolicyRules(live: LivePolicy): z.output<typeof rulesSchema> {
   return rulesSchema.parse(JSON.parse(JSON.stringify(live).toLowerCase()));
 }
 
-function taggedByFoundation(env: TailnetEnvironment): DeviceTagging[] {
+function taggedByFoundation(env: TailnetEnvironment): DeviceTagRequirement[] {
   return requiredTags(env).filter(({ taggedBy }) => taggedBy === "foundation");
 }
 
-function currentDeviceTags({ address }: DeviceTagging, devices: readonly TailnetDevice[]): readonly string[] {
+function currentDeviceTags({ address }: DeviceTagRequirement, devices: readonly TailnetDevice[]): readonly string[] {
   return devices.find(({ addresses }) => addresses.includes(address))?.tags ?? [];
 }

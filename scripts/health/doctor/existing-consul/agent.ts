@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { CLUSTER_PORTS as P, PLATFORM_SERVICES } from "../../../../contracts/services";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { parseJson } from "../../../command/json";
 import type { ListeningSocket } from "../probe/facts";
 import { ParsedProbeOutput } from "../probe/lines";
@@ -150,7 +150,10 @@ function agentScript({ node, domain, listeners, token }: AgentInspectionOptions)
     agent_rights: rights(["node", node.name, "write"]),
     dns_rights: rights(["node", node.name, "read"], ...PLATFORM_SERVICES.map((s) => ["service", s, "read"] as const)),
   };
-  return [...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`), AGENT_PROBE_BODY].join("\n");
+  return [
+    ...Object.entries(settings).map(([name, value]) => `${name}=${quoteShellWord(value)}`),
+    AGENT_PROBE_BODY,
+  ].join("\n");
 }
 
 /** The body of the shell script that inspects the Consul agent. `agentScript` prepends its variables. */

@@ -3,7 +3,7 @@
  * and never runs them.
  */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { consulCurlHint } from "../../../systems/consul/client";
 import type { ConsulAgentProcess, InspectedConsulAgent, ConsulAgentTokenRole } from "./agent";
 import { formatHcl, type ConsulAgentSettings } from "./settings";
@@ -73,7 +73,7 @@ function writeConfigCommands({ configDir, configFiles }: ConsulAgentProcess, hcl
   const file = `${dir}/zz-gvfx-${Math.max(0, ...used) + 1}.hcl`;
   return [
     ...(configDir ? [] : [`# Add -config-file=${file} to the end of the agent's command line.`]),
-    `sudo install -D -m 0644 /dev/stdin ${quoted(file)} <<'EOF'`,
+    `sudo install -D -m 0644 /dev/stdin ${quoteShellWord(file)} <<'EOF'`,
     ...hcl,
     "EOF",
   ];
@@ -83,7 +83,7 @@ function restartCommands(process: ConsulAgentProcess): string[] {
   const { unit, mayBindDnsPort, executable } = process;
   if (!unit)
     return [
-      ...(mayBindDnsPort ? [] : [`sudo setcap ${BIND_CAPABILITY}=+ep ${quoted(executable)}`]),
+      ...(mayBindDnsPort ? [] : [`sudo setcap ${BIND_CAPABILITY}=+ep ${quoteShellWord(executable)}`]),
       "# Restart the agent.",
     ];
   const lines = listMissingSystemdUnitSettings(process);

@@ -1,6 +1,6 @@
 /** Builds the shell commands that doctor suggests to open a node's firewall, both now and after a reboot. */
 import type { BaseChain } from "./rules";
-import { SAMPLE_ADDRESS_BY_DOCKER_BRIDGE } from "./traffic";
+import { EXAMPLE_CONTAINER_IP_BY_BRIDGE } from "./traffic";
 
 const NFTABLES_FILE = "/etc/nftables.conf";
 const IPTABLES_FILE = "/etc/iptables/rules.v4";
@@ -16,7 +16,7 @@ export function buildFirewallAllowCommands(
   from: string | undefined,
   address: string,
 ): string[] {
-  const isBridge = from !== undefined && from in SAMPLE_ADDRESS_BY_DOCKER_BRIDGE;
+  const isBridge = from !== undefined && from in EXAMPLE_CONTAINER_IP_BY_BRIDGE;
   const only = (clause: string): string => (isBridge && hook === "input" ? ` ${clause} ${address}` : "");
   switch (manager) {
     case "ufw":

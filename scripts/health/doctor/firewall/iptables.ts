@@ -1,11 +1,11 @@
 /** Parses the filter table of `iptables-save`, where ufw keeps its rules too. */
 import {
-  conntrackStatesOf,
+  listPacketConntrackStates,
   hasTailscaleForwardMark,
   isInNetwork,
   matchesInterface,
   negateMatcher,
-  ruleForDockerChain,
+  simulateJumpToDockerChain,
   TAILSCALE_FORWARD_MARK,
   UNSUPPORTED_CONDITION_MATCHER,
   type FirewallAction,
@@ -38,7 +38,7 @@ function parseRule(words: readonly string[]): NetfilterRule {
   const matches: PacketMatcher[] = [];
   for (const [i, word] of words.entries()) {
     const value = words[i + 1] ?? "";
-    if (word === "-j") return ruleForDockerChain(value) ?? { matches, action: parseTarget(value) };
+    if (word === "-j") return simulateJumpToDockerChain(value) ?? { matches, action: parseTarget(value) };
     if (word === "-g") return { matches, action: { goto: value } };
     if (!word.startsWith("-") || IGNORED_OPTIONS.includes(word)) continue;
     const match = parseMatch(word, value);
@@ -83,7 +83,7 @@ function parseMatch(option: string, value: string): PacketMatcher {
       return value.split(/[,:]/).every((port) => Number(port) < 32_768) ? () => false : UNSUPPORTED_CONDITION_MATCHER;
     case "--state":
     case "--ctstate":
-      return (packet) => conntrackStatesOf(packet).some((state) => values.includes(state));
+      return (packet) => listPacketConntrackStates(packet).some((state) => values.includes(state));
     case "--mark":
       return Number(value.split("/")[0]) === TAILSCALE_FORWARD_MARK
         ? hasTailscaleForwardMark

@@ -2,12 +2,12 @@
 import { z } from "zod";
 import { isRecord } from "../../../command/json";
 import {
-  conntrackStatesOf,
+  listPacketConntrackStates,
   hasTailscaleForwardMark,
   isInNetwork,
   matchesInterface,
   negateMatcher,
-  ruleForDockerChain,
+  simulateJumpToDockerChain,
   TAILSCALE_FORWARD_MARK,
   UNSUPPORTED_CONDITION_MATCHER,
   type FirewallAction,
@@ -80,7 +80,7 @@ function parseRule(statements: readonly Record<string, unknown>[], elements: Set
   const matches: PacketMatcher[] = [];
   for (const statement of statements) {
     const { match, vmap, limit, jump } = statement;
-    const dockerRule = isRecord(jump) && ruleForDockerChain(String(jump.target));
+    const dockerRule = isRecord(jump) && simulateJumpToDockerChain(String(jump.target));
     if (dockerRule) return [dockerRule];
     const action = parseAction(statement);
     if (action) return [{ matches, action }];
@@ -128,7 +128,7 @@ function matchAnyOf(selector: unknown, elements: readonly unknown[]): PacketMatc
 function selectPacketValues(selector: unknown, packet: SimulatedPacket): readonly (string | number)[] | undefined {
   if (!isRecord(selector)) return undefined;
   const { meta, ct, payload } = selector;
-  if (isRecord(ct)) return ct.key === "state" || ct.key === "status" ? conntrackStatesOf(packet) : undefined;
+  if (isRecord(ct)) return ct.key === "state" || ct.key === "status" ? listPacketConntrackStates(packet) : undefined;
   const { inInterface, outInterface = "", protocol, source, destination, port } = packet;
   const fields: Readonly<Record<string, string | number>> = {
     iif: inInterface,

@@ -109,7 +109,7 @@ export function matchesInterface(name: string, pattern: string): boolean {
   return /[+*]$/.test(pattern) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }
 
-export function conntrackStatesOf({ container, isReply }: SimulatedPacket): string[] {
+export function listPacketConntrackStates({ container, isReply }: SimulatedPacket): string[] {
   return [isReply ? "established" : "new", ...(container === "published" ? ["dnat"] : [])];
 }
 
@@ -122,7 +122,7 @@ export const hasTailscaleForwardMark: PacketMatcher = ({ inInterface, outInterfa
  * Returns a rule that models a jump to one of Docker's own chains, or undefined for any other chain. Docker adds rules
  * for each new bridge and published port, so its current rules do not show what it will accept after a deploy.
  */
-export function ruleForDockerChain(chain: string): NetfilterRule | undefined {
+export function simulateJumpToDockerChain(chain: string): NetfilterRule | undefined {
   if (chain === "DOCKER" || chain === "DOCKER-FORWARD")
     return { matches: [({ container }) => container !== undefined], action: "accept" };
   // Ignore the DOCKER-ISOLATION-STAGE-1 chain, which blocks forwarding between bridges. Docker versions that have this

@@ -9,7 +9,7 @@ import type { SimulatedPacket } from "./rules";
 /**
  * The Docker bridges that the platform's tasks use, each with a sample container address from Docker's default pools.
  */
-export const SAMPLE_ADDRESS_BY_DOCKER_BRIDGE: Readonly<Record<string, string>> = {
+export const EXAMPLE_CONTAINER_IP_BY_BRIDGE: Readonly<Record<string, string>> = {
   docker0: "172.17.0.2",
   [EGRESS_NETWORK]: "172.18.0.2",
 };
@@ -51,7 +51,7 @@ export function listPacketsFirewallMustAccept(
     ...uses.filter((use) => use.published).map(({ port }) => port),
     ...Object.values(NOMAD_DYNAMIC_PORTS),
   ].map(tcp);
-  const containers = Object.keys(SAMPLE_ADDRESS_BY_DOCKER_BRIDGE)
+  const containers = Object.keys(EXAMPLE_CONTAINER_IP_BY_BRIDGE)
     .filter((bridge) => bridge !== EGRESS_NETWORK || exits)
     .map((bridge) => ({ source: containerAddress(bridge, interfaces), inInterface: bridge }));
   // A container reaches a published port on its own node via docker-proxy (input hook) or, in newer Docker versions,
@@ -95,7 +95,7 @@ export function listPacketsFirewallMustAccept(
  */
 function containerAddress(bridge: string, interfaces: NodeFacts["interfaces"]): string {
   const own = [...interfaces].find(([, name]) => name === bridge)?.[0];
-  return own?.replace(/\d+$/, (last) => `${Number(last) + 1}`) ?? SAMPLE_ADDRESS_BY_DOCKER_BRIDGE[bridge];
+  return own?.replace(/\d+$/, (last) => `${Number(last) + 1}`) ?? EXAMPLE_CONTAINER_IP_BY_BRIDGE[bridge];
 }
 
 /** Adds a reply packet for each forwarded packet, because replies pass through the same firewall chains. */

@@ -5,7 +5,7 @@ import { parseJson } from "../../../command/json";
 import type { ParsedProbeOutput } from "./lines";
 
 /** Shell functions that print the redacted Docker config, and test its credential helpers. */
-export const DOCKER_CONFIG_PROBE = loadShellScript("scripts/health/doctor/probe/docker-config.sh");
+export const DOCKER_CONFIG_PROBE_SCRIPT = loadShellScript("scripts/health/doctor/probe/docker-config.sh");
 
 const optionalStringSchema = z.string().optional();
 const authsSchema = z.object({

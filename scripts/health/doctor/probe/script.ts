@@ -5,18 +5,18 @@
  * It prints one `name=value` fact per line, because a shell cannot write JSON reliably. Facts with the same name form a
  * list, and `|` separates the parts of a value.
  */
-import { quoted } from "../../../../contracts/shell";
-import { FOREIGN_AGENTS } from "../../../../constructs/cluster/apply/ownership";
+import { quoteShellWord } from "../../../../contracts/shell";
+import { LIST_FOREIGN_AGENTS_FUNCTION } from "../../../../constructs/cluster/apply/ownership";
 import { NODE_BIN_DIR } from "../../../../constructs/cluster/paths";
 import { PROBE_SCRIPT_BODY } from "./body";
-import { DOCKER_CONFIG_PROBE } from "./docker-config";
+import { DOCKER_CONFIG_PROBE_SCRIPT } from "./docker-config";
 import type { TcpEndpoint, ProbePlan } from "./plan";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./markers";
 
 /** Number of round trips for reading the node's clock. The shortest one is used, as in NTP. */
 const CLOCK_SAMPLE_COUNT = 5;
 /** Number of synchronous writes to time: the fewest that yield a 99th percentile. */
-export const SYNC_WRITE_SAMPLES = 100;
+export const DISK_SYNC_WRITE_SAMPLE_COUNT = 100;
 /** Time limit for measuring a disk's write latency. A disk that needs longer is too slow anyway. */
 const SYNC_LIMIT_SECONDS = 8;
 /** Timeout for a command that may hang. */
@@ -30,7 +30,7 @@ const NETWORK_TIMEOUT_SECONDS = 4;
 export const READY_FOR_CLOCK_SAMPLE_MARKER = "@clock?";
 
 function shellListFunction(name: string, lines: readonly string[]): string {
-  return `${name}() {\n${lines.length === 0 ? "  :" : `  printf '%s\\n' ${lines.map(quoted).join(" ")}`}\n}`;
+  return `${name}() {\n${lines.length === 0 ? "  :" : `  printf '%s\\n' ${lines.map(quoteShellWord).join(" ")}`}\n}`;
 }
 
 const formatEndpoint = ({ host, port }: TcpEndpoint): string => `${host} ${port}`;
@@ -48,7 +48,7 @@ export function buildProbeScript(plan: ProbePlan): string {
     address_by: plan.publicAddress?.by ? `--interface ${plan.publicAddress.by}` : "",
     docker_wanted: plan.docker ? "yes" : "",
     clock_samples: `${CLOCK_SAMPLE_COUNT}`,
-    sync_samples: `${SYNC_WRITE_SAMPLES}`,
+    sync_samples: `${DISK_SYNC_WRITE_SAMPLE_COUNT}`,
     sync_limit: `${SYNC_LIMIT_SECONDS}`,
     limit: `${COMMAND_TIMEOUT_SECONDS}`,
     reach_limit: `${NETWORK_TIMEOUT_SECONDS}`,
@@ -57,7 +57,7 @@ export function buildProbeScript(plan: ProbePlan): string {
     clock_question: READY_FOR_CLOCK_SAMPLE_MARKER,
   };
   return [
-    ...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`),
+    ...Object.entries(settings).map(([name, value]) => `${name}=${quoteShellWord(value)}`),
     shellListFunction("disk_paths", plan.diskPaths),
     shellListFunction("sync_paths", plan.syncPaths),
     shellListFunction("files", plan.files),
@@ -66,8 +66,8 @@ export function buildProbeScript(plan: ProbePlan): string {
     shellListFunction("endpoints", plan.endpoints.map(formatEndpoint)),
     shellListFunction("recursors", plan.recursors.map(formatEndpoint)),
     shellListFunction("address_urls", plan.publicAddress?.addressServices ?? []),
-    FOREIGN_AGENTS,
-    DOCKER_CONFIG_PROBE,
+    LIST_FOREIGN_AGENTS_FUNCTION,
+    DOCKER_CONFIG_PROBE_SCRIPT,
     PROBE_SCRIPT_BODY,
   ].join("\n");
 }

@@ -1,5 +1,5 @@
 /** Reads a running task's log with `docker logs`, which timestamps every line but keeps only the last few megabytes. */
-import type { TaskWithLogs } from "../../../systems/nomad/task-logs";
+import type { StartedTask } from "../../../systems/nomad/task-logs";
 import { containerName } from "../tasks";
 
 /** Runs a command on a node, passing each line of its standard output and error to `onLine`. */
@@ -16,7 +16,7 @@ export const formatDockerTimestamp = (time: number): string => new Date(time).to
  */
 export async function readContainerLog(
   run: RunOnNode,
-  { node, name, allocation }: TaskWithLogs,
+  { node, name, allocation }: StartedTask,
   { follow = false, after }: { readonly follow?: boolean; readonly after?: string },
   onLine: (text: string, stamp: string) => void,
 ): Promise<void> {

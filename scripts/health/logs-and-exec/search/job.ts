@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { groupBy } from "../../../command/collections";
 import { errorMessage, pluralize } from "../../../command/format";
-import { LogsUnavailable, type TaskWithLogs, type NomadTaskLogs } from "../../../systems/nomad/task-logs";
+import { LogsUnavailable, type StartedTask, type NomadTaskLogs } from "../../../systems/nomad/task-logs";
 import { readContainerLog, formatDockerTimestamp, type RunOnNode } from "./container";
 import { searchLogFiles } from "./nomad-files";
 import { createLineMatcher, MatchingLogLineBuffer, type LogQuery } from "./selection";
@@ -19,7 +19,7 @@ export interface JobSearchContext {
 }
 
 interface TaskLog {
-  readonly task: TaskWithLogs;
+  readonly task: StartedTask;
   readonly selection: MatchingLogLineBuffer;
   /** "stdout" or "stderr" for Nomad's log files; undefined for Docker's log, which combines both. */
   readonly stream?: string;
@@ -109,7 +109,7 @@ export class JobLogSearch {
     await Promise.all(followed.values());
   }
 
-  private followTask(task: TaskWithLogs): Promise<void> {
+  private followTask(task: StartedTask): Promise<void> {
     const isMatch = createLineMatcher(this.query.grep);
     const after = this.cursors.get(taskKey(task));
     return readContainerLog(this.context.run, task, { follow: true, after }, (text, stamp) => {
@@ -124,7 +124,7 @@ export class JobLogSearch {
    * Searches one task's log. Prefers Docker's log, which has exact timestamps, and falls back to Nomad's log files if
    * Docker's does not reach back far enough.
    */
-  private async searchTask(task: TaskWithLogs): Promise<TaskLog[]> {
+  private async searchTask(task: StartedTask): Promise<TaskLog[]> {
     const { nomad } = this.context;
     // Docker's log counts as truncated if it is smaller than Nomad's log files. Read those files' sizes first, so that
     // a line written between the two reads cannot cause a false result.
@@ -155,7 +155,7 @@ export class JobLogSearch {
 
   /** Searches the Docker log of a running task. @returns undefined if the log cannot be read */
   private async searchContainer(
-    task: TaskWithLogs,
+    task: StartedTask,
   ): Promise<
     { readonly selection: MatchingLogLineBuffer; readonly startsAt: number; readonly bytes: number } | undefined
   > {
@@ -176,7 +176,7 @@ export class JobLogSearch {
     }
   }
 
-  private explain({ node }: TaskWithLogs, error: unknown): string {
+  private explain({ node }: StartedTask, error: unknown): string {
     const reason = error instanceof LogsUnavailable ? error.reason : "unreachable";
     return {
       collected: "Nomad has garbage-collected the files",
@@ -199,12 +199,12 @@ export class JobLogSearch {
   }
 }
 
-const taskKey = ({ allocation, name }: TaskWithLogs): string => `${allocation}/${name}`;
+const taskKey = ({ allocation, name }: StartedTask): string => `${allocation}/${name}`;
 
-function label({ node, name, status, allocation }: TaskWithLogs): string {
+function label({ node, name, status, allocation }: StartedTask): string {
   return `${node}/${name} (${status} ${allocation.slice(0, 8)})`;
 }
 
-function formatLine(task: TaskWithLogs, text: string, time: number | undefined): string {
+function formatLine(task: StartedTask, text: string, time: number | undefined): string {
   return `${time === undefined ? UNKNOWN_TIME : new Date(time).toISOString()} ${label(task)} | ${text}`;
 }

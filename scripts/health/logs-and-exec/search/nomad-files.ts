@@ -1,5 +1,5 @@
 /** Searches the log files that Nomad keeps for a task. Nomad adds no timestamps to their lines. */
-import type { LogFile, TaskWithLogs, NomadTaskLogs } from "../../../systems/nomad/task-logs";
+import type { LogFile, StartedTask, NomadTaskLogs } from "../../../systems/nomad/task-logs";
 import { parseLineTime } from "./line-time";
 import type { MatchingLogLineBuffer, LogQuery } from "./selection";
 
@@ -15,7 +15,7 @@ const NEWLINE = 0x0a;
  */
 export async function searchLogFiles(
   nomad: Pick<NomadTaskLogs, "read">,
-  task: TaskWithLogs,
+  task: StartedTask,
   files: readonly LogFile[],
   { since = 0 }: LogQuery,
   selection: MatchingLogLineBuffer,

@@ -1,10 +1,10 @@
 /** Runs the checks of `gvfx smoke` and `gvfx sections` as cutover gates. */
 import { pollUntil, type PollOptions } from "../../../command/poll";
 import type { Connection } from "../../../systems/connection";
-import { resolveMarketSectionCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
+import { resolveGoldAndCryptoCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
 import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../health/acceptance/result";
-import { marketSectionChecks } from "../../../health/acceptance/sections";
-import { POLLED_FEED_WRITE_TIMEOUT, smokeChecks } from "../../../health/acceptance/smoke";
+import { createGoldAndCryptoPageChecks } from "../../../health/acceptance/sections";
+import { POLLED_MARKET_DATA_WAIT_TIMEOUT, smokeChecks } from "../../../health/acceptance/smoke";
 import type { CutoverSettings } from "../settings";
 import type { CutoverClients } from "../clients";
 
@@ -29,15 +29,15 @@ export async function retrySmokeChecksWhileFeedsStale(
     checks.flatMap(({ id, outcome }) => (outcome.verdict === "fail" ? [id] : [])).join() !== "fresh";
   const checks = await runOnce();
   if (isFinal(checks)) return checks;
-  say(`waiting up to ${POLLED_FEED_WRITE_TIMEOUT} for the worker's next poll: some feeds are stale`);
+  say(`waiting up to ${POLLED_MARKET_DATA_WAIT_TIMEOUT} for the worker's next poll: some feeds are stale`);
   return pollUntil(runOnce, isFinal, {
     ...polling,
-    ms: POLLED_FEED_WRITE_TIMEOUT.milliseconds,
+    ms: POLLED_MARKET_DATA_WAIT_TIMEOUT.milliseconds,
     everyMs: POLL_INTERVAL_MS,
   });
 }
 
-export function createSmokeAndSectionChecks(
+export function createCutoverAcceptanceChecks(
   connection: Connection,
   { commands }: CutoverSettings,
   say: (line: string) => void,
@@ -59,7 +59,7 @@ export function createSmokeAndSectionChecks(
     sections: async (expected, signal) =>
       combineCheckResults(
         await runAcceptanceChecks(
-          marketSectionChecks(await resolveMarketSectionCheckOptions(connection, expected)),
+          createGoldAndCryptoPageChecks(await resolveGoldAndCryptoCheckOptions(connection, expected)),
           signal,
         ),
         `${commands.sections}${expected === "open" ? "" : ` --expect ${expected}`}`,

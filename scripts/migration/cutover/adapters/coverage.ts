@@ -3,13 +3,13 @@
  * rates or fills a single missing candle, so those are checked after the handover to Nomad's worker, and everything
  * else before it.
  */
-import { FEED_RECORDS } from "../../../../contracts/markets";
+import { FEED_DEFINITIONS } from "../../../../contracts/markets";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { worstVerdict } from "../../../command/verdict";
 import { computeCoverageWindow, type CoverageSettings } from "../../../data/backfill/assess";
 import type { MarketDataReader } from "../../../data/backfill/market-data";
 import type { CoverageReport, PairFeedCoverage } from "../../../data/backfill/report";
-import { candlesCoverWindowStart } from "../../../data/backfill/series";
+import { hasNoLeadingCandleGap } from "../../../data/backfill/series";
 import { describeExchangeCandleGaps } from "../../../data/backfill/format-coverage";
 import { formatTruncatedList } from "../../../health/acceptance/result";
 import type { CandleAndFundingCoverage } from "../clients";
@@ -23,7 +23,7 @@ interface CoverageCommands {
  * Checks market data coverage before the worker moves to Nomad: the feeds that cannot be backfilled from the exchange
  * must pass, and the candles must reach back as far as `coverage.history`.
  */
-export async function checkCoverageBeforeWorkerHandover(
+export async function checkPreHandoverMarketDataCoverage(
   report: CoverageReport,
   data: Pick<MarketDataReader, "edges">,
   settings: CoverageSettings,
@@ -32,7 +32,7 @@ export async function checkCoverageBeforeWorkerHandover(
   const cells: PairFeedCoverage[] = [];
   let deferred = 0;
   for (const cell of report.cells) {
-    if (cell.verdict !== "fail" || !FEED_RECORDS[cell.feed].past) {
+    if (cell.verdict !== "fail" || !FEED_DEFINITIONS[cell.feed].past) {
       cells.push(cell);
       continue;
     }
@@ -40,7 +40,7 @@ export async function checkCoverageBeforeWorkerHandover(
     for (const { interval, rows, missing } of cell.series) {
       if (interval === undefined || missing === 0) continue;
       const { from } = computeCoverageWindow("candles", settings, Date.parse(report.at), interval);
-      if (rows === 0 || !candlesCoverWindowStart(interval, (await data.edges(cell.pair, interval)).oldest, from))
+      if (rows === 0 || !hasNoLeadingCandleGap(interval, (await data.edges(cell.pair, interval)).oldest, from))
         reasons.push(`${interval}: the candles do not span coverage.history`);
     }
     if (reasons.length === 0) deferred += 1;
@@ -58,7 +58,7 @@ export function checkCandleAndFundingCoverage(
   report: CoverageReport,
   commands: CoverageCommands,
 ): CandleAndFundingCoverage {
-  const cells = report.cells.filter(({ feed }) => FEED_RECORDS[feed].past);
+  const cells = report.cells.filter(({ feed }) => FEED_DEFINITIONS[feed].past);
   const holes = describeExchangeCandleGaps(report);
   const except = holes.length > 0 ? `, except the exchange's own holes: ${formatTruncatedList(holes)}` : "";
   return {

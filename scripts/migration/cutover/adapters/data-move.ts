@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { failedOutcome, passedOutcome } from "../../../command/outcome";
 import { UserError } from "../../../command/errors";
-import { findLastMove, type StoredMove } from "../../data-move/stored-moves";
+import { findLastDataMove, type StoredDataMove } from "../../data-move/stored-moves";
 import { undoMove, type MoveRunOptions } from "../../data-move/procedure";
-import { isMoveHalfDone, replayJournal } from "../../data-move/state";
+import { isDataMoveOrUndoHalfDone, replayJournal } from "../../data-move/state";
 import { parseMoveId } from "../../data-move/evidence-record";
 import { findWritersWithWrongConvexUrl } from "../../data-move/steps/safety-checks";
 import type { DataMoveVerdictAndReport } from "../../data-move/clients";
@@ -41,9 +41,9 @@ export async function isSnapshotIntact(path: string, check: SnapshotValidator): 
 interface UndoDataMoveOptions {
   /** The local folder that stores data moves. Used only in messages. */
   readonly folder: string;
-  readonly storedMoves: readonly StoredMove[];
+  readonly storedMoves: readonly StoredDataMove[];
   readonly evidence: () => Promise<DataMoveVerdictAndReport>;
-  readonly openMove: (move: StoredMove) => Promise<MoveRunOptions>;
+  readonly openMove: (move: StoredDataMove) => Promise<MoveRunOptions>;
   /** Command lines for the operator to inspect the move and to undo it. */
   readonly commands: { readonly status: string; readonly undo: string };
 }
@@ -62,7 +62,7 @@ export async function undoDataMove({
 }: UndoDataMoveOptions): Promise<StepOutcome> {
   const { verdict, record } = await evidence();
   const recordedMoveId = verdict === "pass" ? parseMoveId(record) : undefined;
-  const last = recordedMoveId === undefined ? findLastMove(kept) : kept.find(({ id }) => id === recordedMoveId);
+  const last = recordedMoveId === undefined ? findLastDataMove(kept) : kept.find(({ id }) => id === recordedMoveId);
   if (recordedMoveId !== undefined && !last)
     return markStepAsHavingChangedNothing(
       failedOutcome(
@@ -85,7 +85,7 @@ export async function undoDataMove({
   } catch (error) {
     if (!(error instanceof UserError)) throw error;
     const refused = failedOutcome(error.message, commands.undo);
-    return isMoveHalfDone(journal.entries()) ? refused : markStepAsHavingChangedNothing(refused);
+    return isDataMoveOrUndoHalfDone(journal.entries()) ? refused : markStepAsHavingChangedNothing(refused);
   }
   const writerProblems = await findWritersWithWrongConvexUrl(options);
   if (writerProblems.length > 0) return failedOutcome(writerProblems.join("; "), commands.undo);

@@ -1,5 +1,5 @@
 /** Determines the exchange hosts that a worker connects to, and the public address that it connects from. */
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { selectMostReportedIpAddress } from "../../../systems/public-address";
 import type { WorkerMachine } from "./machines";
 
@@ -29,6 +29,6 @@ export async function lookUpPublicAddress(
   addressServices: readonly string[],
   run: WorkerMachine["run"],
 ): Promise<string | undefined> {
-  const script = `for url in ${addressServices.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
+  const script = `for url in ${addressServices.map(quoteShellWord).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
   return selectMostReportedIpAddress(await run(script));
 }

@@ -1,5 +1,5 @@
 /** Reads the event log (ledger) of the guardian, the monitoring job, from Nomad variables. */
-import { GUARDIAN_LEDGER } from "../../../../contracts/variables";
+import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../../../contracts/variables";
 import type { NomadVariablesClient } from "../../../systems/nomad/variables";
 import { parseGuardianLedgerEntry } from "../guardian";
 import type { GuardianLedgerEntry } from "../guardian-entry";
@@ -15,8 +15,8 @@ export async function readGuardianLedgerEntries(
   variables: NomadVariablesClient,
   since: Date,
 ): Promise<GuardianLedgerEntry[]> {
-  const paths = await variables.list(GUARDIAN_LEDGER);
-  const name = (path: string): string => path.slice(GUARDIAN_LEDGER.length + 1);
+  const paths = await variables.list(GUARDIAN_LEDGER_PATH_PREFIX);
+  const name = (path: string): string => path.slice(GUARDIAN_LEDGER_PATH_PREFIX.length + 1);
   const first = paths.findIndex((path) => name(path) >= entryNamePrefix(since));
   const wanted = paths.slice(Math.max(0, (first === -1 ? paths.length : first) - 1));
   return (await variables.readAll(wanted)).flatMap((items) => parseGuardianLedgerEntry(items) ?? []);

@@ -22,7 +22,10 @@ interface FindWorkersOptions {
  * Lists the workers on all machines. A machine that cannot be inspected is reported, and does not prevent inspecting
  * the others.
  */
-export async function findWorkers({ machines, exchange }: FindWorkersOptions): Promise<WorkerInventory> {
+export async function listWorkerProcessesOnMachines({
+  machines,
+  exchange,
+}: FindWorkersOptions): Promise<WorkerInventory> {
   const script = buildListWorkersScript(exchange);
   const results = await Promise.all(
     machines.map(async ({ name, run }): Promise<readonly WorkerProcess[] | string> => {

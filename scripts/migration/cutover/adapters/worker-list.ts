@@ -1,9 +1,9 @@
 /** Finds the workers in a machine's process list, and counts their connections to the exchange. */
 import { isIP } from "node:net";
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import { WORKER_LEASE_WRAPPER_NAME } from "../../../systems/legacy/connect";
-import { PROCESS_SHELL_FUNCTIONS, isDescendant, parseParentPids } from "../../../systems/legacy/processes";
+import { PROCESS_INSPECTION_SHELL_FUNCTIONS, isDescendant, parseParentPids } from "../../../systems/legacy/processes";
 import { DATABASE_WRITER_ENTRY_FILES } from "../../../systems/legacy/types";
 import type { WorkerProcess } from "../clients";
 
@@ -14,13 +14,13 @@ import type { WorkerProcess } from "../clients";
  * @param exchange the exchange's host names or IPv4 addresses
  */
 export function buildListWorkersScript(exchange: readonly string[]): string {
-  const lookups = exchange.map((host) => `${isIP(host) ? "echo" : "addresses_of"} ${quoted(host)}`);
+  const lookups = exchange.map((host) => `${isIP(host) ? "echo" : "addresses_of"} ${quoteShellWord(host)}`);
   const script = loadShellScript("scripts/migration/cutover/adapters/list-workers.sh", {
     PRINT_EXCHANGE_ADDRESSES: [...lookups, ":"].join("; "),
     WORKER_PROGRAM: DATABASE_WRITER_ENTRY_FILES.worker,
     LEASE_PROGRAM: WORKER_LEASE_WRAPPER_NAME,
   });
-  return `${PROCESS_SHELL_FUNCTIONS}\n${script.trimEnd()}`;
+  return `${PROCESS_INSPECTION_SHELL_FUNCTIONS}\n${script.trimEnd()}`;
 }
 
 /**

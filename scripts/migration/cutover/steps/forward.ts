@@ -7,8 +7,8 @@ import { markStepAsHavingChangedNothing, type CutoverStepDefinition, type Cutove
 import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
 import type { CutoverClients } from "../clients";
 import { BACKFILL_STALL_TIMEOUT, waitForMarketDataBackfill } from "./coverage";
-import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
-import { checkWorkerAndFreshData, checkWorkerMarketDataReport, watchPlatformHealth } from "./watch";
+import { convertHandoverResultToOutcome, checkExactlyOneWorkerRuns } from "./outcomes";
+import { checkSingleWorkerAndDataFreshness, checkWorkerMarketDataReport, watchPlatformHealth } from "./watch";
 
 type CutoverStep = CutoverStepDefinition<CutoverClients>;
 type Context = CutoverStepContext<CutoverClients>;
@@ -111,7 +111,10 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       otherwise: [commands.why, orRollBack],
       downtime: settings.handoverDowntime,
       perform: async ({ clients, signal }) =>
-        judgeWorkerHandover(await clients.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
+        convertHandoverResultToOutcome(
+          await clients.lease.give("nomad", { legacyWorkerStopped: true }, signal),
+          settings,
+        ),
     },
     {
       id: "one-writer",
@@ -122,7 +125,7 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       checkCommands: [commands.lease, commands.seeLegacyWorker],
       otherwise: [`Roll back immediately: \`${commands.rollBack}\``],
       perform: async ({ clients }) =>
-        judgeSingleWorker(await clients.workers(), "nomad", await clients.lease.holder(), settings),
+        checkExactlyOneWorkerRuns(await clients.workers(), "nomad", await clients.lease.holder(), settings),
     },
     {
       id: "coverage",
@@ -205,7 +208,8 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
         // interruption, the preceding monitoring step ("watch") is not repeated, and its result may be stale.
         await context.clients.recordWatch("none");
         const serving = await checkTrafficSwitchTookEffect(context, "nomad", settings);
-        const running = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
+        const running =
+          serving.verdict === "pass" ? await checkSingleWorkerAndDataFreshness(context, settings) : serving;
         const ready = running.verdict === "pass" ? await checkWorkerMarketDataReport(context) : running;
         if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
         await context.clients.recordWatch("pass");

@@ -6,7 +6,7 @@ import type { CutoverSettings } from "../settings";
 import type { WorkerInventory } from "../clients";
 
 /** Converts the result of a worker handover to a step outcome. */
-export function judgeWorkerHandover(result: HandoverResult, { commands }: CutoverSettings): CheckOutcome {
+export function convertHandoverResultToOutcome(result: HandoverResult, { commands }: CutoverSettings): CheckOutcome {
   switch (result.outcome) {
     case "given":
       return {
@@ -45,7 +45,7 @@ export function judgeWorkerHandover(result: HandoverResult, { commands }: Cutove
 }
 
 /** Passes only if exactly one worker runs, on `side` (legacy or Nomad), and that side holds the worker lease. */
-export function judgeSingleWorker(
+export function checkExactlyOneWorkerRuns(
   { seen, hidden }: WorkerInventory,
   side: "legacy" | "nomad",
   holder: string | undefined,

@@ -9,7 +9,7 @@ import type { CutoverSettings } from "../settings";
 import { markStepAsHavingChangedNothing, type CutoverStepDefinition } from "../step";
 import type { CutoverClients } from "../clients";
 import { checkTrafficSwitchTookEffect } from "./forward";
-import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
+import { convertHandoverResultToOutcome, checkExactlyOneWorkerRuns } from "./outcomes";
 
 export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly CutoverStepDefinition<CutoverClients>[] {
   const { commands } = settings;
@@ -53,7 +53,7 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
         await clients.legacy.start("worker");
         const { running, ours, underLease } = await clients.legacy.worker();
         if (underLease)
-          return judgeWorkerHandover(
+          return convertHandoverResultToOutcome(
             await clients.lease.give("legacy", { legacyWorkerStopped: false }, signal),
             settings,
           );
@@ -128,7 +128,7 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
         // The legacy worker may run without the Consul lease, so accept a free lease here. Only a holder other than
         // legacy fails the check.
         const holder = await clients.lease.holder();
-        const writer = judgeSingleWorker(
+        const writer = checkExactlyOneWorkerRuns(
           await clients.workers(),
           "legacy",
           holder === undefined ? "legacy" : holder,

@@ -6,20 +6,20 @@
 import { Duration } from "../../../../contracts/units";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import {
-  buildMissingAppFunctionsFailure,
+  buildMissingAppExportsOutcome,
   checkMarketDataMatchesExchange,
 } from "../../../health/acceptance/market-data-report";
-import { computeGuardianStatus } from "../guardian";
+import { computeRollbackTriggerStatus } from "../guardian";
 import type { CutoverSettings } from "../settings";
 import type { CutoverStepContext, StepOutcome } from "../step";
 import {
   WORKER_DOWNTIME_BUDGET_TEXT,
   WORKER_DOWNTIME_BUDGET,
-  computePostCutoverHealthProgress,
-  type PostCutoverHealthProgress,
+  computePostCutoverMonitoringProgress,
+  type PostCutoverMonitoringProgress,
 } from "../watch-progress";
-import type { CutoverClients, GuardianStatus } from "../clients";
-import { judgeSingleWorker } from "./outcomes";
+import type { CutoverClients, RollbackTriggerStatus } from "../clients";
+import { checkExactlyOneWorkerRuns } from "./outcomes";
 
 type Context = CutoverStepContext<CutoverClients>;
 
@@ -42,18 +42,18 @@ export const MARKET_DATA_COMPARISON_TIMEOUT = Duration.minutes(10);
 export async function checkWorkerMarketDataReport({ clients, signal }: Context): Promise<CheckOutcome> {
   const report = await clients.workerReport(signal);
   if (report && !(report instanceof Error) && report.missing.length > 0)
-    return buildMissingAppFunctionsFailure(report.missing);
+    return buildMissingAppExportsOutcome(report.missing);
   return checkMarketDataMatchesExchange(report, clients.clock.now().getTime());
 }
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
-export async function checkWorkerAndFreshData(
+export async function checkSingleWorkerAndDataFreshness(
   { clients, signal }: Context,
   settings: CutoverSettings,
 ): Promise<CheckOutcome> {
   // Run the 15 s data check first, so that the worker check's result is still current at the end.
   const data = await clients.freshData(signal);
-  const worker = judgeSingleWorker(await clients.workers(), "nomad", await clients.lease.holder(), settings);
+  const worker = checkExactlyOneWorkerRuns(await clients.workers(), "nomad", await clients.lease.holder(), settings);
   if (worker.verdict !== "pass") return worker;
   return data.verdict === "pass" ? passedOutcome("Nomad's worker runs and its data is fresh") : data;
 }
@@ -78,13 +78,13 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
     // verdict of every rollback trigger.
     const entries = await clients.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
     const now = clients.clock.now().getTime();
-    const guardian = computeGuardianStatus(entries, { now: new Date(now), silentAfter, triggers });
+    const guardian = computeRollbackTriggerStatus(entries, { now: new Date(now), silentAfter, triggers });
     const { healthySince } = guardian;
     if (healthySince === undefined) return unhealthyGuardianOutcome(guardian, settings);
     // Count healthy time from the latest of the traffic switch, the last failure of a rollback trigger, and the last
     // gap in monitoring.
     const from = Math.max(Date.parse(since), Date.parse(healthySince));
-    const progress = computePostCutoverHealthProgress(entries, { from, to: now }, triggers);
+    const progress = computePostCutoverMonitoringProgress(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
     const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
     if (stop) return stop;
@@ -98,7 +98,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
       if (now - uncomparedSince > MARKET_DATA_COMPARISON_TIMEOUT.milliseconds) return compared;
       waitingFor = `a comparison with the exchange (${compared.detail})`;
     } else if (left <= 0 && !waitingFor) {
-      const trading = await checkWorkerAndFreshData(context, settings);
+      const trading = await checkSingleWorkerAndDataFreshness(context, settings);
       if (trading.verdict === "pass")
         return {
           ...passedOutcome(
@@ -126,7 +126,10 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
   }
 }
 
-function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): CheckOutcome {
+function unhealthyGuardianOutcome(
+  { failing, silentFor }: RollbackTriggerStatus,
+  { commands }: CutoverSettings,
+): CheckOutcome {
   if (failing.length > 0)
     return failedOutcome(
       `the guardian reports a failing rollback trigger: ${failing.join("; ")}`,
@@ -140,7 +143,7 @@ function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { comm
 
 /** Returns the outcome that ends the post-cutover monitoring early, or undefined if it can continue. */
 function findStopOutcome(
-  { breach, pending, outdatedGuardian }: PostCutoverHealthProgress,
+  { breach, pending, outdatedGuardian }: PostCutoverMonitoringProgress,
   { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
   { commands, triggerVerdictTimeout: triggersJudgedWithin }: CutoverSettings,
 ): CheckOutcome | undefined {

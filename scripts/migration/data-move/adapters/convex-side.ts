@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { ProgressReporter } from "../../../command/progress";
 import { isTooLargeToQuery } from "../../../data/convex/query-limit";
 import { openSnapshot } from "../../../data/snapshot/open";
-import { compareSnapshotWithInstance, describeUnsampledTables } from "../../../data/convex/comparison";
+import { compareSnapshotWithInstance, describeCountOnlyTableComparisons } from "../../../data/convex/comparison";
 import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
@@ -109,7 +109,7 @@ export function createConvexAdminClient(
           progress,
           signal,
         });
-        for (const line of describeUnsampledTables(tables, side)) say(line);
+        for (const line of describeCountOnlyTableComparisons(tables, side)) say(line);
         return problems.map(({ place, what, more }) => `${place}: ${what}${more ? `, and ${more} more like it` : ""}`);
       } finally {
         await snapshot.close();

@@ -35,7 +35,7 @@ interface HostConvexOptions {
   readonly run: (script: string) => Promise<readonly string[]>;
 }
 
-export function createRemoteConvexImportLister({
+export function createConvexImportListerOnLegacyHost({
   checkout,
   adminKey,
   run,

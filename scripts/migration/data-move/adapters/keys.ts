@@ -11,7 +11,7 @@ import {
 } from "../../../../runtime/guardian/halt-record";
 import { ConsulKeyAccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
-import { findUnwritableKeys } from "../../key-permissions";
+import { findUnwritableConsulKeys } from "../../key-permissions";
 import type { DataMoveVerdictAndReport, DataMoveConsulClient } from "../clients";
 
 /** Name under which the data move's verdict is stored in Consul. Must match constructs/cutover/evidence.ts. */
@@ -59,7 +59,7 @@ export function createDataMoveConsulClient(
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };
     },
-    unwritable: () => findUnwritableKeys(kv, [verdictKey, recordKey]),
+    unwritable: () => findUnwritableConsulKeys(kv, [verdictKey, recordKey]),
     // Write the verdict and the JSON report to Consul atomically, so that they always belong to the same data move.
     setEvidence: ({ verdict, record }) =>
       kv.writeAll(paths.evidence, { [DATA_MOVE_GATE]: verdict, [`${DATA_MOVE_GATE}.record`]: record }),

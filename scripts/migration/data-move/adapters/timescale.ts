@@ -2,7 +2,7 @@
  * Copies the app's Postgres database by running pg_dump and psql on the legacy host, which can reach both servers.
  * Passwords are sent to the host on standard input, and to the programs in environment variables.
  */
-import { quoted } from "../../../../contracts/shell";
+import { quoteShellWord } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import type { CutoverSide } from "../../../systems/sides";
 import type { TimescaleMover } from "../clients";
@@ -80,20 +80,20 @@ export function createTimescaleMover({
       clearTargetSql(),
       extensionObjects(),
     ]);
-    const print = (sql: string): string => `printf '%s\\n' ${quoted(sql)}`;
+    const print = (sql: string): string => `printf '%s\\n' ${quoteShellWord(sql)}`;
     // Select by `--table`, so that the dump does not recreate the schema itself.
     const dump = [
       "pg_dump -w --no-owner --no-privileges",
-      `--table=${quoted(`"${named.schema}".*`)}`,
-      ...views.map((name) => `--exclude-table=${quoted(name)}`),
-      ...hypertables.map(({ name }) => `--exclude-table-data=${quoted(name)}`),
+      `--table=${quoteShellWord(`"${named.schema}".*`)}`,
+      ...views.map((name) => `--exclude-table=${quoteShellWord(name)}`),
+      ...hypertables.map(({ name }) => `--exclude-table-data=${quoteShellWord(name)}`),
     ].join(" ");
     const rows = [
       `${dump} --section=data`,
       // Copy each hypertable with a SELECT, which reads all of its chunks, including compressed ones.
       ...hypertables.flatMap(({ name, columns }) => [
         print(`COPY ${name} (${columns}) FROM stdin;`),
-        `${PSQL_COMMAND} -c ${quoted(`COPY (SELECT ${columns} FROM ${name}) TO STDOUT`)}`,
+        `${PSQL_COMMAND} -c ${quoteShellWord(`COPY (SELECT ${columns} FROM ${name}) TO STDOUT`)}`,
         print("\\."),
       ]),
     ];
@@ -103,7 +103,7 @@ ${libpqExportCommand(from)}
 ${print(`BEGIN; SET client_min_messages = error; SET lock_timeout = '${LOCK_TIMEOUT}';\n${clearTarget}`)}
 ${dump} --section=pre-data
 ${mode === "copy" ? rows.join("\n") : ""}
-${dump} --section=post-data | LC_ALL=C grep -avE ${quoted(TIMESCALE_TRIGGER_DDL_PATTERN)}
+${dump} --section=post-data | LC_ALL=C grep -avE ${quoteShellWord(TIMESCALE_TRIGGER_DDL_PATTERN)}
 ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
 ) </dev/null | (${libpqExportCommand(to)}; exec ${PSQL_COMMAND} >/dev/null)`);
   };
@@ -218,15 +218,15 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       // Verify the dump before renaming it, because it is about to become the only copy of this data.
       await bash(`umask 077
 export ${await target()}
-pg_dump --format=custom --table=${quoted(`"${named.schema}".*`)} --no-owner --no-privileges --file=${quoted(`${file}.part`)}
-pg_restore --list ${quoted(`${file}.part`)} >/dev/null
+pg_dump --format=custom --table=${quoteShellWord(`"${named.schema}".*`)} --no-owner --no-privileges --file=${quoteShellWord(`${file}.part`)}
+pg_restore --list ${quoteShellWord(`${file}.part`)} >/dev/null
 sync
-mv -f ${quoted(`${file}.part`)} ${quoted(file)}`);
+mv -f ${quoteShellWord(`${file}.part`)} ${quoteShellWord(file)}`);
       return `${checkout}/${name}`;
     },
     bringBack: async (name) =>
       void (await bash(
-        `export ${await target()}\npg_restore --no-owner --no-privileges --exit-on-error --single-transaction -d "$PGDATABASE" ${quoted(`./${name}`)}`,
+        `export ${await target()}\npg_restore --no-owner --no-privileges --exit-on-error --single-transaction -d "$PGDATABASE" ${quoteShellWord(`./${name}`)}`,
       )),
     clear,
   };

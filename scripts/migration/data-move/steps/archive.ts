@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { ARCHIVED_MARKET_DATA_TABLES } from "../estimate";
 import type { ExportedSnapshot } from "../facts";
-import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 
 /**
  * Returns the snapshot that the move imports: the one without market data if that is archived, else the full export.
@@ -27,7 +27,7 @@ export async function createSnapshotWithoutMarketData(
   );
   const found = tables.filter(({ documents }) => documents > 0);
   if (problems.length > 0 || !isDeepStrictEqual([found, files], [expected, complete.files]))
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `${path} should equal the Convex export minus the archived market data tables, but does not ` +
         `(${problems[0]?.what ?? "the digests differ"}), so it was not imported. ` +
         "Fix: check this machine's disk, and resume the move",
@@ -39,7 +39,7 @@ export async function createSnapshotWithoutMarketData(
  * Copies the complete snapshot to both app nodes. It runs after trading has resumed, because the upload may be slow.
  * Until then, legacy's own Convex still has the archived rows.
  */
-export const copyArchiveToNodesStep: DataMoveStep<"archive"> = {
+export const copyFullSnapshotToNodesStep: DataMoveStep<"archive"> = {
   id: "archive",
   title: "With archiveMarketData, copy the complete export to both app nodes",
   phase: "thaw",

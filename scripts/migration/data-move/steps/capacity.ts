@@ -1,8 +1,8 @@
 /** The steps that protect the platform's disks and backups from the import. */
-import { findCapacityProblems, planImportCapacity } from "../../../data/convex/capacity";
+import { findCapacityProblems, estimateImportDiskSpace } from "../../../data/convex/capacity";
 import { backUpAfterImport } from "../../../data/convex/import-backup";
-import { refineDataSize, type DataSize } from "../estimate";
-import { createMoveRefusalError, type DataMoveStep } from "../step";
+import { refineDataSizeEstimate, type DataSize } from "../estimate";
+import { createDataMoveRefusalError, type DataMoveStep } from "../step";
 import type { DataMoveClients } from "../clients";
 
 export async function measureDataSize(
@@ -31,11 +31,11 @@ export const checkNodeDiskSpaceStep: DataMoveStep<"capacity"> = {
     if (attempts("halt-trading") > 0) return {};
     const exact = maybe("trial")?.estimate?.size;
     const size = exact
-      ? refineDataSize(exact)
+      ? refineDataSizeEstimate(exact)
       : await measureDataSize(clients, await clients.source.counts(), fact("preflight").timescale);
     const [usage, { stream }] = await Promise.all([clients.storage.usage(), clients.storage.backupState()]);
-    const problems = findCapacityProblems(planImportCapacity(size, usage));
-    if (problems.length > 0) throw createMoveRefusalError(problems);
+    const problems = findCapacityProblems(estimateImportDiskSpace(size, usage));
+    if (problems.length > 0) throw createDataMoveRefusalError(problems);
     return { stream };
   },
 };

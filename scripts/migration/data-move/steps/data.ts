@@ -1,9 +1,9 @@
 /** The steps that export the data, validate it, import it, and verify that the copy is identical. */
 import { rm } from "node:fs/promises";
 import { settleAll } from "../../../command/settle";
-import { leaveImportMode, withImportMode } from "../../../data/convex/import-mode";
+import { leavePostgresImportMode, withPostgresImportMode } from "../../../data/convex/import-mode";
 import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
-import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { ConvexAdminClient, TimescaleMover } from "../clients";
 import { createSnapshotWithoutMarketData, selectSnapshotToImport } from "./archive";
 import { undoImport } from "./erase";
@@ -17,7 +17,7 @@ import {
 /** Maximum number of problems listed in an error. The rest are only counted. */
 const MAX_LISTED_PROBLEMS = 10;
 
-export const exportStep: DataMoveStep<"export"> = {
+export const exportLegacyConvexStep: DataMoveStep<"export"> = {
   id: "export",
   title: "Export legacy's Convex, and check the snapshot",
   phase: "freeze",
@@ -29,11 +29,11 @@ export const exportStep: DataMoveStep<"export"> = {
     await clients.source.exportTo(path);
     const { problems, ...report } = await clients.snapshots.validate(path);
     if (problems.length > 0)
-      throw createMoveRefusalError(
+      throw createDataMoveRefusalError(
         truncateProblemList(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
       );
     if (!report.files)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `${path} holds no files (_storage), although it was exported with them: the model artefacts would be lost. Fix: check the Convex CLI's output above, and retry`,
       ]);
     const { counts } = fact("quiet");
@@ -42,7 +42,7 @@ export const exportStep: DataMoveStep<"export"> = {
       (table) => !table.startsWith("_") && (counts[table] ?? 0) !== (exported.get(table) ?? 0),
     );
     if (different.length > 0)
-      throw createMoveRefusalError(
+      throw createDataMoveRefusalError(
         truncateProblemList(
           different.map(
             (table) =>
@@ -64,7 +64,7 @@ export const exportStep: DataMoveStep<"export"> = {
   },
 };
 
-export const importStep: DataMoveStep<"import"> = {
+export const importIntoTargetConvexStep: DataMoveStep<"import"> = {
   id: "import",
   title: "Import it into the platform's Convex",
   phase: "freeze",
@@ -74,11 +74,11 @@ export const importStep: DataMoveStep<"import"> = {
     await requireUnchangedSincePreflight(context);
     if (context.attempts("import") > 1) await requireKnownTargetCounts(context);
     const { storage, target } = context.clients;
-    await withImportMode(storage, context.say, () => target.importFrom(selectSnapshotToImport(context).file));
+    await withPostgresImportMode(storage, context.say, () => target.importFrom(selectSnapshotToImport(context).file));
     return {};
   },
   async undo(context) {
-    await leaveImportMode(context.clients.storage, context.say);
+    await leavePostgresImportMode(context.clients.storage, context.say);
     if (context.optionalFact("keep-target") && !context.isTargetLeftInPlace()) await undoImport(context);
   },
 };
@@ -97,7 +97,7 @@ async function requireKnownTargetCounts({ clients, fact, settings }: DataMoveSte
   const exported = selectSnapshotToImport({ fact }).tables.map(({ name, documents }) => [name, documents] as const);
   const known = [[], Object.entries(fact("keep-target").counts), exported].map(format);
   if (!known.includes(format(await clients.target.counts())))
-    throw createMoveRefusalError(
+    throw createDataMoveRefusalError(
       [
         "the platform's Convex has changed since its backup: another client writes to it, and the import would replace its rows",
       ],
@@ -126,7 +126,7 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
     );
     problems.push(...surplus.map((name) => `${name}: ${counts.get(name)} rows, and the snapshot has no such table`));
     problems.push(...(await clients.target.compare(file)));
-    if (problems.length > 0) throw createMoveRefusalError(truncateProblemList(problems));
+    if (problems.length > 0) throw createDataMoveRefusalError(truncateProblemList(problems));
     return { tables: tables.length };
   },
 };
@@ -178,7 +178,7 @@ async function diffNewExport(
 async function requireIdenticalCopy(context: DataMoveStepContext): Promise<void> {
   const diffs = await diffNewExport(context, context.clients.target, "again.zip");
   if (diffs.length > 0)
-    throw createMoveRefusalError(truncateProblemList(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
+    throw createDataMoveRefusalError(truncateProblemList(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
 }
 
 async function requireIdenticalLegacyExport(context: DataMoveStepContext): Promise<void> {
@@ -191,7 +191,7 @@ async function requireIdenticalLegacyExport(context: DataMoveStepContext): Promi
 
 function refuseLegacyChanges({ settings }: DataMoveStepContext, changes: readonly string[]): void {
   if (changes.length > 0)
-    throw createMoveRefusalError(
+    throw createDataMoveRefusalError(
       truncateProblemList(changes),
       `Legacy's data was changed after it was copied, so the copy is out of date. ` +
         `Another client writes to it although worker and API are stopped. ` +
@@ -209,7 +209,7 @@ const formatTableDiff = ({ table, added, removed, changed, samples }: TableDiff,
  * Closes the ingestion runs that stopping the legacy processes left open. This is the only intended change to the data,
  * so it runs after the copy has been compared with the original.
  */
-export const closeIngestionRunsStep: DataMoveStep<"close-runs"> = {
+export const closeInterruptedIngestionRunsStep: DataMoveStep<"close-runs"> = {
   id: "close-runs",
   title: "Close ingestion runs that were left running",
   phase: "freeze",
@@ -233,11 +233,11 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
     // The preflight refuses the move if `dataMove.timescale` is needed but not set.
     const timescale = clients.timescale!;
     const step = progress.step("copy the database of TIMESCALE_URL");
-    await withImportMode(clients.storage, say, () => timescale.copy());
+    await withPostgresImportMode(clients.storage, say, () => timescale.copy());
     const { wrong: problems, tables, rows } = await compareDatabases(timescale);
-    if (problems.length > 0) throw createMoveRefusalError(truncateProblemList(problems));
+    if (problems.length > 0) throw createDataMoveRefusalError(truncateProblemList(problems));
     if (tables === 0)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         "the database of TIMESCALE_URL has no tables although the app uses it, so nothing was copied. Fix: correct dataMove.timescale.schema, and resume the move",
       ]);
     step.done(`${tables} tables`);
@@ -253,7 +253,7 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
     if (!maybe("preflight")?.timescale || left() || !timescale) return;
     const inUse = await findLegacyUsesOfPlatformPostgres(context, await timescale.targetUrl());
     if (inUse.length > 0)
-      throw createMoveRefusalError(
+      throw createDataMoveRefusalError(
         inUse,
         `The platform's database was not emptied. Then resume: ${settings.commands.undo}`,
       );
@@ -329,7 +329,7 @@ export function requireExportHasAllNonEmptyTables(
   const exported = new Set(tables.filter(({ documents }) => documents > 0).map(({ name }) => name));
   const missing = [...counts].filter(([name, rows]) => rows > 0 && !name.startsWith("_") && !exported.has(name));
   if (missing.length > 0)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `the export ${path} has no rows of ${missing.map(([name]) => name).join(", ")}, although the platform's Convex has some. ` +
         `They would be lost when its data is replaced. ` +
         `Fix: check that Convex's log, and repeat the command`,

@@ -8,11 +8,11 @@ import { errorMessage } from "../../../command/format";
 import { pollUntil } from "../../../command/poll";
 import type { StorageUsage } from "../../../data/convex/platform-storage";
 import type { DataMoveStepResults } from "../facts";
-import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { selectSnapshotToImport } from "./archive";
 import {
   findEnvFilesWithWrongConvexUrl,
-  findNomadWriterProblems,
+  findNomadWritingToConvexProblems,
   findWritersWithWrongConvexUrl,
   requireUnchangedSincePreflight,
 } from "./safety-checks";
@@ -194,11 +194,11 @@ async function requireUnusedAndBackedUp(context: DataMoveStepContext): Promise<v
     clients.source.imports(),
     clients.target.imports(),
   ]);
-  const problems = [...findNomadWriterProblems(owners, settings), ...files, ...writers];
+  const problems = [...findNomadWritingToConvexProblems(owners, settings), ...files, ...writers];
   if (verdict === "pass") problems.push("Consul records a completed data move, so the platform's Convex may be in use");
   if (targetImports.some((id) => sourceImports.includes(id)))
     problems.push(`${clients.source.address} is the platform's Convex, not legacy's. Fix: correct legacy.convexUrl`);
   if (defects.length > 0)
     problems.push(`${backup}, the only backup of the platform's Convex, is invalid: ${defects[0].what}`);
-  if (problems.length > 0) throw createMoveRefusalError(problems, "The platform's Convex was not erased.");
+  if (problems.length > 0) throw createDataMoveRefusalError(problems, "The platform's Convex was not erased.");
 }

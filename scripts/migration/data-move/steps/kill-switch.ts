@@ -1,12 +1,12 @@
 /** The steps that halt trading with the app's kill switch, and restore the switch afterwards. */
 import { formatKillSwitchReason, parseKillSwitchReason } from "../../../../runtime/guardian/halt-record";
 import {
-  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  STORE_TRADING_IN_POSTGRES_ENV_FLAG,
   POSTGRES_STORAGE_ENV_FLAGS,
   readEffectiveEnvValues,
 } from "../../../systems/legacy/variables";
 import { UserError } from "../../../command/errors";
-import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { findEnabledTimescaleFlags } from "./safety-checks";
 import { TradingDatabaseUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
 import { waitForHealthyApi } from "./stop-writers";
@@ -28,13 +28,13 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
       return { agents, killSwitch, impossible: null };
     } catch (error) {
       if (!(error instanceof TradingDatabaseUnavailable)) throw error;
-      if (!options.appCannotTrade) throw createMoveRefusalError([describeUnreadableKillSwitch(error)]);
+      if (!options.appCannotTrade) throw createDataMoveRefusalError([describeUnreadableKillSwitch(error)]);
       const [values, host] = await Promise.all([
         readEffectiveEnvValues(clients.host, settings, POSTGRES_STORAGE_ENV_FLAGS),
         clients.host.inspect(),
       ]);
-      if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === TRADING_IN_POSTGRES_ENV_VARIABLE))
-        throw createMoveRefusalError([APP_CANNOT_TRADE_FLAG_ERROR]);
+      if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === STORE_TRADING_IN_POSTGRES_ENV_FLAG))
+        throw createDataMoveRefusalError([CANNOT_TRADE_FLAG_CONFLICT_MESSAGE]);
       say(`there is no kill switch to enable: ${error.message}`);
       return { agents: [], killSwitch: null, impossible: error.message };
     }
@@ -42,12 +42,12 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
 };
 
 /** Error message for when `--app-cannot-trade` contradicts the legacy host's settings. */
-export const APP_CANNOT_TRADE_FLAG_ERROR =
-  `--app-cannot-trade asserts that the app has no trading agents, but ${TRADING_IN_POSTGRES_ENV_VARIABLE} is on at the legacy host, ` +
+export const CANNOT_TRADE_FLAG_CONFLICT_MESSAGE =
+  `--app-cannot-trade asserts that the app has no trading agents, but ${STORE_TRADING_IN_POSTGRES_ENV_FLAG} is on at the legacy host, ` +
   `in an env file or in the environment of a running process. ` +
   `With that setting, the app stores trading agents in Postgres, and would keep trading during the move. ` +
   `Fix: omit the option and restore the API's access to its database (see backend-api.log there). ` +
-  `If the app should not trade, switch ${TRADING_IN_POSTGRES_ENV_VARIABLE} off and restart worker and API`;
+  `If the app should not trade, switch ${STORE_TRADING_IN_POSTGRES_ENV_FLAG} off and restart worker and API`;
 
 /** Returns the error message, with its fix, for a kill switch that cannot be read. */
 export function describeUnreadableKillSwitch({ message }: TradingDatabaseUnavailable): string {
@@ -136,7 +136,7 @@ export async function restoreKillSwitch({
  * @returns an operator's emergency stop, which must stay enabled after the undo
  * @throws UserError if orders stay open, or the API fails to halt trading
  */
-export async function haltTradingForUndo(
+export async function haltTradingBeforeDataMoveUndo(
   context: DataMoveStepContext,
   byHand: boolean,
 ): Promise<KillSwitchSetting | undefined> {

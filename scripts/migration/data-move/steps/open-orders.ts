@@ -1,8 +1,8 @@
 /** Finds stuck orders before the halt, and waits for open ones to settle, so that the copy contains their outcomes. */
-import { UNSETTLED_AFTER_MS } from "../../../../contracts/positions";
+import { ORDER_UNSETTLED_AFTER_MS } from "../../../../contracts/positions";
 import { describeUnsettledOrder, RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comparison";
 import { formatDuration, pluralize } from "../../../command/format";
-import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { DataMoveClients, LegacyOrder } from "../clients";
 
 /** Poll interval for open orders. A market order settles within seconds. */
@@ -25,7 +25,7 @@ export const reconcileOpenOrdersStep: DataMoveStep<"orders"> = {
 /** Returns a problem for each live order that has been pending for too long to be in flight. */
 export async function findStuckOrderProblems({ trades }: DataMoveClients): Promise<string[]> {
   return (await trades.pendingOrders())
-    .filter(({ ageMs }) => ageMs >= UNSETTLED_AFTER_MS)
+    .filter(({ ageMs }) => ageMs >= ORDER_UNSETTLED_AFTER_MS)
     .map(
       (order) =>
         `${describeOrder(order)}, so the move would halt trading and copy a trade whose outcome is unknown. ` +
@@ -61,7 +61,7 @@ export async function waitUntilNoLiveOrderIsOpen(
     }
     const count = `${pluralize(open.length, "order")} ${open.length === 1 ? "is" : "are"}`;
     if (now() >= until)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `${count} still open after ${settings.ordersWithin}: a later fill or cancellation would be missing from the database that the app switches to. ` +
           `Trading is halted; no process was stopped. Fix: follow ${RECONCILE_RUNBOOK_PATH}, and ${next}.` +
           open.map((order) => `\n      ${describeOrder(order)}`).join(""),

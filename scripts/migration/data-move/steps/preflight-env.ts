@@ -5,9 +5,9 @@ import {
   POSTGRES_STORAGE_ENV_FLAGS,
   readEffectiveEnvValues,
 } from "../../../systems/legacy/variables";
-import { hasAssignment } from "../env-file";
+import { isVariableSetInEnvFile } from "../env-file";
 import type { EnvFile } from "../facts";
-import type { MoveSettings } from "../step";
+import type { DataMoveSettings } from "../step";
 import type { DataMoveClients } from "../clients";
 import { isLegacyConvexUrl, type EnabledTimescaleFlag } from "./safety-checks";
 
@@ -21,7 +21,7 @@ interface EnvFileSummary {
   readonly values: Readonly<Record<string, string>>;
 }
 
-export async function inspectEnvFiles(clients: DataMoveClients, settings: MoveSettings): Promise<EnvFileSummary> {
+export async function inspectEnvFiles(clients: DataMoveClients, settings: DataMoveSettings): Promise<EnvFileSummary> {
   const [values, ...files] = await Promise.all([
     readEffectiveEnvValues(clients.host, settings, [
       CONVEX_URL_VARIABLE,
@@ -33,7 +33,7 @@ export async function inspectEnvFiles(clients: DataMoveClients, settings: MoveSe
   return {
     setting: files.map(({ path, text }) => ({
       path,
-      keys: [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE].filter((key) => hasAssignment(text, key)),
+      keys: [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE].filter((key) => isVariableSetInEnvFile(text, key)),
     })),
     values,
   };
@@ -42,7 +42,7 @@ export async function inspectEnvFiles(clients: DataMoveClients, settings: MoveSe
 const filesThatSet = ({ setting }: EnvFileSummary, wanted: string): string[] =>
   setting.filter(({ keys }) => keys.includes(wanted)).map(({ path }) => path);
 
-export function findEnvFileProblems(files: EnvFileSummary, settings: MoveSettings): string[] {
+export function findEnvFileProblems(files: EnvFileSummary, settings: DataMoveSettings): string[] {
   const { values } = files;
   const setting = filesThatSet(files, CONVEX_URL_VARIABLE);
   if (setting.length === 0)
@@ -69,7 +69,7 @@ export function findEnvFileProblems(files: EnvFileSummary, settings: MoveSetting
  */
 export function findTimescaleFlagMismatches(
   legacy: readonly EnabledTimescaleFlag[],
-  { switchesOn: platform }: MoveSettings,
+  { switchesOn: platform }: DataMoveSettings,
 ): string[] {
   return POSTGRES_STORAGE_ENV_FLAGS.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
     (key) =>

@@ -7,12 +7,12 @@ import { formatEstimate } from "../estimate-format";
 import {
   assessTradingHaltRisk,
   describeTradingHaltRisk,
-  describeUnusedConvexRows,
-  countUnusedConvexRows,
+  describeObsoleteConvexTableRows,
+  countObsoleteConvexTableRows,
   type TradingHaltRisk,
-  type UnusedConvexRowCounts,
+  type ObsoleteConvexTableRowCounts,
 } from "../risk";
-import type { DataMoveStepContext, MoveSettings } from "../step";
+import type { DataMoveStepContext, DataMoveSettings } from "../step";
 import { measureDataSize } from "./capacity";
 
 /**
@@ -27,7 +27,7 @@ export interface TradingHaltForecast {
    */
   readonly alternatives?: { readonly fullSeconds: number; readonly archiveSeconds: number };
   readonly risk?: TradingHaltRisk;
-  readonly unreadRows?: UnusedConvexRowCounts;
+  readonly unreadRows?: ObsoleteConvexTableRowCounts;
   /** The predicted cost of exporting legacy's Convex. Set only if that Convex uses SQLite. */
   readonly sqlite?: SqliteExportPlan;
   /** Why the data's size could not be read. */
@@ -54,7 +54,7 @@ export async function forecastTradingHalt(
     ...(sqlite && { reloadedRows: sqlite.reloadedRows }),
   };
   const full = estimateTradingHalt(size, settings.quietFor, measurements);
-  const unreadRows = countUnusedConvexRows(counts, settings.switchesOn);
+  const unreadRows = countObsoleteConvexTableRows(counts, settings.switchesOn);
   const findings = { sqlite, unreadRows, risk: await assessTradingHaltRisk(clients.api, options.appCannotTrade) };
   if (!settings.archiveMarketData && !unreadRows[POSTGRES_STORAGE_FLAGS.marketData])
     return { ...findings, estimate: full };
@@ -71,7 +71,7 @@ export async function forecastTradingHalt(
 
 export function describeHaltEstimate(
   { estimate, alternatives, risk, unreadRows = {}, sqlite, estimateError }: TradingHaltForecast,
-  settings: MoveSettings,
+  settings: DataMoveSettings,
 ): string[] {
   if (!estimate)
     return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
@@ -85,6 +85,6 @@ export function describeHaltEstimate(
       : []),
     ...(sqlite ? [describeSqliteExport(sqlite)] : []),
     ...(risk ? describeTradingHaltRisk(risk) : []),
-    ...describeUnusedConvexRows(unreadRows),
+    ...describeObsoleteConvexTableRows(unreadRows),
   ];
 }

@@ -5,13 +5,13 @@ import {
   describeFreeSpaceReadError,
   findCapacityProblems,
   formatCapacity,
-  planImportCapacity,
-  type ImportCapacity,
+  estimateImportDiskSpace,
+  type ImportDiskSpaceEstimate,
 } from "../../../data/convex/capacity";
 import { findSqliteExportProblems } from "../../../data/convex/sqlite-export";
 import {
   CONVEX_URL_VARIABLE,
-  TRADING_IN_POSTGRES_ENV_VARIABLE,
+  STORE_TRADING_IN_POSTGRES_ENV_FLAG,
   TIMESCALE_URL_VARIABLE,
 } from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
@@ -19,9 +19,14 @@ import { formatDifferences } from "../../../systems/legacy/settings/report";
 import { formatBytes } from "../../../command/format";
 import { readLegacySettings } from "../../legacy-settings";
 import type { DataMoveStepResults } from "../facts";
-import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
+import {
+  createDataMoveRefusalError,
+  type DataMoveSettings,
+  type DataMoveStep,
+  type DataMoveStepContext,
+} from "../step";
 import { CONVEX_NOT_ERASED_NOTICE, planTargetConvexErasure } from "./erase";
-import { APP_CANNOT_TRADE_FLAG_ERROR, describeUnreadableKillSwitch } from "./kill-switch";
+import { CANNOT_TRADE_FLAG_CONFLICT_MESSAGE, describeUnreadableKillSwitch } from "./kill-switch";
 import { findStuckOrderProblems } from "./open-orders";
 import {
   findEnvFileProblems,
@@ -33,7 +38,7 @@ import { forecastTradingHalt, describeHaltEstimate, type TradingHaltForecast } f
 import {
   requireHostReachesTargetConvex,
   isLegacyConvexUrl,
-  findNomadWriterProblems,
+  findNomadWritingToConvexProblems,
   findEnabledTimescaleFlags,
 } from "./safety-checks";
 import type { DataMoveClients } from "../clients";
@@ -55,7 +60,7 @@ export const preflightStep: DataMoveStep<"preflight"> = {
     const findings = await runPreflight(context);
     const { facts, problems } = findings;
     for (const line of describeSettingsComparison(findings)) context.say(line);
-    if (problems.length > 0 || !facts) throw createMoveRefusalError(problems);
+    if (problems.length > 0 || !facts) throw createDataMoveRefusalError(problems);
     for (const what of facts.leftBehind ?? []) context.say(describeSkippedTimescaleObject(what));
     for (const line of describeHaltEstimate(findings, context.settings)) context.say(line);
     for (const line of describeDiskCapacityForImport(findings)) context.say(line);
@@ -73,7 +78,7 @@ interface PreflightFindings extends TradingHaltForecast, SettingFindings {
    * The disk space that the import needs on the nodes. Unset if the data's size or the nodes' disk usage could not be
    * read.
    */
-  readonly capacity?: ImportCapacity;
+  readonly capacity?: ImportDiskSpaceEstimate;
 }
 
 export function describeDiskCapacityForImport({ capacity, facts }: PreflightFindings): string[] {
@@ -182,8 +187,8 @@ export async function runPreflight({
   }
   if (host && files)
     problems.push(...((await tryCheck("legacy's pending orders", () => findStuckOrderProblems(clients))) ?? []));
-  if (options.appCannotTrade && timescale.some(({ key }) => key === TRADING_IN_POSTGRES_ENV_VARIABLE))
-    problems.push(APP_CANNOT_TRADE_FLAG_ERROR);
+  if (options.appCannotTrade && timescale.some(({ key }) => key === STORE_TRADING_IN_POSTGRES_ENV_FLAG))
+    problems.push(CANNOT_TRADE_FLAG_CONFLICT_MESSAGE);
   if (source && totalRows(source.counts) === 0)
     problems.push(
       `legacy's Convex (${clients.source.address}) has no rows: it is the wrong instance, or was emptied. Fix: correct legacy.convexUrl`,
@@ -207,7 +212,7 @@ export async function runPreflight({
           `npx convex env set ${name}`,
       );
   }
-  if (owners) problems.push(...findNomadWriterProblems(owners, settings));
+  if (owners) problems.push(...findNomadWritingToConvexProblems(owners, settings));
   for (const [where, bytes] of [
     ["on this machine", free],
     ["on the legacy host", host?.freeBytes],
@@ -235,7 +240,7 @@ export async function runPreflight({
     );
   const erasure =
     source && target && evidence && usage && planTargetConvexErasure(source, target, evidence.verdict, usage);
-  const capacity = halt.estimate && usage && planImportCapacity(halt.estimate.size, usage, erasure?.beforeImport);
+  const capacity = halt.estimate && usage && estimateImportDiskSpace(halt.estimate.size, usage, erasure?.beforeImport);
   if (capacity) problems.push(...findCapacityProblems(capacity));
   const comparison: SettingFindings = files
     ? await readLegacySettings(clients.host, settings.envFiles).then(
@@ -283,7 +288,7 @@ async function inspectConvex(side: DataMoveClients["source"]): Promise<{
   return { counts, variables, imports };
 }
 
-function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[] {
+function hostProblems({ writers }: HostStatus, settings: DataMoveSettings): string[] {
   const problems: string[] = [];
   for (const writer of DATABASE_WRITER_PROCESSES) {
     const { running, ours, foreign, convexUrl } = writers[writer];

@@ -1,10 +1,10 @@
 /** The slow steps of a data move that can run while legacy is still trading, which keeps the trading halt short. */
 import { rm } from "node:fs/promises";
 import { isYes } from "../../../command/terminal";
-import { estimateTradingHalt, refineDataSize } from "../estimate";
+import { estimateTradingHalt, refineDataSizeEstimate } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
 import { assessTradingHaltRisk, describeTradingHaltRisk } from "../risk";
-import { createMoveRefusalError, type DataMoveStep } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep } from "../step";
 import { truncateProblemList, requireExportHasAllNonEmptyTables } from "./data";
 import { deployFunctions } from "./erase";
 import { findStuckOrderProblems } from "./open-orders";
@@ -29,17 +29,17 @@ export const rehearseConvexExportStep: DataMoveStep<"trial"> = {
     const { problems, tables, files } = await clients.snapshots.validate(path);
     await rm(path, { force: true });
     if (problems.length > 0)
-      throw createMoveRefusalError(
+      throw createDataMoveRefusalError(
         truncateProblemList(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
       );
     if (!tables.some(({ documents }) => documents > 0))
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
       ]);
     say(`an export of legacy's Convex takes ${seconds.toFixed(0)} s`);
     const sampled = maybe("preflight")?.estimate?.size;
     if (!sampled) return { seconds };
-    const size = refineDataSize(sampled, { tables, files });
+    const size = refineDataSizeEstimate(sampled, { tables, files });
     const estimate = estimateTradingHalt(size, settings.quietFor, [
       { move, size, seconds: { trial: seconds } },
       ...measurements,
@@ -65,7 +65,7 @@ export const backUpTargetDatabasesStep: DataMoveStep<"keep-target"> = {
     // Validate the backup: an undo restores the platform's Convex from it.
     const { problems, tables } = await clients.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `the export of the platform's Convex (${path}) is not a usable backup: ${problems[0].place}: ` +
           `${problems[0].what}${problems.length > 1 ? `, and ${problems.length - 1} more` : ""}; ` +
           `export it again by repeating the command`,
@@ -104,7 +104,7 @@ export const copyConvexEnvVariablesStep: DataMoveStep<"variables"> = {
     const stored = await clients.target.environment();
     const missing = set.filter((name) => values.has(name) && !stored.has(name));
     if (missing.length > 0)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `the platform's Convex did not store ${missing.join(", ")}, which the app's functions read. Fix: check its log, and resume the move`,
       ]);
     return { set };
@@ -122,13 +122,13 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
   async run({ clients, environment, move, options, optionalFact: maybe, say, ask }) {
     // Read the orders and positions again, because legacy has traded since the preflight.
     const stuck = await findStuckOrderProblems(clients);
-    if (stuck.length > 0) throw createMoveRefusalError(stuck, "Trading was not halted. Then resume the move.");
+    if (stuck.length > 0) throw createDataMoveRefusalError(stuck, "Trading was not halted. Then resume the move.");
     const risk = await assessTradingHaltRisk(clients.api, options.appCannotTrade);
     const estimate = maybe("trial")?.estimate ?? maybe("preflight")?.estimate;
     const lines = [...(estimate ? [`${formatEstimateSummary(estimate)}.`] : []), ...describeTradingHaltRisk(risk)];
     for (const line of lines) say(line);
     if (ask && risk.positions?.length !== 0 && !isYes(await ask("Halt trading with these positions open? [y/N] ")))
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         "you declined to halt trading, so the legacy app is still trading. Fix: close the open positions or set stop orders at the exchange, and resume the move",
       ]);
     const deliveryError = await clients.announce(

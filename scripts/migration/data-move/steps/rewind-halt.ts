@@ -9,7 +9,7 @@ import {
   type TradingHalt,
 } from "../../../../runtime/guardian/halt-record";
 import { RECONCILE_RUNBOOK_PATH } from "../../../../runtime/shared/position-comparison";
-import type { DataMoveStepContext, MoveSettings } from "../step";
+import type { DataMoveStepContext, DataMoveSettings } from "../step";
 
 /** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
 export const formatDataMoveHaltReason = (move: string): string => `data move ${move}`;
@@ -17,7 +17,7 @@ export const formatDataMoveHaltReason = (move: string): string => `data move ${m
 /** Returns the undo's closing message: trading stays halted, and how to resume it. */
 export const describePostUndoTradingHalt = ({
   resumeTrading,
-}: Pick<MoveSettings["commands"], "resumeTrading">): string[] => [
+}: Pick<DataMoveSettings["commands"], "resumeTrading">): string[] => [
   "Trading is halted until you resume it, because the undo discarded the trades since the thaw.",
   `Reconcile with the exchange (${RECONCILE_RUNBOOK_PATH}), and then resume: ${resumeTrading}`,
 ];

@@ -1,7 +1,7 @@
 /** Checks that the legacy host still uses its own Convex, and that no other client writes to the platform's. */
 import { existsSync } from "node:fs";
-import { createMoveRefusalError, type MoveSettings, type DataMoveStepContext } from "../step";
-import { isOn } from "../../../../contracts/app-store";
+import { createDataMoveRefusalError, type DataMoveSettings, type DataMoveStepContext } from "../step";
+import { isEnvFlagEnabled } from "../../../../contracts/app-store";
 import {
   CONVEX_URL_VARIABLE,
   TIMESCALE_URL_VARIABLE,
@@ -21,7 +21,7 @@ const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
  * Returns whether a URL used on the legacy host points at legacy's own Convex. A loopback address counts as that host's
  * address.
  */
-export function isLegacyConvexUrl(url: string, { sourceUrl, hostAddress }: MoveSettings): boolean {
+export function isLegacyConvexUrl(url: string, { sourceUrl, hostAddress }: DataMoveSettings): boolean {
   if (!URL.canParse(url)) return false;
   const [one, other] = [new URL(url), new URL(sourceUrl)];
   const host = LOOPBACK_HOSTS.includes(one.hostname) ? hostAddress : one.hostname;
@@ -46,8 +46,10 @@ export function findEnabledTimescaleFlags(
   host: HostStatus | undefined,
 ): EnabledTimescaleFlag[] {
   return POSTGRES_STORAGE_ENV_FLAGS.flatMap((key) => {
-    const running = DATABASE_WRITER_PROCESSES.filter((writer) => isOn(host?.writers[writer].variables[key]));
-    if (isOn(values[key])) return [{ key, onlyOf: [] }];
+    const running = DATABASE_WRITER_PROCESSES.filter((writer) =>
+      isEnvFlagEnabled(host?.writers[writer].variables[key]),
+    );
+    if (isEnvFlagEnabled(values[key])) return [{ key, onlyOf: [] }];
     return running.length > 0 ? [{ key, onlyOf: running }] : [];
   });
 }
@@ -67,20 +69,20 @@ export async function requireHostReachesTargetConvex(
   const [targetImports, importsSeenByHost] = await Promise.all([
     clients.target.imports(),
     clients.importsFromHost(convexUrl).catch((error: Error) => {
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `the legacy host cannot verify that ${convexUrl} (dataMove.convexUrl) is the platform's Convex: ${error.message}. ${fixHint}`,
       ]);
     }),
   ]);
   if (imported && targetImports.length === 0)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `the platform's Convex, ${clients.target.address}, shows no completed import, ` +
         `although this move has just imported into it. The move recognizes that instance by its import ids, ` +
         `so it is unknown whether the legacy host reaches it at ${convexUrl}. Fix: check its log; ` +
         `then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
     ]);
   if (targetImports.join() !== importsSeenByHost.join())
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ` +
         `${clients.target.address}: its count of completed imports is ` +
         `${importsSeenByHost.length}` +
@@ -92,7 +94,10 @@ export async function requireHostReachesTargetConvex(
 }
 
 /** Returns a problem, with its fix, for each of Nomad's worker and API that is writing to the platform's Convex. */
-export function findNomadWriterProblems(owners: WorkerAndTrafficAssignment, { commands }: MoveSettings): string[] {
+export function findNomadWritingToConvexProblems(
+  owners: WorkerAndTrafficAssignment,
+  { commands }: DataMoveSettings,
+): string[] {
   return [
     ...(owners.worker === "nomad"
       ? [
@@ -113,10 +118,10 @@ export function findNomadWriterProblems(owners: WorkerAndTrafficAssignment, { co
  */
 export async function requireLegacyOwnsWorkerAndTraffic(
   { keys }: DataMoveClients,
-  settings: MoveSettings,
+  settings: DataMoveSettings,
 ): Promise<void> {
-  const problems = findNomadWriterProblems(await keys.owners(), settings);
-  if (problems.length > 0) throw createMoveRefusalError(problems);
+  const problems = findNomadWritingToConvexProblems(await keys.owners(), settings);
+  if (problems.length > 0) throw createDataMoveRefusalError(problems);
 }
 
 /**
@@ -132,7 +137,7 @@ export async function startLegacyWriters(
     // If the worker-owner key does not exist, only legacy can run the worker.
     if (worker === undefined || worker === "legacy") return;
     if (done !== "") await clients.host.stop("worker");
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `worker-owner is ${worker}, and the legacy worker starts only when legacy is the owner: two workers would ingest and reconcile twice. ` +
         `${done || "Nothing was started"}. Fix: give the worker to legacy, and retry: ${settings.commands.giveBack}`,
     ]);
@@ -154,7 +159,7 @@ export async function requireLegacyWritersRunning(
   const { writers } = await host.inspect();
   const stopped = wanted.filter((writer) => !writers[writer].running || !writers[writer].ours);
   if (stopped.length > 0)
-    throw createMoveRefusalError(
+    throw createDataMoveRefusalError(
       stopped.map(
         (writer) =>
           `the legacy ${writer} is not running although it was started. Fix: check its log on the legacy host`,
@@ -175,7 +180,7 @@ export async function requireLegacyConvexUnchanged({
   const { file, tables } = fact("export");
   const fix = `restore the snapshot, and retry: ${settings.commands.import("legacy", file)}`;
   const counts = await clients.source.counts().catch((error: Error) => {
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `legacy's own Convex (${clients.source.address}) does not respond, and the undo needs it: ${error.message}. Nothing was changed. Fix: start it, and retry`,
     ]);
   });
@@ -186,7 +191,7 @@ export async function requireLegacyConvexUnchanged({
   );
   if (wrong.length === 0 && existsSync(file)) wrong.push(...(await clients.source.compare(file)));
   if (wrong.length > 0)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       "legacy's own Convex no longer matches the move's snapshot " +
         `(${wrong.slice(0, 3).join("; ")}${wrong.length > 3 ? `; and ${wrong.length - 3} more` : ""}). ` +
         `Nothing was changed. Fix: ${fix}`,
@@ -298,7 +303,7 @@ export async function requireUnchangedSincePreflight(context: DataMoveStepContex
     findEnvFilesWithWrongConvexUrl(context),
     findWritersWithWrongConvexUrl(context),
   ]);
-  const problems = [...findNomadWriterProblems(owners, settings), ...files, ...writers, ...evidence];
+  const problems = [...findNomadWritingToConvexProblems(owners, settings), ...files, ...writers, ...evidence];
   // Check that the platform's Convex still has the same row counts as its pre-move backup. Skip this when the import is
   // retried, because the first attempt changed those counts.
   if (attempts("import") <= 1) {
@@ -321,7 +326,7 @@ export async function requireUnchangedSincePreflight(context: DataMoveStepContex
       );
   }
   if (problems.length > 0)
-    throw createMoveRefusalError(
+    throw createDataMoveRefusalError(
       problems,
       `The state has changed since this move began, so it stopped without further changes. ` +
         `Find out why, then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,

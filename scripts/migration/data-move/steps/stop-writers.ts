@@ -1,6 +1,6 @@
 /** The step that stops the legacy worker and API, and checks that they stay stopped. */
 import { pollUntil } from "../../../command/poll";
-import { createMoveRefusalError, type DataMoveStep } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep } from "../step";
 import {
   requireUnchangedSincePreflight,
   findEnvFilesWithWrongConvexUrl,
@@ -46,7 +46,7 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
     // A later undo step empties the platform's Convex, so no env file may still point at it.
     const files = await findEnvFilesWithWrongConvexUrl(context);
     if (files.length > 0)
-      throw createMoveRefusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
+      throw createDataMoveRefusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
     // Close the ingestion runs that were interrupted when the move stopped the worker. Legacy's own Convex still shows
     // them as running, which would block ingestion for half an hour.
     if ((await clients.host.inspect()).writers.worker.running === undefined)
@@ -61,7 +61,7 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
     if (running.includes("api")) await waitForHealthyApi(clients, signal);
     await requireLegacyWritersRunning(clients, running);
     const writers = await findWritersWithWrongConvexUrl(context);
-    if (writers.length > 0) throw createMoveRefusalError(writers, `Then resume: ${settings.commands.undo}`);
+    if (writers.length > 0) throw createDataMoveRefusalError(writers, `Then resume: ${settings.commands.undo}`);
   },
 };
 
@@ -77,13 +77,13 @@ export async function requireLegacyWritersStopped({ host, api }: DataMoveClients
       ({ pid, args }) => `the legacy ${writer} (process ${pid}, "${args}") runs ${when}`,
     );
   });
-  if (alive.length > 0) throw createMoveRefusalError(alive);
+  if (alive.length > 0) throw createDataMoveRefusalError(alive);
   const responds = await api.healthy().then(
     () => true,
     () => false,
   );
   if (responds)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `no process of the legacy API runs on its host, but its port still responds: another program serves it, and may write. Find out which program listens there`,
     ]);
 }

@@ -4,9 +4,9 @@
  */
 import { pollUntil } from "../../../command/poll";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../../systems/legacy/variables";
-import { restoreAssignments, replaceEnvValues } from "../env-file";
+import { restoreEnvFileVariables, replaceEnvValues } from "../env-file";
 import { buildDataMoveReportJson, parseMoveId } from "../evidence-record";
-import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { DATABASE_WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../systems/legacy/types";
 import { requireExportHasAllNonEmptyTables, requireUnchangedSinceExport } from "./data";
 import { waitForHealthyApi } from "./stop-writers";
@@ -22,7 +22,7 @@ const DISCARDED_WRITES_FILE = "given-up.zip";
  */
 const EVIDENCE_MAX_AGE_MS = 10 * 60_000;
 
-export const recordMoveVerdictStep: DataMoveStep<"evidence"> = {
+export const recordDataMovePassedStep: DataMoveStep<"evidence"> = {
   id: "evidence",
   title: "Record the evidence",
   phase: "freeze",
@@ -86,7 +86,7 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
     const { verdict, record } = await clients.keys.evidence();
     const by = parseMoveId(record);
     if (verdict !== "pass" || by !== move)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `the record that this move passed validation is not in Consul (found verdict: ${verdict ?? "none"}, ` +
           `by ${by === undefined ? "no move" : `the move ${by}`}): CONVEX_URL is changed only after a recorded validation. ` +
           `The record was changed or deleted. Fix: undo and start over: ${settings.commands.undo}`,
@@ -163,7 +163,7 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
       }
       let text: string;
       try {
-        text = restoreAssignments(now.text, before.text, keys);
+        text = restoreEnvFileVariables(now.text, before.text, keys);
       } catch (error) {
         throw new Error(
           `${path} on the legacy host was edited since the move changed it (${(error as Error).message}); ` +
@@ -219,7 +219,7 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
             ]),
       ];
     });
-    if (elsewhere.length > 0) throw createMoveRefusalError(elsewhere);
+    if (elsewhere.length > 0) throw createDataMoveRefusalError(elsewhere);
     return { at };
   },
   async undo({ clients, file, say, optionalFact: maybe, move, settings }) {
@@ -244,7 +244,7 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
     await clients.target.exportTo(path);
     const { problems, tables } = await clients.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `${path}, the only copy of the writes since legacy switched to the platform's Convex, is invalid: ` +
           `${problems[0].place}: ${problems[0].what}; nothing was replaced. ` +
           `Undo again: ${settings.commands.undo}`,
@@ -294,7 +294,7 @@ export const verifyWorkerWritesToNewConvexStep: DataMoveStep<"writing"> = {
       .filter(([table, rows]) => counts[table] !== rows)
       .map(([table]) => table);
     if (left.length > 0)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `the worker writes to the platform's Convex, but another client still writes to legacy's (${left.join(", ")}). ` +
           `Each has rows that the other lacks; find that client, and point it at ${settings.convexUrl}`,
       ]);

@@ -1,5 +1,5 @@
 /** Verifies that nothing writes to legacy's Convex while the data move copies it. */
-import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { DataMoveClients } from "../clients";
 import { requireLegacyWritersStopped } from "./stop-writers";
 
@@ -13,13 +13,13 @@ export const verifyLegacyConvexIdleStep: DataMoveStep<"quiet"> = {
     const after = await readWriteActivity(clients);
     const changes = describeActivityChanges(before, after);
     if (changes.length > 0)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         `legacy's Convex changed within ${settings.quietFor} although worker and API are stopped (${changes.join(", ")}): ` +
           `another client writes, and the move would lose its rows. ` +
           `Find it (the tailnet's other machines, a cron job, Convex's own scheduled functions), stop it, and resume the move`,
       ]);
     if (Object.keys(after.counts).length === 0)
-      throw createMoveRefusalError([
+      throw createDataMoveRefusalError([
         "legacy's Convex reports no rows although it had some in the preflight, so the move would copy nothing. Fix: check its log and storage, and resume the move",
       ]);
     return after;
@@ -67,7 +67,7 @@ export async function requireNoWritesSinceLegacyStopped({
   );
   const changes = describeActivityChanges(fact("quiet"), await readWriteActivity(clients));
   if (changes.length > 0)
-    throw createMoveRefusalError([
+    throw createDataMoveRefusalError([
       `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Start over: ${startOverCommands}`,
     ]);
 }

@@ -1,5 +1,5 @@
 /** Compares the settings in legacy's env files with those that the platform gives the app. Performs no I/O. */
-import { inPostgres, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
+import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import {
   buildEnvContract,
   ENV_CONTRACT,
@@ -9,7 +9,7 @@ import {
 } from "../../../../contracts/env";
 import type { EnvEntry } from "../../../../contracts/env-entry";
 import { ENV_RANGES } from "../../../../contracts/env-ranges";
-import { catalogErrors, ingestedPairs, toExchangePairName } from "../../../../contracts/markets";
+import { findDuplicatePairErrors, ingestedPairs, toExchangePairName } from "../../../../contracts/markets";
 import { SECRETS } from "../../../../contracts/secrets";
 import type { AppService } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
@@ -110,7 +110,10 @@ function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSetting
       if (!ENV_CONTRACT.includes(entry) && isSetElsewhere) continue;
       const store = STORE_SWITCH_KEYS.find((name) => name === key);
       const before = effectiveValue(entry, legacy[key]);
-      const after = effectiveValue(entry, store ? String(inPostgres(tuning[section], store)) : tuning[section][key]);
+      const after = effectiveValue(
+        entry,
+        store ? String(isStoredInPostgres(tuning[section], store)) : tuning[section][key],
+      );
       if (before === after) continue;
       const obstacle = findObstacle(entry, service, before);
       // If a setting differs in the same way for several services, report it as one difference.
@@ -155,7 +158,7 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
   const readSection = (key: string): string[] =>
     readPairs(legacy[key]) ?? readPairs(ENV_CONTRACT.find((entry) => entry.key === key)?.default) ?? [];
   const [gold, crypto] = [readSection("MARKET_GOLD_PAIRS"), readSection("MARKET_CRYPTO_PAIRS")];
-  const overlap = catalogErrors({ gold, crypto }).length > 0 ? "invalid" : undefined;
+  const overlap = findDuplicatePairErrors({ gold, crypto }).length > 0 ? "invalid" : undefined;
   const compare = (
     key: string,
     field: keyof typeof markets,

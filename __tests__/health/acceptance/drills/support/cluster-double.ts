@@ -4,7 +4,7 @@
  */
 import { JOBS } from "../../../../../contracts/services";
 import type { InferenceDrillCluster } from "../../../../../scripts/drill/acceptance/inference";
-import type { HealthyAllocation, TestFileStorageClient } from "../../../../../scripts/drill/acceptance/cluster";
+import type { HealthyAllocation, DrillFileStorageClient } from "../../../../../scripts/drill/acceptance/cluster";
 import type { ProbeTarget } from "../../../../../scripts/drill/acceptance/availability-probes";
 
 const MOVING = [JOBS.api, JOBS.frontend, JOBS.rlService];
@@ -98,7 +98,7 @@ export class ClusterDouble implements InferenceDrillCluster {
   };
   longestIngestionGap = () => Promise.resolve(this.planted.gapMs ?? 1_500);
 
-  readonly files: TestFileStorageClient = {
+  readonly files: DrillFileStorageClient = {
     store: (content) => {
       if (this.time < this.downUntil) return Promise.reject(new Error("Convex answered 503"));
       const id = `file-${(this.serial += 1)}`;
