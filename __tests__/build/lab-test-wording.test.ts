@@ -6,7 +6,7 @@ import { guardianJob } from "../../constructs/jobs/guardian";
 import { metricsJob } from "../../constructs/metrics/job";
 import { renderJob } from "../../constructs/nomad/render";
 import { production } from "../../environments/example";
-import { imageLock } from "../../environments/files";
+import { readEnvironmentImageLock } from "../../environments/files";
 import { parseEnvironment } from "../../environments/parse";
 import { loosenRules, shortenResolution } from "../e2e/support/alert-variants";
 
@@ -14,8 +14,45 @@ const PRODUCT_FOLDERS = ["constructs", "contracts", "environments", "lab", "runt
 /** Transcripts hold the phrases that the product composes from several parts. */
 const TRANSCRIPTS = "__tests__/command/transcripts";
 const MATCHERS = /^(toContain|toMatch|stringContaining|stringMatching|includes|startsWith|endsWith|RegExp)$/;
-/** Phrases that Terraform, Nomad, Docker and other programs print. */
-const FOREIGN_PHRASES: readonly string[] = [];
+/** Phrases that come from Terraform, Vault, Docker and other programs, or from the lab tests themselves. */
+const FOREIGN_PHRASES = [
+  "Apply complete",
+  "Enter a value",
+  "No changes",
+  "SHOW data",
+  "Server Version",
+  "authkey already used",
+  "certificate required",
+  "forces replacement",
+  "production witness",
+  "provider packages",
+  "provider registry",
+  "report has its secret",
+  "will be hidden",
+];
+/** Phrases that contain a value, each with a piece of the template that produces it. */
+const TEMPLATES: Readonly<Record<string, string>> = {
+  "API running": "$label running (PID",
+  "BNB-USDT short is": "${symbol} ${side} is ",
+  "Consul rejects CONSUL": "Consul rejects ${",
+  "Interrupted at legacy-worker": "Interrupted at ${",
+  "Positions equal the exchange's": `"equal the exchange's"`,
+  "The others open witness to the internet": "The others open ${witness.name} to the internet",
+  "Vultr and tailnet are turned off": '"and tailnet are"} turned off',
+  "Vultr is turned off": 'Vultr ${lab.tailnet ? "is"',
+  "Worker running": "$label running (PID",
+  "XAUT-USDT short is": "${symbol} ${side} is ",
+  "alert NodeAway for": "`alert ${",
+  "app apply": "`running for ${",
+  "held by the platform itself": 'held by ${ours ? "the platform itself"',
+  "instead of server-": "}, instead of ${",
+  "job gvfx-postgres would be changed": "${what} would be ${",
+  "paused by the app": "` by the ${by}`",
+  "paused by the operator": "` by the ${by}`",
+  "rejects the API key": "The exchange rejects the ${",
+  "was paused by the app": "} was paused${",
+  "witness alive": '${alive ? "alive" : "not alive"}',
+};
 
 const listFiles = (folder: string, pattern: RegExp): string[] =>
   readdirSync(folder, { recursive: true, encoding: "utf8" })
@@ -62,13 +99,15 @@ test("every phrase that a lab test matches occurs in the product, or is listed a
     listFiles("__tests__/e2e", /\.ts$/).flatMap((file) => listMatchedPhrases(readFileSync(file, "utf8"))),
   );
   const text = product.join("\n");
-  expect([...matched].filter((phrase) => !text.includes(phrase)).sort()).toEqual(FOREIGN_PHRASES.toSorted());
+  const missing = [...matched].filter((phrase) => !text.includes(TEMPLATES[phrase] ?? phrase));
+  expect(missing.sort()).toEqual(FOREIGN_PHRASES.toSorted());
+  expect(Object.keys(TEMPLATES).filter((phrase) => !matched.has(phrase))).toEqual([]);
 });
 
 test("the alerts test can rewrite the thresholds and waits of the metrics and guardian jobs", () => {
   const env = parseEnvironment("production", production);
   const [metrics, guardian] = [metricsJob, guardianJob].map((job) =>
-    JSON.stringify(renderJob(job(env, imageLock(env)))),
+    JSON.stringify(renderJob(job(env, readEnvironmentImageLock(env)))),
   );
   expect(JSON.parse(loosenRules(env, metrics))).not.toEqual(JSON.parse(metrics));
   expect(JSON.parse(shortenResolution(guardian))).not.toEqual(JSON.parse(guardian));

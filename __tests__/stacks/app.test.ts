@@ -6,7 +6,7 @@ import { synthesizeStacks } from "./support/synthesized";
 const stack = synthesizeStacks(environment).app;
 const jobs = jobsById(stack);
 
-test.each(Object.keys(jobs))("the job %s never runs on the witness node", (id) => {
+test.each(Object.keys(jobs))("%s never runs on the witness", (id) => {
   for (const group of jobs[id].TaskGroups) expect(constraintsOf(group)).toContain("node.class != witness");
 });
 

@@ -152,7 +152,7 @@ export const binanceSchema = z.strictObject({
 
 export const metricsSchema = z.strictObject({
   /**
-   * Port of the metrics dashboard, which runs on the app node that is not the data node. Only operators can reach it.
+   * Port of the metrics page, which runs on the app node that is not the data node. Only operators can reach it.
    */
   port: portNumber(9090),
   /** Metrics retention. */

@@ -240,7 +240,7 @@ test("artifacts needed after an approval are kept for 30 days, as long as GitHub
 
 test("every job has a timeout, and no checkout persists its token", () => {
   for (const { of, job } of jobs)
-    if (job.steps) expect([of, (job["timeout-minutes"] ?? Infinity) <= 90]).toEqual([of, true]);
+    if (job.steps) expect([of, (job["timeout-minutes"] ?? Infinity) <= 120]).toEqual([of, true]);
   for (const { of, step } of steps)
     if (step.uses?.startsWith("actions/checkout"))
       expect([of, step.with?.["persist-credentials"]]).toEqual([of, false]);

@@ -140,7 +140,7 @@ export const RUNBOOK_PARTS = {
     const { check, steps, verification } = readWritten(env, "patch-day");
     const named = pick(steps, {
       halt: "trading halt",
-      silence: "--for",
+      silence: "NAME --for",
       reboot: "systemctl reboot",
       wait: " status`",
       endSilence: "--end",

@@ -8,7 +8,7 @@ import { appendFileSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stripVTControlCharacters } from "node:util";
-import { quoted } from "../../../contracts/shell";
+import { quoteShellWord } from "../../../contracts/shell";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import type { RunbookStep } from "../../../scripts/build/runbooks/runbook";
@@ -22,7 +22,7 @@ import { codeBlocksIn, commandsIn } from "./runbook-text";
 
 const LOG = ".gvfx/lab/logs/runbooks.log";
 const KIT_PROMPTS = ["? Passphrase of the kit:", "? Passphrase of the new kit:", "? Repeat it:"];
-const TWO_WORKERS = /two workers|more than one worker/i;
+const TWO_WORKERS = /two workers/i;
 
 export interface RunOptions {
   /** Exit statuses that are expected. @default [0] */
@@ -130,11 +130,13 @@ export class Operator {
   /** Runs a command on a pseudo-terminal, and answers its prompts. */
   private async execute(template: string, { values = {}, on, unsealKey, passphrase }: RunOptions) {
     const typed = Object.entries(values).reduce((text, [name, value]) => text.replaceAll(name, value), template);
-    const command = on ? `${sshCommandForServer(this.env, on)} ${quoted(typed)}` : typed;
+    const command = on ? `${sshCommandForServer(this.env, on)} ${quoteShellWord(typed)}` : typed;
     // Stands in for the operator's SSH agent and known_hosts.
     const isUp = readStackOutputs(this.env, "lab") !== undefined;
     const login = isUp
-      ? writeSshLoginFiles(this.env, this.env.lab!, readLabEndpointsAndCredentials(this.env)).map(quoted).join(" ")
+      ? writeSshLoginFiles(this.env, this.env.lab!, readLabEndpointsAndCredentials(this.env))
+          .map(quoteShellWord)
+          .join(" ")
       : "";
     const line = `ssh() { command ssh -o ConnectTimeout=10 ${login} "$@"; }; stty cols 200; ${command}`;
     const began = Date.now();

@@ -78,5 +78,5 @@ export async function expectOvertaken(sleeping: SleepingCommand, newer: () => Pr
   );
   expect(await readVersions()).toEqual(versions);
   expect(status).not.toBe(0);
-  expect(output).toContain("without cleanup or rollback");
+  expect(output).toContain("without cleaning up or rolling back");
 }

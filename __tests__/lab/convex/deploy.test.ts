@@ -110,7 +110,7 @@ describe("the Convex double's store of deployed functions", () => {
 
   test("a push that contains Convex components is refused", () => {
     expect(() => new DeploymentStore(new MemoryFacts()).start({ ...push(), componentDefinitions: [{}] })).toThrow(
-      "1 components",
+      "1 Convex components",
     );
   });
 

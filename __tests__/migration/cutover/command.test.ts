@@ -38,7 +38,7 @@ test("a cutover without a completed data move does not start, and cutover plan r
   await operator.reads("the data was not moved", "run");
   expect(JSON.parse((await cutover("plan", "--json")).out)).toEqual({
     atItsEnd: false,
-    problems: [expect.stringContaining('"data-move"')],
+    problems: [expect.stringContaining("(data-move)")],
   });
   await operator.reads("nothing was cut over", "roll-back");
   expect(ledger.texts).toEqual([]);

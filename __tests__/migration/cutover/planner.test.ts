@@ -113,10 +113,10 @@ test("after a rollback, the whole cutover is planned again, and there is nothing
 
 test("the cutover planner reports all blockers at once, such as a missing data move and a retired legacy host", () => {
   const said = problems(planCutover(inputs([], "forward", { retired: true, evidence: { dataMove: "none" } })));
-  expect(said).toMatch(/"data-move".*gvfx data move$/m);
+  expect(said).toMatch(/\(data-move\).*gvfx data move$/m);
   expect(said).toMatch(/legacy\.retired = false/);
   expect(problems(planCutover(inputs([], "forward", { evidence: { dataMove: "fail" } })))).toMatch(
-    /"data-move".*"fail"/,
+    /\(data-move\).*"fail"/,
   );
 });
 
