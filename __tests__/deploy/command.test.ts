@@ -12,7 +12,7 @@ import type { VolumeInitializationClients } from "../../scripts/deploy/first-dep
 import { createHcpRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
-import { openProcedureClaims } from "../../scripts/procedure/open-claims";
+import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
 import { connect } from "../../scripts/systems/connect";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript } from "../command/support/transcript";
@@ -26,7 +26,7 @@ const home = process.cwd();
 let folder: string;
 let consul: ConsulDouble;
 const withConsul = () => ({ CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url });
-const claims = () => openProcedureClaims(connect(environment, withConsul(), () => ""));
+const claims = () => connectToProcedureClaimStore(connect(environment, withConsul(), () => ""));
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
   folder = mkdtempSync(join(tmpdir(), "gvfx-deploy-"));

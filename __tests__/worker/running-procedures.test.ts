@@ -9,7 +9,7 @@ import {
 import { openCutoverLedger } from "../../scripts/migration/cutover/connect";
 import { performInitialWorkerHandover } from "../../scripts/lab/worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
-import { openProcedureClaims } from "../../scripts/procedure/open-claims";
+import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./support/consul-double";
 import { Operator } from "./support/operator";
 
@@ -57,7 +57,7 @@ describe("a data move", () => {
   });
 
   test("stops blocking the worker's handover to Nomad once it has released its claim (lock)", async () => {
-    const held = await openProcedureClaims(connection()).take("data-move", MOVE);
+    const held = await connectToProcedureClaimStore(connection()).take("data-move", MOVE);
     await operator.gives(...TO_NOMAD);
     expect(operator.owner).toBe("legacy");
     await held.release();
@@ -114,7 +114,7 @@ test("lab up does not hand the worker to Nomad while a data move is in progress"
       choice,
       commands: buildLeaseCommandHints(operator.env),
       stopLegacy: async () => undefined,
-      claim: () => openProcedureClaims(connection()).take("give-nomad"),
+      claim: () => connectToProcedureClaimStore(connection()).take("give-nomad"),
     });
   expect(await up()).toMatch(/legacy.*laptop/);
   await expect(up("nomad")).rejects.toThrow("laptop");

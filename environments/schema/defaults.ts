@@ -14,7 +14,7 @@ export const HASHICORP_RELEASES_URL = "https://releases.hashicorp.com";
 export const DEFAULT_VERSIONS = { nomad: "2.0.5", consul: "1.21.4" } as const;
 export const REGISTRY_CREDENTIALS_FILE = "/etc/nomad.d/registry.json";
 
-export function releaseUrl(
+export function buildHashicorpDownloadUrl(
   program: string,
   version: string,
   architecture = "amd64",
@@ -61,7 +61,7 @@ export function defaultsFor(file: unknown) {
     `http://gvfx-${service}.service.${text(["consul", "domain"], "consul")}:${number(["ports", service], DEFAULT_PORTS[service])}`;
   const program = (id: keyof typeof DEFAULT_VERSIONS) => {
     const version = text(["versions", id, "version"], DEFAULT_VERSIONS[id]);
-    return { version, url: releaseUrl(id, version) };
+    return { version, url: buildHashicorpDownloadUrl(id, version) };
   };
   const ssh = { port: 22 };
   // The app's default RL service timeout of 15 s would abort a training call, which takes up to 20 minutes.

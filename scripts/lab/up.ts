@@ -33,7 +33,7 @@ import { performInitialWorkerHandover } from "./worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../worker/lease-access";
 import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
-import { openProcedureClaims } from "../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import { requireNoCrashLoopingContainer } from "./crash-loops";
 
 interface LabDeployOptions {
@@ -194,7 +194,7 @@ export async function deployLab(
         return performInitialWorkerHandover(sources, {
           choice: owner,
           commands: buildLeaseCommandHints(env),
-          claim: () => openProcedureClaims(connection, report).take("give-nomad"),
+          claim: () => connectToProcedureClaimStore(connection, report).take("give-nomad"),
           stopLegacy: async () => {
             if ((await findWorkersWithoutLease(connection)).length > 0)
               await connectToLegacyHost(connection).stop("worker");

@@ -38,7 +38,10 @@ export function setInferredCutoverClaimReader(reader: ClaimReader): void {
  * the cutover's recorded steps.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export function openProcedureClaims(connection: Connection, say?: (line: string) => void): ProcedureClaimClient {
+export function connectToProcedureClaimStore(
+  connection: Connection,
+  say?: (line: string) => void,
+): ProcedureClaimClient {
   return new ProcedureClaimClient({
     ...createOptions(connection),
     say,
@@ -47,7 +50,7 @@ export function openProcedureClaims(connection: Connection, say?: (line: string)
 }
 
 /**
- * Returns a client for only the claims (locks) stored in Consul. Unlike `openProcedureClaims`, it does not infer an
+ * Returns a client for only the claims (locks) stored in Consul. Unlike `connectToProcedureClaimStore`, it does not infer an
  * unfinished cutover's claim from the cutover's recorded steps, so it works without Nomad.
  */
 export function openConsulOnlyClaimClient(
@@ -100,7 +103,7 @@ export function takeClaimOrAskToContinueWithout(
   id?: string,
   locked?: boolean,
 ): Promise<HeldClaim | undefined> {
-  return takeOrConfirm(task, () => openProcedureClaims(task.connection, task.logError).take(kind, id, locked));
+  return takeOrConfirm(task, () => connectToProcedureClaimStore(task.connection, task.logError).take(kind, id, locked));
 }
 
 /** Takes the Consul lock (claim) for deploying `stacks`. Otherwise like {@link takeClaimOrAskToContinueWithout}. */

@@ -7,7 +7,7 @@ import type { CommandIo } from "../command/io";
 import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
 import { EXIT_CODE } from "../command/exit-codes";
-import { openProcedureClaims } from "../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import { requireNoAppJobsInOtherNamespaces } from "../systems/existing-app-jobs";
 import { findWorkersWithoutLease } from "../systems/legacy/connect";
 import type { Connection } from "../systems/connection";
@@ -106,7 +106,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
           const result = await handOverWorker(sources, to, {
             commands,
             legacyWorkerStopped,
-            claim: () => openProcedureClaims(connection, say).take(`give-${to}`),
+            claim: () => connectToProcedureClaimStore(connection, say).take(`give-${to}`),
             seeUnleased: () => unleased(connection),
             timeout,
             signal,

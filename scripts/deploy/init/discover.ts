@@ -5,7 +5,7 @@ import {
   appImages,
   DEFAULT_VERSIONS,
   REGISTRY_CREDENTIALS_FILE,
-  releaseUrl,
+  buildHashicorpDownloadUrl,
 } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";
 import type { ProcessEnvVariables } from "../../command/io";
@@ -281,10 +281,10 @@ async function discoverVersions(
   const program = async (id: string, found: string): Promise<{ version: string; url?: string; sha256: string }> => {
     const set = (field: string): string | undefined => findOverride(overrides, ["versions", id, field]);
     const version = set("version") ?? found;
-    const url = set("url") ?? releaseUrl(id, version, architecture, releases);
+    const url = set("url") ?? buildHashicorpDownloadUrl(id, version, architecture, releases);
     if (!URL.canParse(url)) throw new UserError(`"${url}" is not a URL.\nFix: correct --set versions.${id}.url`);
     const sha256 = set("sha256") ?? (await fetchReleaseChecksum(download, id, version, url));
-    return { version, url: url === releaseUrl(id, version) ? undefined : url, sha256 };
+    return { version, url: url === buildHashicorpDownloadUrl(id, version) ? undefined : url, sha256 };
   };
   const running = sortVersions(selectNodesRunningNomad(nodes).map(({ nomad }) => nomad.Version.Version));
   const [nomad, consul] = await Promise.all([

@@ -2,7 +2,7 @@
  * Reads, evaluates and formats the Consul locks (claims) that gvfx commands hold while they change the cluster, for
  * `gvfx status`.
  */
-import { openProcedureClaims } from "../../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import { formatClaim, type ProcedureClaimStatus } from "../../procedure/claims";
 import type { Connection, SuggestedCommandLines } from "../../systems/connection";
 import { tryQuery } from "./observation";
@@ -20,7 +20,7 @@ export interface ObservedProcedureClaims {
 export async function readProcedureClaims(connection: Connection): Promise<ObservedProcedureClaims> {
   let ledgerError: string | undefined;
   const asReader = { ...connection, nomad: () => connection.nomad("reader") };
-  const claims = await tryQuery(() => openProcedureClaims(asReader, (line) => (ledgerError = line)).inspect());
+  const claims = await tryQuery(() => connectToProcedureClaimStore(asReader, (line) => (ledgerError = line)).inspect());
   return { claims, ledgerError };
 }
 

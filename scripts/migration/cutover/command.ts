@@ -8,7 +8,7 @@ import { formatJson, parseJson } from "../../command/json";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { DOCTOR_EXIT_CODE_BY_VERDICT } from "../../health/doctor/report";
-import { openProcedureClaims } from "../../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
 import { isDisposableEnvironment } from "../../systems/connect";
 import { listCutoverWarnings } from "../checklist/progress";
@@ -266,15 +266,17 @@ function openCutover(connection: Connection, access: CutoverClientsOptions): Cut
     settings: buildCutoverSettings(connection.env),
     dataMoveVerdict: () => readDataMoveVerdict(connection),
     claim: (direction) =>
-      openProcedureClaims(connection, access.say).take(
+      connectToProcedureClaimStore(connection, access.say).take(
         direction === "forward" ? "cutover" : "roll-back",
         CUTOVER_CLAIM_ID,
       ),
     listOtherProcedures: async () =>
-      describeUnfinishedClaims(await openProcedureClaims(connection).all(), gvfxInvocation(connection.env.name), [
-        CUTOVER_CLAIM_ID,
-      ]),
-    endClaim: () => openProcedureClaims(connection).end(CUTOVER_CLAIM_ID),
+      describeUnfinishedClaims(
+        await connectToProcedureClaimStore(connection).all(),
+        gvfxInvocation(connection.env.name),
+        [CUTOVER_CLAIM_ID],
+      ),
+    endClaim: () => connectToProcedureClaimStore(connection).end(CUTOVER_CLAIM_ID),
     clients: () => createCutoverClients(connection, access),
   };
 }

@@ -9,7 +9,7 @@ import { localDataPath, createConvexClients, type ConvexClients } from "../../da
 import type { ProgressReporter } from "../../command/progress";
 import { copySnapshotWithEmptiedTables } from "../../data/snapshot/reduce";
 import { omitCredentialVariables } from "../../systems/credentials";
-import { openProcedureClaims } from "../../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { secretStoreName } from "../../systems/secret-store";
 import { findStoredSecret } from "../../systems/secrets";
@@ -128,8 +128,8 @@ export async function createDataMoveClients(
     },
     keys: {
       ...createDataMoveConsulClient(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
-      hold: (move) => openProcedureClaims(connection, say).take("data-move", move),
-      end: (move) => openProcedureClaims(connection).end(move),
+      hold: (move) => connectToProcedureClaimStore(connection, say).take("data-move", move),
+      end: (move) => connectToProcedureClaimStore(connection).end(move),
     },
     app: await resolveConvexFunctionsSourceCode(dataMove.app, {
       checkout,
