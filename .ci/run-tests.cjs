@@ -111,7 +111,7 @@ function runSetWithoutChanges(name, output, failsOnSkip) {
   if (changed.length === 0) return result;
   const lines = [
     `${name}: FAILED, the checkout changed while the tests ran: ${changed.join(", ")}`,
-    "  Fix: make the test work on a copy. If you edited the files yourself, run the set again",
+    "  Fix: make the test edit a copy of the checkout. If you edited the checkout yourself, run the test set again",
   ];
   return { ok: false, lines: [...result.lines, ...lines] };
 }

@@ -216,7 +216,7 @@ test.concurrent("a rollout step fails when the cluster does not become healthy",
 });
 
 test.concurrent(
-  "a rollout step fails when Consul reports the server unhealthy, because JWKS would be unreachable",
+  "a rollout step fails while Consul lists the node's Nomad server as unhealthy, because workload logins could not fetch Nomad's signing keys from it",
   async () => {
     const node = await double().settled();
     node.unset("consul");

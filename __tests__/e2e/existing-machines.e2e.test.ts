@@ -342,7 +342,7 @@ describeUnless(labMissing(), "existing machines", () => {
   check("the leaders' node fails during RL inference and training", 20, loseNodeDuringTraining);
 
   for (const node of [...NODES].reverse())
-    step(`ingestion: ${node} is killed with both leaders, and returns`, 15, async () =>
+    step(`ingestion recovers with one worker after ${node} is killed while it leads Consul and Nomad`, 15, async () =>
       loseNode(node, await workers()),
     );
 

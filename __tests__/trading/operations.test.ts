@@ -170,7 +170,7 @@ describe("resume", () => {
     expect(consul.record).toBeUndefined();
   });
 
-  test("ends a halt that is recorded only in the kill switches' reasons, with a resume time no earlier than the latest halt time", async () => {
+  test("ends a trading halt that the app's kill switches record but Consul does not, and dates the resume no earlier than that halt", async () => {
     const { access, consul, platform, legacy } = createPlatform(undefined, false);
     const ahead = "2026-11-27T00:00:00.000Z";
     platform.state.reason = formatKillSwitchReason(HALT);

@@ -62,8 +62,7 @@ function workerJobViolations(job: UnvalidatedJob): string[] {
       group.Update &&
         group.Update.Canary !== 0 &&
         `has ${group.Update.Canary} canaries: a canary runs alongside the worker. Fix: use a singleton group`,
-      Boolean(group.Spreads?.length) &&
-        "has a spread: it applies only to multiple replicas. Fix: use a singleton group",
+      Boolean(group.Spreads?.length) && "has a spread block, which applies only to multiple replicas. Fix: remove it",
       disconnectViolation(group),
       Object.keys(group.RestartPolicy ?? {}).length === 0 &&
         "has an empty restart policy: Nomad's default gives up after two attempts, and each minute without the worker leaves a gap in the market data. Fix: set a restart policy",

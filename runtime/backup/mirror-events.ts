@@ -113,8 +113,8 @@ export class EventBatcher {
   #finishBatch(until: number, sentAt: number): EventBatch {
     // Add 1 ms, because MinIO truncates event times to milliseconds.
     const clockOffset = until + 1 - sentAt;
-    // MinIO's event queue can have overflowed only if MinIO published a full queue of events before this process
-    // received the first of them.
+    // Events may have been dropped if MinIO published a full queue of them before this process received the first.
+    // The clock offsets convert this process's receive times to MinIO's clock for that comparison.
     const overflowed = this.#minWindowGap <= Math.max(clockOffset, this.#clockOffset);
     const batch = { until, versions: this.#versions, complete: !overflowed && !this.#discarded };
     this.#versions = [];

@@ -90,7 +90,7 @@ export async function findBackups(
   );
   if (!newest)
     throw new Error(
-      `${from === "local" ? "no node that answers has a" : `${from} has no`} backup repository${unread.length > 0 ? ` (${unread.join("; ")})` : ""}; ` +
+      `${from === "local" ? "no reachable node has a" : `${from} has no`} backup repository${unread.length > 0 ? ` (${unread.join("; ")})` : ""}; ` +
         `${env.dataPlane.backup.s3 ? "restore from the off-site copy: --from s3" : "recover the node that has the backups; there is no off-site copy (dataPlane.backup.s3)"}`,
     );
   if (from === "local" && !hasCurrentBackups(newest))
