@@ -110,10 +110,13 @@ describeUnless(dataTestsMissing(), "runbooks", () => {
       expect(await operator.runAll(find.checkCommands)).toMatch(new RegExp(`${otherNode} .* (down|disconnected)`));
       expect(await operator.awaitChecks(worker.checkCommands, 90)).toContain(dataNode.name);
       await operator.follow(explainWorker);
-      const smoke = await operator.runAll(app.checkCommands, { accept: [1] });
-      expect(smoke).toMatch(/pass +new rows arrive/);
-      for (const { on } of lab.published.filter(({ machine }) => machine === dataNode.name))
-        expect(smoke).not.toMatch(new RegExp(`fail .*:${on}`));
+      // The page allows a minute for the lost node's gateway to leave DNS.
+      await eventually(60, async () => {
+        const smoke = await operator.runAll(app.checkCommands, { accept: [1] });
+        expect(smoke).toMatch(/pass +new rows arrive/);
+        for (const { on } of lab.published.filter(({ machine }) => machine === dataNode.name))
+          expect(smoke).not.toMatch(new RegExp(`fail .*:${on}`));
+      });
       expect(await operator.follow(explainJobs, { accept: [1] })).toContain(JOBS.backupStream);
     } finally {
       await gvfxLab("heal");

@@ -45,7 +45,7 @@ export class MarketDataSpotChecker {
 
   /**
    * @param flushMs Time within which the app stores a WebSocket frame from the exchange.
-   * @param isRepairing If false, no row is written, so every difference that lasts for a few attempts is reported.
+   * @param isRepairing If false, no row is written, so a row is reported once it differs from the exchange's in several checks.
    */
   constructor(
     private readonly pairs: readonly string[],

@@ -52,6 +52,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
         normal: `new rows arrive, and only requests to the lost node fail. Without ${dataPlane.node}, all data reads fail`,
         checkCommands: [`${gvfx} smoke`],
         otherwise: [
+          "In the first minute, a service can still resolve the lost node's gateway, and its call then hangs. Repeat the check.",
           `List the failed deployments: ${inlineCode(`${gvfx} why`)}. ` +
             "It also lists the jobs that are pinned to the lost node, such as the backup's stream, and so exits with 1 until that node is back.",
         ],

@@ -121,7 +121,7 @@ export interface DataMoveConsulClient {
 
 /** The source code of the app's Convex functions, at the pinned revision. */
 export interface ConvexFunctionsSourceCode {
-  /** Identifies the source in messages and in the move's report, such as "16f2e8d… of git@…". */
+  /** Identifies the app's source code in messages and in the move's report, such as "16f2e8d… of git@…". */
   readonly name: string;
   /**
    * Verifies that the functions can be obtained.
