@@ -23,7 +23,7 @@ export function readEnvironmentFile(file: string): unknown {
     throw new SourceError(
       `${file}: no such file\n` +
         `GVFX_ENV contains "/" or ".", so it is treated as the path of an environment file.\n` +
-        `Fix: set GVFX_ENV to the path of a .ts, .js or .json file, or a name without them`,
+        `Fix: set GVFX_ENV to the path of a .ts, .js or .json file, or to an environment name without "/" or "."`,
     );
   const text = decodeTextBytes(readFileSync(file));
   const outfile = `${file}.cjs`;

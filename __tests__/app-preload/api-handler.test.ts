@@ -28,7 +28,7 @@ function createApi(folder = join(root, "task/work")) {
   };
 }
 
-test("on startup the API wrapper deletes a previous process's busy marker file, and serves the lock report without calling the app", async () => {
+test("on startup the API wrapper deletes a stale busy marker file, and reports the held ingestion locks without calling the app", async () => {
   writeFileSync(join(root, "busy"), "");
   const { handle, isBusy } = createApi(root);
   const response = await handle(new Request(`http://api${APP_STATUS_REPORT_HTTP_PATH}`), undefined);

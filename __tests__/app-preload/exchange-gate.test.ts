@@ -148,7 +148,7 @@ test.each(["v2/trade/order", "v2/quote/contracts"])(
   },
 );
 
-test("with the preload's corrections disabled, the circuit breaker blocks no request but still records the exchange's ban", async () => {
+test("with the workarounds for app bugs disabled, the circuit breaker blocks no request but still records the exchange's ban", async () => {
   const { exchange, gate, get, requests } = createApp({ isCorrecting: false });
   exchange.configure({ bannedUntil: NOW + HOUR_MS });
   for (let attempt = 0; attempt < 6; attempt++) expect((await get(BTC)).code).toBe(100410);

@@ -111,7 +111,7 @@ test("the preload wraps neither fetch nor Bun.serve if its work folder variable 
   expect(preload(API).isWrapped).toEqual({ fetch: false, serve: false });
 });
 
-test("in a process with GVFX_JOB set, the preload makes loading the worker's entry point throw", () => {
+test("a user-declared job's process (GVFX_JOB is set) cannot start the trading worker: loading its entry point throws", () => {
   const onLoad = jest.fn();
   preload(SCRIPT, { GVFX_JOB: "report" }).bun.plugin.mock.calls[0][0].setup({ onLoad });
   const [{ filter }, load] = onLoad.mock.calls[0];
@@ -136,7 +136,7 @@ test.each([
   [WORKER, "off", 2],
   [SCRIPT, "on", 2],
 ])(
-  "the entry point %s, with the preload's corrections %s, sends %d of two requests for a pair paused by the exchange",
+  "the entry point %s, with the workarounds for the app's market data bugs %s, sends %d of two requests for a pair that the exchange has paused",
   async (main, value, count) => {
     const { sent, market } = preload(main, { [MARKET_CORRECTIONS_ENV_VARIABLE]: value });
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
@@ -188,7 +188,7 @@ describe("the worker's market data maintenance", () => {
   });
 
   test.each(["on", "off"])(
-    "checks whether the app's kline (candle) parser is faulty only if the preload's corrections are on (here: %s)",
+    "checks whether the app's kline (candle) parser is faulty only if the workarounds for its market data bugs are on (setting: %s)",
     async (value) => {
       const { app } = preload(WORKER, { ...PAIRS, [MARKET_CORRECTIONS_ENV_VARIABLE]: value });
       app.parseBingxWsMessage = () => [{ open_time: "2026-01-01T00:00:00.000Z" }];
@@ -219,7 +219,7 @@ test.each<[Record<string, string>, string[], string[]]>([
   [{ TRADINGVIEW_USE_BROWSER: "true" }, ["/usr/bin/google-chrome"], []],
   [{ TRADINGVIEW_USE_BROWSER: "true", TRADINGVIEW_PLAYWRIGHT_EXECUTABLE_PATH: "/own" }, ["/own"], []],
 ])(
-  "with the app settings %j and the existing files %j, these settings are reported for a missing file: %j",
+  "with the app settings %j and the existing files %j, the settings reported as needing a file that is missing are %j",
   (env, files, problems) => {
     expect(Object.keys(findSettingsWithMissingFiles(env, (path) => files.includes(path)))).toEqual(problems);
   },

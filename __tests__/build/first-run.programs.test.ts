@@ -77,8 +77,12 @@ check("the default CI job passes, and changes no file", 30, async () => {
   expect(await shell(runner, "git status --porcelain")).toBe("");
 });
 
-check("the offline diff passes, and shows both changes", 10, async () => {
-  await runJob("diff", "touched");
-  expect(readFileSync(summary, "utf8")).toContain("sha256:12345678");
-  expect(readFileSync(summary, "utf8")).toContain("1536");
-});
+check(
+  "the CI job for the offline diff passes, and shows a committed image digest change and memory change",
+  10,
+  async () => {
+    await runJob("diff", "touched");
+    expect(readFileSync(summary, "utf8")).toContain("sha256:12345678");
+    expect(readFileSync(summary, "utf8")).toContain("1536");
+  },
+);

@@ -85,12 +85,12 @@ function listMatchedPhrases(source: string): string[] {
   );
 }
 
-test("phrases are found in regular expressions, templates and string matchers, but not in titles", () => {
+test("the phrases that a test asserts on are extracted from its regular expressions and string matchers, but not from its title", () => {
   const source = 'test("a title", () => expect(a).toMatch(/rolled back: \\d+ of all/).toContain(`was ${b} not run`));';
   expect(listMatchedPhrases(source).sort()).toEqual(["not run", "of all", "rolled back"]);
 });
 
-test("every phrase that a lab test matches occurs in the product, or is listed as another program's", () => {
+test("every phrase that an end-to-end test expects occurs in the source or transcripts, or is listed as third-party output", () => {
   const product = [
     ...PRODUCT_FOLDERS.flatMap((folder) => listFiles(folder, /\.(ts|sh)$/)),
     ...listFiles(TRANSCRIPTS, /\.txt$/),

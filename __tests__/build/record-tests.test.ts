@@ -62,7 +62,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(state, { recursive: true }));
 
-test("runs every set on the committed source, records its commit and duration, and does not repeat it", () => {
+test("--record runs each test set on the committed source, records the commit and duration, and reruns it only if the source changes", () => {
   write("checkout/source", "uncommitted");
   write("first", 'cp source "$STATE/tested"; mkdir .gvfx; echo its output');
   write("second", "[ ! -e .gvfx ]");
@@ -104,7 +104,7 @@ test("a failure outweighs an earlier pass of the same source, and a skipped test
   expect(record()).toMatchObject({ status: 1, ran: ["first", "second"] });
 });
 
-test("a set with an exception runs only when it is named, and a pass removes the exception", () => {
+test("a test set marked as exempt in test-results.json runs only when requested by name, and passing removes the exemption", () => {
   write("checkout/.ci/test-results.json", `\uFEFF${JSON.stringify({ first: { exception: "No image." } })}\r\n`);
   expect(record()).toMatchObject({ status: 0, ran: ["second", "quick"] });
   expect(read("checkout/docs/reference/test-results.md")).toContain("| No image. |");
@@ -112,7 +112,7 @@ test("a set with an exception runs only when it is named, and a pass removes the
   expect(Object.keys(readResults().first)).toEqual(["passed"]);
 });
 
-test("with a time limit, a set that took longer than the remaining time is left pending", () => {
+test("with a time limit, a test set is not started if its last recorded duration exceeds the remaining time", () => {
   write("checkout/.ci/test-results.json", JSON.stringify({ first: { passed: { commit: "unknown", seconds: 3_600 } } }));
   expect(record("--minutes", "30")).toMatchObject({ status: 3, ran: ["second", "quick"] });
 });

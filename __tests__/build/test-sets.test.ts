@@ -103,13 +103,16 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
     ["lifecycle", "app= convex="],
     ["existing", "app=checkout convex="],
     ["real-convex", "app=checkout convex=image"],
-  ])("gives the lab of the set %s only the real app and Convex that it is written for: %s", (set, variables) => {
-    writeDouble(
-      "npm",
-      `case "$*" in *--listTests*) echo '["__tests__/a.e2e.test.ts"]';; *) echo "app=$GVFX_APP_SOURCE convex=$GVFX_LAB_CONVEX.";; esac`,
-    );
-    expect(run(set, { GVFX_APP_SOURCE: "checkout", GVFX_LAB_CONVEX: "image" }).stdout).toContain(`${variables}.`);
-  });
+  ])(
+    "passes GVFX_APP_SOURCE and GVFX_LAB_CONVEX to the test set %s only if it needs the real app or the real Convex: %s",
+    (set, variables) => {
+      writeDouble(
+        "npm",
+        `case "$*" in *--listTests*) echo '["__tests__/a.e2e.test.ts"]';; *) echo "app=$GVFX_APP_SOURCE convex=$GVFX_LAB_CONVEX.";; esac`,
+      );
+      expect(run(set, { GVFX_APP_SOURCE: "checkout", GVFX_LAB_CONVEX: "image" }).stdout).toContain(`${variables}.`);
+    },
+  );
 
   test.each([
     [{}, 0],

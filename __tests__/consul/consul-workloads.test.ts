@@ -169,7 +169,7 @@ describe("write access to the worker lease in Consul", () => {
 });
 
 describe("access to the cutover's control keys in Consul KV", () => {
-  test("the gateway reads the traffic and sections keys; the cutover operator writes both, an act-mode guardian only traffic", () => {
+  test("the gateway reads the routing keys; the cutover operator may write them, and a guardian in act mode only the traffic key", () => {
     expect(labelled(policy("nomad-gvfx-gvfx-gateway"), "key", "policy")).toEqual({
       [paths.traffic]: "read",
       [paths.sections]: "read",

@@ -71,7 +71,7 @@ describe("the drill's changes to the worker job", () => {
     expect(withoutDrillChanges(worker).TaskGroups[0].Tasks[0].Env).toEqual(worker.TaskGroups[0].Tasks[0].Env ?? {});
   });
 
-  test("a forced new job version needs no reset between cases, but environment variables set by the drill do", () => {
+  test("the job needs resetting between drill cases if the drill added environment variables, but not if it only changed the job's meta", () => {
     expect([
       isJobStoppedOrHasDrillEnvVars(withDrillVersionInJobMeta(worker, "1")),
       isJobStoppedOrHasDrillEnvVars(withCrashingWorker(worker)),

@@ -92,8 +92,8 @@ test("two workers overlapping during the first run's setup are counted, but an o
   expect((await sources.run()).overlapBeforeMs).toBe(500);
 });
 
-test.each(["abandoned", "not to be gathered"])(
-  "if a drill run's measurements are %s, a worker overlap from before that run is carried over to the next run",
+test.each(["abandoned", "unreadable"])(
+  "if a drill run's measurements are %s, an earlier period with two workers running is counted in the next run instead",
   async (how) => {
     const sources = new Sources();
     sources.between.end(sources.now);

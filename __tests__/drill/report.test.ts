@@ -138,7 +138,7 @@ describe("the verdict text", () => {
   );
 });
 
-test("two workers at once are always highlighted as bad for the lease-free job, and for the leased job only if an expectation failed", () => {
+test("the report always highlights concurrent workers for the job without a lease, but for the job with one only if a drill check failed", () => {
   const lease = (shown: string): string => /<div class="card lease">.*?<\/div>/s.exec(shown)![0];
   expect(lease(page)).toContain(": A whole node is paused");
   expect(lease(page)).not.toContain('class="figure twice"');

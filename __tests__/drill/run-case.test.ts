@@ -203,7 +203,7 @@ test("a worker that writes no ingestion runs fails the case", async () => {
   expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([{ id: "ingesting" }]);
 });
 
-test("a scale-up is not undone before its full duration, and after a timed fault ends the drill waits for a new worker", async () => {
+test("the drill keeps the worker job scaled up for the case's full duration, and waits for a new worker after a timed fault ends", async () => {
   const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
   const began = scene.time;
   let undone = 0;

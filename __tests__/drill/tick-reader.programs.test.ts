@@ -13,7 +13,7 @@ import type { LabMachineDefinition } from "../../scripts/systems/lab/machines";
 const hasPython = spawnSync("python3", ["--version"], { stdio: "ignore" }).status === 0;
 const describeWithPython = hasPython ? describe : describe.skip;
 
-describeWithPython("reading ticks in a node (needs python3)", () => {
+describeWithPython("reading worker heartbeats on a node (needs python3)", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-ticks-"));
   const data = join(folder, "alloc", "a-1", "alloc", "data");
   const file = join(data, "ticks.gvfx-worker.host_7_ab.log");

@@ -254,7 +254,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
     expect(cloud.refusedTargets).toEqual([]);
   });
 
-  describe("planted", () => {
+  describe("with injected drift or faults", () => {
     /** Reverts a test's manual change. */
     let undo: () => void = () => undefined;
     afterEach(() => undo());

@@ -220,7 +220,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
   test(`during the cutover, rollback and second cutover, market data ingestion never pauses for more than ${INGESTION_GAP_GOAL_MS} ms`, () =>
     expect(rehearsal?.longGaps).toEqual([]));
 
-  test("the runbook's checks of the other steps pass after the cutover", async () => {
+  test("after the cutover, the runbook's checks pass for every step from the first one that makes a change", async () => {
     for (const command of PAGE.checksAfter) await gvfx(command);
   });
 

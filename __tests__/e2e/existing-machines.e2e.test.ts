@@ -194,47 +194,52 @@ describeUnless(labMissing(), "existing machines", () => {
     expect(open.map(({ id }) => id)).toEqual(["server-1.public-address", "server-2.public-address"]);
   });
 
-  step("a failed switch restores the former cluster, also on a node whose SSH session is lost", 10, async () => {
-    theirs = await readTheirs();
-    await addExchangeKey({ apiKey: "lab-key", secretKey: "lab-secret" });
-    // The file also holds the answers to the deploy's prompts.
-    const { destination: ALERT_URL, deadManUrl: DEAD_MAN_URL } = input.alerts;
-    const values = {
-      BINGX_API_KEY: "lab-key",
-      BINGX_SECRET_KEY: "lab-secret",
-      ALERT_TOKEN: "lab-token",
-      ALERT_URL,
-      DEAD_MAN_URL,
-      ...S3_KEYS,
-    };
-    const secrets = Object.entries(values)
-      .map(([key, value]) => `${key}=${value}\n`)
-      .join("");
-    await onLaptop(`cat >${APP_CHECKOUT}/backend/.env`, { input: secrets });
-    await plantAtSwitch("server-2", "exit 1");
-    await plantAtSwitch("server-1", 'for pid in $(pgrep -f "[.]gvfx-rollout/apply-"); do kill -KILL $pid; done');
+  step(
+    "a failed adoption of the existing Nomad cluster is rolled back, even on a node whose SSH session is lost",
+    10,
+    async () => {
+      theirs = await readTheirs();
+      await addExchangeKey({ apiKey: "lab-key", secretKey: "lab-secret" });
+      // The file also holds the answers to the deploy's prompts.
+      const { destination: ALERT_URL, deadManUrl: DEAD_MAN_URL } = input.alerts;
+      const values = {
+        BINGX_API_KEY: "lab-key",
+        BINGX_SECRET_KEY: "lab-secret",
+        ALERT_TOKEN: "lab-token",
+        ALERT_URL,
+        DEAD_MAN_URL,
+        ...S3_KEYS,
+      };
+      const secrets = Object.entries(values)
+        .map(([key, value]) => `${key}=${value}\n`)
+        .join("");
+      await onLaptop(`cat >${APP_CHECKOUT}/backend/.env`, { input: secrets });
+      await plantAtSwitch("server-2", "exit 1");
+      await plantAtSwitch("server-1", 'for pid in $(pgrep -f "[.]gvfx-rollout/apply-"); do kill -KILL $pid; done');
 
-    const attemptBegan = Date.now();
-    const output = await run(findStep("deploy"), { accept: [1] });
-    expect(output).toMatch(/server\.start_join = .* is removed[^]*the switch failed/);
-    await eventually(90, async () => {
-      for (const node of NODES) await shell(node, `test ! -e /etc/systemd/system/${WATCHDOG_UNIT}`);
-    });
-    const times = await Promise.all(NODES.map(readSwitchTimes));
-    const downSeconds = Math.max(...times.map(([, restored]) => restored)) - Math.min(...times.map(([armed]) => armed));
-    log(`  the former cluster served ${downSeconds} s after the switch began`);
-    expect(downSeconds).toBeLessThanOrEqual(90);
-    await eventually(60, async () => {
-      await queryFormerCluster("operator autopilot health");
-      expect(await queryFormerCluster("node status -t '{{range .}}{{.Status}} {{end}}'")).toBe("ready ready ready");
-    });
-    expect(
-      await queryFormerCluster("job allocs -t '{{range .}}{{.DesiredStatus}} {{.ClientStatus}}{{end}}' reports"),
-    ).toBe("run running");
-    expect(await readTheirs()).toEqual(theirs);
-    for (const node of NODES) await shell(node, `rm -rf ${PLANTED}; systemctl daemon-reload`);
-    began += Date.now() - attemptBegan;
-  });
+      const attemptBegan = Date.now();
+      const output = await run(findStep("deploy"), { accept: [1] });
+      expect(output).toMatch(/server\.start_join = .* is removed[^]*the switch failed/);
+      await eventually(90, async () => {
+        for (const node of NODES) await shell(node, `test ! -e /etc/systemd/system/${WATCHDOG_UNIT}`);
+      });
+      const times = await Promise.all(NODES.map(readSwitchTimes));
+      const downSeconds =
+        Math.max(...times.map(([, restored]) => restored)) - Math.min(...times.map(([armed]) => armed));
+      log(`  the former cluster served ${downSeconds} s after the switch began`);
+      expect(downSeconds).toBeLessThanOrEqual(90);
+      await eventually(60, async () => {
+        await queryFormerCluster("operator autopilot health");
+        expect(await queryFormerCluster("node status -t '{{range .}}{{.Status}} {{end}}'")).toBe("ready ready ready");
+      });
+      expect(
+        await queryFormerCluster("job allocs -t '{{range .}}{{.DesiredStatus}} {{.ClientStatus}}{{end}}' reports"),
+      ).toBe("run running");
+      expect(await readTheirs()).toEqual(theirs);
+      for (const node of NODES) await shell(node, `rm -rf ${PLANTED}; systemctl daemon-reload`);
+      began += Date.now() - attemptBegan;
+    },
+  );
 
   step("deploy reaches a healthy platform", 30, async () => {
     const output = await follow("deploy");
@@ -269,28 +274,36 @@ describeUnless(labMissing(), "existing machines", () => {
     expect(await type(`${prepareShell}; ${GVFX} deploy --yes`)).not.toContain("Apply complete");
   });
 
-  check("no secret is in a state, and the reader's token cannot read one", 2, async () => {
-    await onLaptop("grep -rq management-token .gvfx/state");
-    await onLaptop("! grep -rqF -e lab-secret -e lab-token .gvfx cdktf.out");
-    const read = async (role: string) =>
-      (
-        await onLaptop(
-          `curl --silent --output /dev/null --write-out '%{http_code}' --cacert "$(find . -name production.ca.pem)" ` +
-            `--header "X-Nomad-Token: $(terraform -chdir=cdktf.out/stacks/foundation output -raw ${role}-token)" ` +
-            `'https://${environment.nodes[0].tailnetAddress}:4646/v1/var/secrets/app/trading?namespace=gvfx'`,
-        )
-      ).output;
-    expect([await read("operator"), await read("reader")]).toEqual(["200", "403"]);
-  });
+  check(
+    "no app secret is in the Terraform state, and the reader role's Nomad token cannot read secrets",
+    2,
+    async () => {
+      await onLaptop("grep -rq management-token .gvfx/state");
+      await onLaptop("! grep -rqF -e lab-secret -e lab-token .gvfx cdktf.out");
+      const read = async (role: string) =>
+        (
+          await onLaptop(
+            `curl --silent --output /dev/null --write-out '%{http_code}' --cacert "$(find . -name production.ca.pem)" ` +
+              `--header "X-Nomad-Token: $(terraform -chdir=cdktf.out/stacks/foundation output -raw ${role}-token)" ` +
+              `'https://${environment.nodes[0].tailnetAddress}:4646/v1/var/secrets/app/trading?namespace=gvfx'`,
+          )
+        ).output;
+      expect([await read("operator"), await read("reader")]).toEqual(["200", "403"]);
+    },
+  );
 
-  check("without Vault, a restore on the backup node replays the stream up to seconds ago", 8, async () => {
-    await eventually(RECOVER_WITHIN_S, async () =>
-      expect((await onLaptop(`${GVFX} status`)).output).toMatch(/^ +lag +(\d+\.\d s|1 min( \d+ s)?)$/m),
-    );
-    const report = JSON.parse((await onLaptop(`${GVFX} data restore --rehearse --json`)).output) as RestoreReport;
-    expect(report).toMatchObject({ verdict: "proven", problems: [], replay: { stream: expect.any(String) } });
-    expect(Date.parse(report.startedAt) - Date.parse(report.recoveryPoint!)).toBeLessThan(10_000);
-  });
+  check(
+    "without Vault, a restore rehearsal replays the continuous backup to within 10 s of the rehearsal's start",
+    8,
+    async () => {
+      await eventually(RECOVER_WITHIN_S, async () =>
+        expect((await onLaptop(`${GVFX} status`)).output).toMatch(/^ +lag +(\d+\.\d s|1 min( \d+ s)?)$/m),
+      );
+      const report = JSON.parse((await onLaptop(`${GVFX} data restore --rehearse --json`)).output) as RestoreReport;
+      expect(report).toMatchObject({ verdict: "proven", problems: [], replay: { stream: expect.any(String) } });
+      expect(Date.parse(report.startedAt) - Date.parse(report.recoveryPoint!)).toBeLessThan(10_000);
+    },
+  );
 
   step("a test alert arrives, and legacy's latency is recorded", 5, async () => {
     const since = new Date();
@@ -299,22 +312,30 @@ describeUnless(labMissing(), "existing machines", () => {
     await follow("perf --side legacy --record");
   });
 
-  step("data move, from a legacy host on its macOS code path", 20, async () => {
-    const ssh = `ssh -o StrictHostKeyChecking=accept-new trader@${environment.legacy.host.tailnetAddress}`;
-    expect((await onLaptop(`${ssh} uname`)).output).toContain("Darwin");
-    await follow("data move");
-    await expectOneWorker("legacy");
-    await follow("data backfill", { accept: [0, 1] });
-  });
+  step(
+    "gvfx data move succeeds from a legacy host that reports itself as macOS, and leaves one worker running there",
+    20,
+    async () => {
+      const ssh = `ssh -o StrictHostKeyChecking=accept-new trader@${environment.legacy.host.tailnetAddress}`;
+      expect((await onLaptop(`${ssh} uname`)).output).toContain("Darwin");
+      await follow("data move");
+      await expectOneWorker("legacy");
+      await follow("data backfill", { accept: [0, 1] });
+    },
+  );
 
-  step("the off-site backup has a recovery point, and a kit holds its key", 15, async () => {
-    // The page allows ten minutes.
-    await eventually(600, async () => void (await follow("data backups")));
-    expect((await onLaptop(`${GVFX} cutover plan 2>&1`)).output.match(/^Warning: .*/gm)).toEqual([
-      expect.stringContaining("recovery kit"),
-    ]);
-    await follow("kit create");
-  });
+  step(
+    "the off-site backup has a recovery point, and a recovery kit with its encryption key is created",
+    15,
+    async () => {
+      // The page allows ten minutes.
+      await eventually(600, async () => void (await follow("data backups")));
+      expect((await onLaptop(`${GVFX} cutover plan 2>&1`)).output.match(/^Warning: .*/gm)).toEqual([
+        expect.stringContaining("recovery kit"),
+      ]);
+      await follow("kit create");
+    },
+  );
 
   const cutover = (title: string, action: () => Promise<string>, state: string, side: CutoverSide): void =>
     step(`${title} leaves one worker, on ${side}`, 25, async () => {
@@ -326,20 +347,32 @@ describeUnless(labMissing(), "existing machines", () => {
 
   cutover("the cutover", () => follow("cutover run"), "done", "nomad");
 
-  check("smoke, the lease, the sections, coverage and latency pass", 25, async () => void (await follow("smoke")));
+  check(
+    "after the cutover, the smoke test and the checks of the worker lease, market pages, data coverage and latency pass",
+    25,
+    async () => void (await follow("smoke")),
+  );
 
-  check("drills: the nodes are drained, and the data plane restarts under load", 20, async () => {
-    await follow("drill failover");
-    await awaitHealthy();
-  });
+  check(
+    "the node drain and data-plane restart drills pass under load, and the platform is healthy afterwards",
+    20,
+    async () => {
+      await follow("drill failover");
+      await awaitHealthy();
+    },
+  );
 
-  check("feeds: all seven of the six crypto pairs", 12, expectAllFeeds);
+  check("all seven market data feeds are complete for each of the six crypto pairs", 12, expectAllFeeds);
 
   describeUnless(readAppCheckoutSettings(process.env) ? undefined : "GVFX_APP_SOURCE is not set", "browser", () => {
     check("sections: the Gold and Crypto routes and pair selectors work in Chromium", 5, browseSections);
   });
 
-  check("the leaders' node fails during RL inference and training", 20, loseNodeDuringTraining);
+  check(
+    "the RL inference and training drill passes when the node with the Consul and Nomad leaders is killed",
+    20,
+    loseNodeDuringTraining,
+  );
 
   for (const node of [...NODES].reverse())
     step(`ingestion recovers with one worker after ${node} is killed while it leads Consul and Nomad`, 15, async () =>
@@ -348,27 +381,35 @@ describeUnless(labMissing(), "existing machines", () => {
 
   check("restore: Postgres and Convex's files return to a chosen moment", 20, restoreDatabaseAndFiles);
 
-  check("feeds: complete again after the failures and the restore", 12, expectAllFeeds);
+  check("all market data feeds are complete again after the node failures and the restore", 12, expectAllFeeds);
 
   cutover("the cutover's undo", () => type(`${GVFX} ${findStep("cutover run").undo}`), "back", "legacy");
 
-  step("a cutover that a recent failure blocks passes after the time that it names", 35, async () => {
-    const step = findStep("cutover run");
-    const output = await run(step, { accept: [0, 1] });
-    const minutes = /wait (\d+)m for the failure/.exec(output)?.[1];
-    if (minutes) await pause(Number(minutes) * 60_000).then(() => run(step));
-    expect(await readCutoverState()).toBe("done");
-    await expectOneWorker("nomad");
-  });
+  step(
+    "a cutover that is blocked by a recent failure succeeds after the wait that its error message specifies",
+    35,
+    async () => {
+      const step = findStep("cutover run");
+      const output = await run(step, { accept: [0, 1] });
+      const minutes = /wait (\d+)m for the failure/.exec(output)?.[1];
+      if (minutes) await pause(Number(minutes) * 60_000).then(() => run(step));
+      expect(await readCutoverState()).toBe("done");
+      await expectOneWorker("nomad");
+    },
+  );
 
-  check("retiring legacy ends the checklist", 10, async () => {
-    const step = readChecklist().at(-1)!;
-    const [, field, parent, file] = /add `(.+?)` to `(.+?)` in `(.+?)`/.exec(step.text)!;
-    await onLaptop(`sed -i 's/^  ${parent}: {/& ${field},/' ${file}`);
-    expect(await follow(step)).toMatch(/Healthy\.\s*$/);
-  });
+  check(
+    "the migration checklist's last step retires the legacy host, and the platform is then healthy",
+    10,
+    async () => {
+      const step = readChecklist().at(-1)!;
+      const [, field, parent, file] = /add `(.+?)` to `(.+?)` in `(.+?)`/.exec(step.text)!;
+      await onLaptop(`sed -i 's/^  ${parent}: {/& ${field},/' ${file}`);
+      expect(await follow(step)).toMatch(/Healthy\.\s*$/);
+    },
+  );
 
-  check("two workers ran for 0 ms", 1, async () => {
+  check("two workers never ran at the same time during the whole migration", 1, async () => {
     const processes = (await workers()).list();
     log(`  ${processes.length} worker processes: ${processes.map(({ machine }) => machine).join(", ")}`);
     expect(findOverlaps(processes)).toEqual([]);

@@ -114,7 +114,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
   });
 
-  check("cdktf diff app works in the shell that open --env prepares", 3, async () => {
+  check("cdktf diff app reports no changes in a shell with the variables that gvfx open --env exports", 3, async () => {
     const script = 'eval "$(npm run -s gvfx -- open --env)"; npx --no-install cdktf diff app --skip-provider-lock';
     const { output } = await run("sh", ["-ec", script], { env: { ...GVFX_LAB, CHECKPOINT_DISABLE: "1" } });
     expect(output).toContain("No changes.");

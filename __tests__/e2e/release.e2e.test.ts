@@ -146,7 +146,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
   );
 
   step(
-    "idle: a release is not rolled back for an image pull that outlasts Nomad's healthy deadline, or for one failing page load",
+    "on an idle platform, a release is not rolled back for an image pull that outlasts Nomad's healthy deadline, or for one failing page load",
     30,
     async () => {
       git("reset", "--quiet", "--hard", original.commits[0]);
@@ -181,7 +181,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
   });
 
   check(
-    "idle: a faulty release that follows an interrupted faulty release is rolled back to the last good one",
+    "on an idle platform, a faulty release that follows an interrupted faulty release is rolled back to the last good one",
     30,
     async () => {
       const before = await observe();

@@ -78,23 +78,26 @@ const shipped = isUneditedExample();
 test.each([
   ["the package's name", "tv-goldviewfx-platform/environments/production"],
   ["its path, as staging.ts did", join(root, "environments", "production")],
-])("a file that imports the package's production.ts by %s still gets the values of earlier releases", (_, module) => {
-  const file = join(folder, "eu.ts");
-  const source = shipped ? module : join(root, "environments", "former-production");
-  writeFileSync(file, `export { production as default } from ${JSON.stringify(source)};`);
-  const [former] = formerFiles;
-  // The MinIO images changed before that.
-  const images = { ...former.images, minio: example.images.minio, minioClient: example.images.minioClient };
-  const added = {
-    baseEvery: "24h",
-    keepWal: "7d",
-    maxSlotWal: "4GiB",
-    maxLag: "2m",
-    rehearseS3Every: "7d",
-    rehearsalCpuMhz: 500,
-  };
-  const dataPlane = { ...former.dataPlane, backup: { ...added, ...former.dataPlane.backup } };
-  expect(replaceFormerFieldNames(readEnvironmentFile(file))).toEqual(
-    replaceFormerFieldNames({ ...former, images, dataPlane }),
-  );
-});
+])(
+  "a file that imports the package's production.ts by %s still gets the settings that production.ts had in earlier releases",
+  (_, module) => {
+    const file = join(folder, "eu.ts");
+    const source = shipped ? module : join(root, "environments", "former-production");
+    writeFileSync(file, `export { production as default } from ${JSON.stringify(source)};`);
+    const [former] = formerFiles;
+    // The MinIO images changed before that.
+    const images = { ...former.images, minio: example.images.minio, minioClient: example.images.minioClient };
+    const added = {
+      baseEvery: "24h",
+      keepWal: "7d",
+      maxSlotWal: "4GiB",
+      maxLag: "2m",
+      rehearseS3Every: "7d",
+      rehearsalCpuMhz: 500,
+    };
+    const dataPlane = { ...former.dataPlane, backup: { ...added, ...former.dataPlane.backup } };
+    expect(replaceFormerFieldNames(readEnvironmentFile(file))).toEqual(
+      replaceFormerFieldNames({ ...former, images, dataPlane }),
+    );
+  },
+);

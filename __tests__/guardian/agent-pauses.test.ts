@@ -97,7 +97,7 @@ test("a paused trading agent raises an alert within two minutes if the audit log
   expect(alerts).toEqual([expect.stringContaining("does not show who paused it")]);
 });
 
-test("the alert for a paused trading agent run says to first stop a newer run, which the app would resume instead", async () => {
+test("if a paused trading agent run has a newer run, the alert says to stop that one first, or the app would resume the wrong run", async () => {
   setStatus("paused");
   app.runs.unshift({ id: "r2", pair: "BTC-USDT", mode: "live", status: "running" });
   await advance(32);

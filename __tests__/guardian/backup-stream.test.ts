@@ -75,7 +75,7 @@ test("a recovery point in the future gives no lag gauge, instead of a lag of zer
   expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
 });
 
-test("a large lag raises no alert unless the backup stream's job itself reports being late, which it does not in an import", async () => {
+test("a large backup lag raises no alert while the backup stream's job does not report itself as late, as during a data import", async () => {
   storeReport(600, 0);
   await checkAt(605);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[], 600]);

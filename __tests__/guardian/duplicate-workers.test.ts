@@ -109,7 +109,7 @@ test("an inconclusive check for duplicate workers neither halts trading nor aler
   expect([countPosts(), alerts]).toEqual([0, []]);
 });
 
-test("while legacy runs the only worker, the guardian does not request the app's agent configuration, which a read creates", async () => {
+test("while legacy runs the only worker, the guardian does not read the trading agent's configuration, since a read would create it", async () => {
   await guard.check(resultWithVerdict("pass"), "legacy");
   expect(api.requests).toEqual([]);
 });

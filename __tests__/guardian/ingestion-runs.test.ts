@@ -56,7 +56,7 @@ describe("counting unresolved ingestion write failures", () => {
     ]);
   });
 
-  test("a pending ingestion retry counts once it is older than the trigger's window; a failed one, during the look-back period", () => {
+  test("a pending retry counts once it is older than the rollback trigger's window, and a failed retry if it failed in the look-back period", () => {
     const item = (status: string, created: number, updated = created) => ({
       id: `${status}-${created}`,
       status,

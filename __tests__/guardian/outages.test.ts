@@ -324,7 +324,7 @@ test("the guardian pages if the worker owner key is 'nobody'; setting it to 'leg
   expect(severities()).toEqual(["critical", "info"]);
 });
 
-test("while Consul is unreadable, the ledger records trading as inconclusive, and the heartbeat is withheld", async () => {
+test("while Consul is unreadable, the guardian records its trading health check as inconclusive, and withholds its heartbeat", async () => {
   expect(observer.findFailure()).toBeUndefined();
   down.add("consul");
   await advance(16);

@@ -291,7 +291,7 @@ describe("the guardian's position polling", () => {
 
 describe("a rejection by the exchange", () => {
   test.each<ExchangeRejectionReason>(["key", "address", "clock"])(
-    "of a positions request because of the API's %s pages once, not once per API replica",
+    "of a positions request (reason: %s) pages once, not once per API replica",
     async (name) => {
       failures = onAllNodes(rejection(name));
       await runRounds(1);

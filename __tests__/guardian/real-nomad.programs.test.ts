@@ -256,7 +256,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     expect(alerts).toEqual([expect.stringMatching(/^critical the newest off-site copy/)]);
   });
 
-  test("a Nomad snapshot's revision changes with jobs, variables, tokens, keyring and age, not backup runs or guardian records", async () => {
+  test("a Nomad snapshot's state hash changes with jobs, variables, tokens, keyring and age, but not with backup runs or ledger entries", async () => {
     const file = join(agent.folder, "nomad.snap");
     const read = async (at = 0) => {
       writeFileSync(file, await agent.snapshot());

@@ -114,7 +114,7 @@ test("warns when a disk has 14 days left, and does not flap around that threshol
   expect(alerts).toEqual(["242 disk warning backup filling", "246 disk info backup filling"]);
 });
 
-test("a filling disk warns again at 7 days, at 2, and when it is full", async () => {
+test("a filling disk warns again with 7 days left, with 2 days left, and when it is full", async () => {
   hour = 240;
   for (const daysLeft of [14, 8, 7, 8, 7, 2, 0]) {
     backupDiskGib = 10 + 2 + daysLeft;

@@ -285,7 +285,7 @@ test.each(["stack", "app", "app, before the stack exists"])(
   },
 );
 
-test("each resource rule's `defects` list equals this file's test cases for that rule", () => {
+test("the defects that each resource rule claims to detect are exactly those that this file tests for it", () => {
   for (const { id, defects } of RESOURCE_RULES) {
     expect(
       DEFECTS.filter(([, , expected]) => expected.source.startsWith(`\\[${id}\\]`)).map(([defect]) => defect),

@@ -30,7 +30,7 @@ test("each defect in the worker's lease setup yields exactly one leased-worker v
   }
 });
 
-test("each job rule's `defects` list equals this file's test cases for that rule", () => {
+test("the defects that each job rule claims to detect are exactly those that this file tests for it", () => {
   for (const { id, defects } of JOB_RULES) {
     expect(defects.length).toBeGreaterThan(0);
     expect(DEFECTS.filter(([rule]) => rule === id).map(([, defect]) => defect)).toEqual(defects);

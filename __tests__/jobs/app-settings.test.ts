@@ -57,7 +57,7 @@ test("the gateway's timeouts are derived from the app's timeout settings, and th
   expect(String(requestTimeouts(env).drain)).toBe("29m");
 });
 
-test("the setting DATA_LAKE_RAW_ENABLED=true is refused, and the settings comparison marks it as unsupported", () => {
+test("the setting DATA_LAKE_RAW_ENABLED=true is refused, and is reported as unsupported when the legacy .env file sets it", () => {
   const worker = { DATA_LAKE_RAW_ENABLED: "true" };
   expect(() => appEnvironment(tuned({ worker }), "worker")).toThrow(
     problem("setting-unsupported", { key: "DATA_LAKE_RAW_ENABLED" }),

@@ -71,7 +71,7 @@ const refusal = (path: string, reason: string): Error =>
     findings: expect.arrayContaining([{ path, message: expect.stringContaining(reason) }]),
   });
 
-test("any text in a job's command or settings either reaches the job unchanged, or is refused by validation in all of these fields", () => {
+test("any text either reaches a job unchanged through its command and settings, or is refused in every command and settings field", () => {
   fc.assert(
     fc.property(anyText, (text) => {
       const refusing = findRefusingFields(text);

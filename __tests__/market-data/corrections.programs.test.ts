@@ -90,7 +90,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     ["has renamed its parser, which reads T", [RENAME_PARSER, ...readOpenTimeFrom("row.T")]],
     ["has renamed its parser, which reads t or else T", [RENAME_PARSER, ...readOpenTimeFrom("row.t ?? row.T")]],
   ])(
-    "stores candles and funding rates that match the exchange's, with the preload's corrections, if the app %s",
+    "with the platform's fixes for the app's market data bugs loaded, stores the same candles and funding rates as the exchange if the app %s",
     async (_, edits) => {
       const simulation = await simulate({ edits });
       const outcome = await simulation.run({ ...SPAN, preload: true });
@@ -105,7 +105,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     },
   );
 
-  test("makes no extra funding rate requests per poll with the preload when the app already refreshes funding rates itself", async () => {
+  test("makes no extra funding rate requests with the platform's market data fixes loaded if the app already refreshes funding rates itself", async () => {
     /** The median leaves out the first polls, which fetch the history, and those that a comparison overlaps. */
     async function countPerPoll(edits: Edit[], preload: boolean): Promise<number> {
       const simulation = await simulate({ edits, frameMs: 30_000 });
@@ -127,7 +127,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     return simulation.run({ from: SPAN.until, until: SPAN.until + 3 * HOUR, preload, ingestionConfigs });
   }
 
-  test("sends no request to the exchange while the feeds are paused, and takes the ingestion lock no more often than without the preload", async () => {
+  test("while the feeds are paused, sends no request to the exchange, and the platform's market data fixes take no extra ingestion lock", async () => {
     const paused = { enabled: false };
     const outcome = await runWithSchedule(paused, true);
     expect(outcome.requests).toEqual([]);
@@ -136,7 +136,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect(countLocks(outcome)).toBeLessThanOrEqual(countLocks(await runWithSchedule(paused, false)));
   });
 
-  test("polls feeds with a one-hour refresh interval at most hourly, and takes at most one extra ingestion lock per poll with the preload", async () => {
+  test("polls feeds with a one-hour refresh interval at most hourly, and the platform's market data fixes take at most one extra ingestion lock per poll", async () => {
     const hourly = { enabled: true, refresh_interval_seconds: 3_600 };
     const outcome = await runWithSchedule(hourly, true);
     const polls = listPolls(outcome.runs);
@@ -147,7 +147,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect(countLocks(outcome)).toBeLessThanOrEqual(countLocks(await runWithSchedule(hourly, false)) + polls.length);
   });
 
-  test("reports a function that the preload needs as missing when the app has renamed it", async () => {
+  test("reports an app function as missing if the platform's market data fixes need it and the app has renamed it", async () => {
     const simulation = await simulate({ edits: [["runBingxMarketDataIngest", "pollExchange"]] });
     const outcome = await simulation.run({ from: SPAN.from, until: SPAN.from + 3 * MINUTE, preload: true });
     expect(lastReport(outcome).missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);

@@ -132,7 +132,7 @@ test("Convex functions marked export-ignore are still fetched, and a failing Git
   expect(await source.withCheckout(commit, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
 });
 
-test("Convex functions stored by 1.0.0 get a copy of their packages instead of a node_modules symlink, if the versions match bun.lock", async () => {
+test("in Convex functions that gvfx 1.0.0 saved, the node_modules symlink is replaced by a copy of the packages, if their versions match bun.lock", async () => {
   const commit = app.commit("Import", { "convex/data.ts": 'import "fees";', "bun.lock": '["fees@1.0.0"]' });
   const install = (version: string) =>
     app.write({ "node_modules/fees/package.json": JSON.stringify({ name: "fees", version }) });

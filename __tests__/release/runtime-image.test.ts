@@ -65,8 +65,16 @@ test("once the lock file pins the runtime image, it is pulled from its own repos
 });
 
 test.each([
-  ["a new lock file pins the runtime's own image", { ...UNPINNED_IMAGES, ...OLD }, true],
-  ["an earlier release's lock file asks no registry for it", { ...EARLIER_ROLES, ...OLD }, false],
+  [
+    "the Bun runtime image's digest is looked up if the lock file lists that image",
+    { ...UNPINNED_IMAGES, ...OLD },
+    true,
+  ],
+  [
+    "the Bun runtime image's digest is not looked up if an earlier release's lock file omits that image",
+    { ...EARLIER_ROLES, ...OLD },
+    false,
+  ],
 ])("when missing images are pinned at the first deploy, %s", async (_name, content, requested) => {
   writeFileSync(lockFile, JSON.stringify(content));
   const resolved: string[] = [];

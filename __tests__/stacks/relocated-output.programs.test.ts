@@ -58,7 +58,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a local s
     },
   );
 
-  test("that was only ever deployed from a relocated output folder is still used", () => {
+  test("is still read from its old place, if it was only ever deployed with cdktf --output", () => {
     writeState("build");
     mkdirSync("build/cdktf");
     expect(readOrigins("build/cdktf")).toEqual(["build", "build"]);

@@ -43,11 +43,14 @@ test.each([
   [{ credsStore: "double" }, "docker.io", "helper https://index.docker.io/v1/"],
   [{ credsStore: "double" }, "none.test", undefined],
   [{ credsStore: "absent", credHelpers: { "r.test": "double" } }, "r.test", "helper r.test"],
-])("Docker configuration %# gives the expected login for $1", async (config, host, expected) => {
-  configure(config);
-  const login = await readDockerLogin(host, variables);
-  expect(login && `${login.username} ${login.password}`).toBe(expected);
-});
+])(
+  "Docker's config.json (case %#) yields the expected credentials, or none, for the registry $1",
+  async (config, host, expected) => {
+    configure(config);
+    const login = await readDockerLogin(host, variables);
+    expect(login && `${login.username} ${login.password}`).toBe(expected);
+  },
+);
 
 test.each([
   [Buffer.from("{"), "invalid-docker-config"],

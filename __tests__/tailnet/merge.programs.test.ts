@@ -230,7 +230,7 @@ describeUnless(
       expect(outputs.twice).toBe(outputs.once);
     });
 
-    test("an earlier version's grants to our tags are removed by the next version", () => {
+    test("removes grants to the platform's tags that an earlier merge added and the environment no longer needs", () => {
       expect(policy("older").grants).toContainEqual({
         src: ["tag:gvfx-app"],
         dst: ["tag:gvfx-db"],

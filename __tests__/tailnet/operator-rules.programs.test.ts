@@ -159,7 +159,7 @@ describeUnless(
       expect(candidatePolicy(withClient, EXISTING)).toEqual(policy("once"));
     });
 
-    test("keep their own users group if the environment lists no members; if they have none, it is empty and has no policy test", () => {
+    test("keep their group:gvfx-users if the environment lists no users; if they lack that group, it is added empty and gets no policy test", () => {
       const asksForUsers = (name: string): boolean => JSON.stringify(policy(name).tests).includes("group:gvfx-users");
       expect(policy("nobody").groups).toMatchObject({ "group:gvfx-users": [] });
       expect(policy("somebody").groups).toMatchObject(WITH_USERS.groups);

@@ -143,7 +143,7 @@ describe("a saved copy of the trading CLI", () => {
     await expectHalt("cd scripts && node gvfx.mjs trading halt bad fills");
   });
 
-  test("is used for a broken environment file selected by path only if that file still has the saved environment's name", async () => {
+  test("is used when GVFX_ENV is the path of an unparsable file only if that file still names the environment for which the copy was saved", async () => {
     checkout.delete(FILE);
     checkout.variables.GVFX_ENV = "current.json";
     checkout.write("current.json", JSON.stringify(input));

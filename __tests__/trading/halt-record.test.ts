@@ -38,10 +38,13 @@ test.each([
   ["2026-11-26T02:59:59.999Z", HALT],
   [HALT.since, undefined],
   ["2026-11-26T04:00:00.000Z", undefined],
-])("after a resume at %s, the active halt read from the kill switch's reason is %j", (resumedAt, active) => {
-  const record = { state: "resumed", since: "", reason: "earlier", resumedAt } as const;
-  expect(findActiveHalt(record, ["set in the app", formatKillSwitchReason(HALT)])).toEqual(active);
-});
+])(
+  "a halt recorded in the kill switch's reason is active only if it is newer than the last resume (resumed at: %s, active halt: %j)",
+  (resumedAt, active) => {
+    const record = { state: "resumed", since: "", reason: "earlier", resumedAt } as const;
+    expect(findActiveHalt(record, ["set in the app", formatKillSwitchReason(HALT)])).toEqual(active);
+  },
+);
 
 test.each<[string, string, string, boolean, string, number[]]>([
   // Consul, gateways, kill switches, whether a halt is recorded; verdict, and exit codes of halt, resume and status.

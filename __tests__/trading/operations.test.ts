@@ -148,7 +148,7 @@ describe("halt", () => {
     [true, ["legacy"]],
     [false, ["platform", "legacy"]],
   ])(
-    "while Consul is slow, tries both kill switches (data moved: %s), and reports those of the databases %j",
+    "while Consul is slow, tries to set both legacy's and the platform's kill switch; with the data move done = %s, it reports only those of %j",
     async (dataMoved, reported) => {
       const { halt, platform, consul } = createPlatform(undefined, dataMoved);
       platform.clients = [fail(new Error("down"))];

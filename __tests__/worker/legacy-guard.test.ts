@@ -116,9 +116,9 @@ test.each<[string, () => void]>([
 });
 
 test.each<[string, () => void]>([
-  ["taken under the owner of now", () => consul.take("legacys")],
+  ["it acquired the lease while the owner key had its current value, legacy", () => consul.take("legacys")],
   [
-    "by what its holder wrote, the owner having changed since",
+    "the lease's value names legacy as the holder, although the owner key has changed since",
     () => {
       consul.take("legacys", "legacy on server-1 (PID 4711 of app-1)");
       consul.set(OWNER, "nobody");

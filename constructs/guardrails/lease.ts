@@ -80,10 +80,10 @@ function timingViolations(
   const given = task.KillTimeout ?? 0;
   return [
     stoppedAfter.isLongerThan(ttl) &&
-      `kills ${killAfter} after the last renewal, with a TTL of ${ttl}: ` +
+      `kills the worker ${killAfter} after the last renewal, with a TTL of ${ttl}: ` +
         `the session could expire while the worker still runs. Fix: kill at least ${WORKER_KILL_ALLOWANCE} before the TTL expires`,
     stoppedAfter.plus(MIN_TIMING_MARGIN).isLongerThan(lockDelay) &&
-      `kills ${killAfter} after the last renewal, with a lock-delay of ${lockDelay}: ` +
+      `kills the worker ${killAfter} after the last renewal, with a lock-delay of ${lockDelay}: ` +
         `if the session is invalidated early, the next worker could start while this one runs. ` +
         `Fix: use a lock-delay of at least ${stoppedAfter.plus(MIN_TIMING_MARGIN)}`,
     lockDelay.isLongerThan(LONGEST_LOCK_DELAY) &&

@@ -20,7 +20,7 @@ test.each([...Object.entries(RUNBOOK_PARTS), ...Object.entries(GUIDE_PARTS)])(
   },
 );
 
-test("a step cannot be selected by a keyword that no step has, that two steps have, or that is out of order", () => {
+test("selecting runbook steps by keyword throws if a keyword matches no step or two steps, or if the steps are out of order", () => {
   expect(pick(["a b", "b c"], { first: "a", second: "c" })).toEqual({ first: "a b", second: "b c" });
   expect(() => pick(["a b", "b c"], { step: "d" })).toThrow("0 items");
   expect(() => pick(["a b", "b c"], { step: "b" })).toThrow("2 items");

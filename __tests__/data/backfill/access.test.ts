@@ -15,7 +15,7 @@ import { environment as production } from "../../jobs/support/example-environmen
 
 const lab = loadEnvironment("lab");
 
-test("the app's API URL is each node's gateway on Nomad, the legacy host on legacy, and a loopback port in the lab", () => {
+test("the API URLs are the nodes' gateways for the Nomad deployment, the legacy host for the legacy one, and loopback ports in the lab", () => {
   expect(resolveAppApiUrls(connect(production), "nomad")).toEqual([
     "http://100.64.0.11:8787",
     "http://100.64.0.12:8787",

@@ -68,7 +68,7 @@ describeUnless(
         { now: () => now, log: () => undefined },
       );
 
-    test("the bundled mirror task publishes the free space of both file systems", async () => {
+    test("runs in the backup's object mirror task, and publishes the free space of the data disk and the backup disk to Nomad", async () => {
       const file = join(folder, "settings.json");
       writeFileSync(file, JSON.stringify(settings));
       const task = spawn(

@@ -141,13 +141,13 @@ const withTags = (snapshot: ListedSnapshot, ...tags: string[]): ListedSnapshot =
   tags: [...snapshot.tags, ...tags],
 });
 
-test("keeps the verified base backup with its stream; a base backup verified from S3 is kept only in S3", () => {
+test("keeps the base backup that a restore rehearsal verified, with its WAL; one verified from S3 is kept only in S3", () => {
   const policy = { keepWal: DAY, verifiedLocal: "d1", verifiedS3: "d0" };
   expect(keptSnapshots(dailyBackups(4), policy)).toEqual(["d3", "d3+", "d1", "d1+"]);
   expect(keptSnapshots(dailyBackups(4), { ...policy, offSite: 1 })).toEqual(["d3", "d3+", "d1", "d1+", "d0", "d0+"]);
 });
 
-test("keeps the newest existing base backup that a verified-local tag records as verified, and one snapshot with that tag", () => {
+test("if the last verified base backup is gone, keeps the newest one named in a verified-local tag, and a snapshot with that tag", () => {
   const all = Object.entries({ a: "gone", b: "a", c: "b", d: "b", e: "gone", f: "gone" }).map(([name, verified], n) =>
     withTags(baseSnapshot(name, n), `verified-local:${verified}`),
   );

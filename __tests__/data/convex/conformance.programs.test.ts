@@ -24,7 +24,7 @@ jest.setTimeout(300_000);
     return all;
   };
 
-  test("passes every check of the conformance suite written for a real Convex backend", async () => {
+  test("the fake Convex server passes every check of the conformance suite written for a real Convex backend", async () => {
     const all = await run();
     expect(all.filter(({ differs }) => differs !== undefined)).toEqual([]);
     expect(all).toHaveLength(26);

@@ -36,12 +36,12 @@ function defineImage(image: string, major: number, collation: string): void {
   });
   afterEach(() => void registeredJobs.splice(0));
 
-  test("is the pinned image after a minor upgrade", async () => {
+  test("used for a restore is the currently pinned image if it differs from the backup's only by a minor upgrade", async () => {
     defineImage(PINNED, major, "glibc 2.36");
     expect(await restore("--in-place", "--plan")).toMatchObject({ code: 0, report: { warnings: [] } });
   });
 
-  test("is the image that the backup recorded if the pinned image has a different collation version", async () => {
+  test("used for a restore is the image that the backup recorded if the pinned image has a different collation version", async () => {
     defineImage(PINNED, major, "glibc 2.41");
     expect(await restore()).toMatchObject({ code: 0, report: { warnings: [expect.stringContaining(RECORDED)] } });
     const onData = readFileSync(at("engine/calls"), "utf8").match(/.*"PGDATA=.*/g);
@@ -51,15 +51,18 @@ function defineImage(image: string, major: number, collation: string): void {
   test.each([
     ["major", 1, "glibc 2.36"],
     ["collation", 0, "musl"],
-  ])("must match the backup's %s version in the deployed job for an in-place restore", async (_, newer, collation) => {
-    defineImage(PINNED, major, "glibc 2.36");
-    defineImage("deployed", major + newer, collation);
-    registeredJobs.push({ id: "gvfx-postgres", state: "running", node: "server-1", image: "deployed" });
-    expect(await restore("--in-place", "--confirm", "production")).toMatchObject({
-      code: 1,
-      report: { problems: [{ what: expect.stringContaining("deployed"), fix: expect.stringContaining(RECORDED) }] },
-    });
-  });
+  ])(
+    "of the deployed job must have the backup's %s version, or an in-place restore is refused",
+    async (_, newer, collation) => {
+      defineImage(PINNED, major, "glibc 2.36");
+      defineImage("deployed", major + newer, collation);
+      registeredJobs.push({ id: "gvfx-postgres", state: "running", node: "server-1", image: "deployed" });
+      expect(await restore("--in-place", "--confirm", "production")).toMatchObject({
+        code: 1,
+        report: { problems: [{ what: expect.stringContaining("deployed"), fix: expect.stringContaining(RECORDED) }] },
+      });
+    },
+  );
 
   test("is refused if its major version differs from that of a backup that recorded no image", async () => {
     defineImage(PINNED, major + 1, "glibc 2.36");

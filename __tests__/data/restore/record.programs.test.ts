@@ -92,7 +92,7 @@ test.each([
   },
 );
 
-test("the record of a restored backup is parsed as it was written, and is found by an id prefix of at least eight digits", () => {
+test("a restored folder's metadata (restore point, source, manifest) is parsed, and found by a snapshot id of at least eight digits", () => {
   const record: RestorePointWithSource = { point: POINT, from: { kind: "s3" }, manifest: manifest() };
   const base64 = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64");
   expect(

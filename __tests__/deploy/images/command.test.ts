@@ -152,7 +152,7 @@ test.each([
   ["other inputs replace", "a", "b", 2],
   ["unknown inputs replace", undefined, undefined, 2],
 ])(
-  "when a new commit's image is pushed, %s the pinned digest, and the image lock file names the new commit",
+  "when a new commit's image is pushed, its build inputs decide the pin (%s the pinned digest), and the lock file names the new commit",
   async (_, before, after, pinned) => {
     const next = "f".repeat(40);
     for (const [n, tag, inputs] of [
@@ -172,7 +172,7 @@ test.each([
   },
 );
 
-test("with uncommitted changes, push uses the newest image built from that checkout, although its tag has an earlier timestamp", async () => {
+test("push --allow-dirty pushes the newest image already built from the checkout, instead of expecting a tag with the current time", async () => {
   const tag = (second: number) => `${COMMIT}-dirty-2026030405060${second}`;
   for (const n of [2, 1]) fixture.local.set(`${BACKEND}:${tag(n)}`, { digest: digestOf(n), pushedTo: new Set() });
   await images(["push", "--source", "/app", "--allow-dirty", "--only", "backend"], { tagOf: () => tag(9) });

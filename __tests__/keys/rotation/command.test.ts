@@ -231,7 +231,7 @@ describe("certificates and tokens", () => {
     expect(deployer.applies).toMatchObject([{ options: { targets: ["terraform_data.nodes_turn-server-1_1"] } }]);
   });
 
-  test("a release warns about the certificates from the day on which their renewal is due", () => {
+  test("gvfx release warns about Nomad's certificates once their renewal is due", () => {
     const due = environment.nomad.certificateRenewal.milliseconds;
     expect(formatCertificateRenewalWarning(environment, new Date(due + 1), 0)).toBeUndefined();
     expect(formatCertificateRenewalWarning(environment, new Date(due), 0)).toContain(

@@ -47,7 +47,7 @@ describeUnless(missingProgram("vault"), "a secret that is soft-deleted in Vault"
     expect((await init()).written).toEqual(["BACKUP_KEY"]);
   });
 
-  test("makes secrets put of another secret fail without writing, if a value derived from that secret would replace it", async () => {
+  test("blocks secrets put of a password whose derived database URL would overwrite the deleted path, and nothing is written", async () => {
     shell("vault kv delete -mount=secret app/trading");
     await expect(put("APP_DB_PASSWORD")).rejects.toThrow(problem("secret-deleted", { paths: ["app/trading"] }));
     expect((await client().readSecret("secret", "data/postgres-app"))!.version).toBe(1);

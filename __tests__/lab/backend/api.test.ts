@@ -250,7 +250,7 @@ test("training sends the period's candles to the RL service, and returns the res
 });
 
 describe("detection of duplicate requests to the API double", () => {
-  test("the exchange double, which tallies request ids for all API instances, reports an id that two received as a duplicate", async () => {
+  test("a request id that two API instances receive is reported as a duplicate by the exchange double, which counts ids for both", async () => {
     const exchange = new ExchangeDouble(() => []);
     const [first, second] = [startApi({}, exchange), startApi({}, exchange)];
     expect((await first.call("POST", "/lab/echo", { body: { id: "load-1" } })).body).toMatchObject({

@@ -103,7 +103,7 @@ describe("the Convex double's store of deployed functions", () => {
     expect(next.next.modules.map(({ path }) => path)).toEqual(["data.js", "new.js"]);
     expect(next.indexes).toMatchObject({ added: [], removed: [] });
     expect(() => deployments.start(push({ unchangedModuleHashes: [{ ...data, sha256: "00" }] }))).toThrow(
-      "data.js is unchanged, and what is deployed differs",
+      "data.js as unchanged, but no deployed module has that path and hash",
     );
     await expect(deployments.finish("another", null)).rejects.toThrow("not started on this backend");
   });

@@ -70,10 +70,13 @@ describe("candles", () => {
     [true, "15m", 250],
     [true, "1h", 820],
     [{ "3m": 2 }, "3m", 2],
-  ])("limitedHistory %j serves %s candles for the last %s days", async (limitedHistory, interval, days) => {
-    const [oldest] = await new MarketClient({ limitedHistory }).openTimes({ interval, startTime: 1, limit: 1 });
-    expect(Math.ceil((NOW - oldest) / DAY)).toBe(days);
-  });
+  ])(
+    "with the setting limitedHistory: %j, the history of the %s interval goes back only %s days",
+    async (limitedHistory, interval, days) => {
+      const [oldest] = await new MarketClient({ limitedHistory }).openTimes({ interval, startTime: 1, limit: 1 });
+      expect(Math.ceil((NOW - oldest) / DAY)).toBe(days);
+    },
+  );
 
   test("PUT /lab/candle-history with from hides older candles, and without from restores the full history", async () => {
     const client = new MarketClient();

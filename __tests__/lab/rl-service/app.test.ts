@@ -103,7 +103,7 @@ describe("endpoints of the RL service's double", () => {
     expect((await call(service(), "/elsewhere")).status).toBe(404);
   });
 
-  it("train for a time that depends on the timesteps, and produce an artifact that inference accepts", async () => {
+  it("/training/run takes a time that depends on the requested timesteps, and returns a model artifact that /inference accepts", async () => {
     const target = service({ DOUBLE_TRAINING_MS_PER_1000_TIMESTEPS: "50" });
     const trained = await call(target, "/training/run", {
       pair: "BTC-USDT",

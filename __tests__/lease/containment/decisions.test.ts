@@ -73,12 +73,15 @@ describe.each(["container", "host", "process-group"] as const)("worker process c
       ["only Linux has PID namespaces", () => replace(process, "platform", "darwin")],
       ["there is no /proc", () => (kernel.self = undefined)],
       ["/proc shows the processes of another PID namespace", () => (kernel.self = "0")],
-    ])("start throws and spawns no process, with an error that says '%s'", (problem, arrange) => {
-      arrange();
-      expect(containment.problem()).toContain(problem);
-      expect(start).toThrow(problem);
-      expect(kernel.children).toEqual([]);
-    });
+    ])(
+      "on a system without usable PID namespaces, start spawns no process and throws an error that says '%s'",
+      (problem, arrange) => {
+        arrange();
+        expect(containment.problem()).toContain(problem);
+        expect(start).toThrow(problem);
+        expect(kernel.children).toEqual([]);
+      },
+    );
 
   if (kind !== "container")
     test("starts another worker only once the previous one is confirmed dead", async () => {

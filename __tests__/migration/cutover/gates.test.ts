@@ -51,7 +51,7 @@ test("a cutover killed before or after writing any ledger entry finishes when it
   }
 });
 
-test("a saved cutover plan that was killed at any step resumes from that step when it is run again", async () => {
+test("running a saved plan again after the cutover was killed midway finishes the cutover without starting over", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = () =>
     runCutover({

@@ -110,7 +110,7 @@ test("a cutover killed in the retire-legacy step checks the worker again on resu
   expectLegacyKept(clients);
 });
 
-test("the smoke test includes the observation period's freshness checks, and the worker's downtime budget covers a failover", () => {
+test("the smoke test has the data freshness checks that the cutover's observation period uses, and that period tolerates a worker failover's downtime", () => {
   const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
   expect(ids).toEqual(expect.arrayContaining(FRESH_DATA_CHECK_IDS));
   expect(WORKER_DOWNTIME_BUDGET.isLongerThan(MAX_WORKER_DOWNTIME)).toBe(true);

@@ -93,7 +93,7 @@ describe("Consul", () => {
   const value = (text: string): unknown => [{ Value: Buffer.from(text).toString("base64"), ModifyIndex: 7 }];
   const keys = (...addresses: string[]) => createDataMoveConsulClient(addresses, "tok", kvPaths("gvfx"));
 
-  test("the client reads the worker owner, traffic and data move verdict keys, and skips a server without a leader", async () => {
+  test("the client reads the keys that hold the worker's owner, the traffic target and the data move's result, and skips a server without a leader", async () => {
     const lost = await serve({
       "GET /v1/kv/gvfx/worker-owner?consistent": 500,
       "GET /v1/kv/gvfx/traffic?consistent": 500,
@@ -131,7 +131,7 @@ describe("Consul", () => {
     await expect(setHalt(resumed, 500)).rejects.toThrow("500");
   });
 
-  test("the data move's verdict key and record key are written in one transaction, and deleted in one transaction", async () => {
+  test("the two keys that hold a data move's result ('pass') and its details (JSON) are written in one transaction, and deleted in one transaction", async () => {
     const { address, heard } = await serve({ "PUT /v1/txn": {} });
     await keys(address).setEvidence({ verdict: "pass", record: '{"move":"m"}' });
     await keys(address).setEvidence({ verdict: undefined, record: undefined });

@@ -65,7 +65,7 @@ test("a first move does not erase the platform's Convex, and its undo erases it 
   expect(clients.state.target).toEqual({ rows: {}, variables: {}, functions: "v2" });
 });
 
-test("a rehearsal's data is erased before trading halts, and a move killed after the erase can be resumed or undone safely", async () => {
+test("data that a trial move left in the platform's Convex is erased before trading halts, and a move killed after that can be resumed or undone", async () => {
   const whole = rehearsed();
   await performMove(options(whole.clients, whole.journal));
   const { calls } = whole.clients;

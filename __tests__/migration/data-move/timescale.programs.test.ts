@@ -207,7 +207,7 @@ described("with a Postgres of this machine", () => {
     expect(problems.join()).not.toContain("s3cret");
   });
 
-  test("pending live orders are read with their stage, and the kill switch is enabled without the API", async () => {
+  test("pending live orders are read as unsent, unanswered or accepted, and the kill switch is turned on directly in the database", async () => {
     sql("platform", "CREATE DATABASE trading");
     // Only the columns of the app's tables that are read.
     sql(

@@ -120,7 +120,7 @@ export function readSettings(env: Env): ConvexDoubleSettings {
   const secret = env.INSTANCE_SECRET ?? "";
   if (!/^[0-9a-f]{64}$/i.test(secret))
     throw new Error(
-      `INSTANCE_SECRET has ${secret.length} characters${secret ? "" : " (it is not set)"}: it must be 32 bytes as 64 hexadecimal digits, for admin keys are made from it`,
+      `INSTANCE_SECRET has ${secret.length} characters${secret ? "" : " (it is not set)"}: it must be 32 bytes as 64 hexadecimal digits, because admin keys are derived from it`,
     );
   const notes: string[] = [];
   const summaries = env.DOUBLE_TABLE_SUMMARIES_AFTER || "0";

@@ -28,7 +28,10 @@ export async function requireImportCapacity(
   if ((await instance.imports()).some(({ state }) => state === "in_progress")) return undefined;
   const size = computeDataSize(tables, files, await readIndexCountPerTable(instance));
   const inspected = await Promise.all([storage.usage(), storage.backupState()]).catch((error: Error) => {
-    if (!yes) throw new UserError(`Nothing was imported: ${describeFreeSpaceReadError(error)}; or add --yes`);
+    if (!yes)
+      throw new UserError(
+        `Nothing was imported: ${describeFreeSpaceReadError(error)}; or add --yes to import without checking the disk space`,
+      );
     say(describeFreeSpaceReadError(error));
   });
   if (!inspected) return undefined;

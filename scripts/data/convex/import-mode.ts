@@ -61,7 +61,7 @@ export function leavePostgresImportMode(
     .setImportMode(false)
     .catch((error: unknown) =>
       say(
-        `Warning: Postgres may keep 8 GiB of WAL until its next restart: ${errorMessage(error)}\n` +
+        `Warning: max_wal_size was not reset after the import, so Postgres may keep 8 GiB of WAL until its next restart: ${errorMessage(error)}\n` +
           "Fix: gvfx secrets restart gvfx-postgres",
       ),
     );

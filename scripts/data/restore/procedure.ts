@@ -246,7 +246,7 @@ async function performStep(
       // A failed query may mean corruption that no checksum detected, or another fault, so let the operator decide.
       if (unreadable.length > 0 && corruption.length === 0 && !accepted.includes("corrupt-pages"))
         throw new Error(
-          `${unreadable[0]}; if the data is corrupt: ${formatAcceptDamageOption(["corrupt-pages"], accepted)}`,
+          `${unreadable[0]}; if the data is corrupt and you want to restore it anyway, add ${formatAcceptDamageOption(["corrupt-pages"], accepted)}`,
         );
       tolerate("corrupt-pages", [...corruption, ...unreadable]);
       if (unreadable.length > 0) return `Postgres ${version}, not all tables are readable`;

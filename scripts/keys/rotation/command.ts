@@ -163,7 +163,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             throw new Error(
               `${env.nomad.caFile} differs from the foundation stack's CA, so nothing was written. ` +
                 `Once the new CA is in use, the data-plane, app and cutover stacks would no longer trust Nomad.\n` +
-                `Fix: regenerate the file, and commit it with this step: npm run gvfx -- ca`,
+                `Fix: regenerate the file (npm run gvfx -- ca), repeat this command, and commit the changes of both together`,
             );
           const files = `${rotations.path}${keys.includes("authority") ? `, and ${env.nomad.caFile} where it is in use` : ""}`;
           const advice = writeOnly

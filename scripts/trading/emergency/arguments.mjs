@@ -29,7 +29,7 @@ export function parseEmergencyCommand(args, variables) {
     if (/^(--env(ironment)?(=\S*)?|GVFX_ENV=\S+)$/.test(word) && previous !== "--reason")
       return {
         args,
-        refusal: `TRADING WAS NOT HALTED: "${word}" does not select an environment, so the halt could have reached the wrong one.\nFix: begin the command line with GVFX_ENV=NAME`,
+        refusal: `TRADING WAS NOT HALTED: the argument "${word}" cannot select an environment, so the wrong one might be halted.\nFix: begin the command line with GVFX_ENV=NAME`,
       };
     if (word === "--json" || word.startsWith("--wait=")) options.push(word);
     else if (previous === "--wait" && !word.startsWith("-")) options.push(`--wait=${word}`);

@@ -122,6 +122,6 @@ async function parseJsonBody(request: Request): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch {
-    throw new HttpError(400, { error: "Invalid request", details: ["the body is no JSON"] });
+    throw new HttpError(400, { error: "Invalid request", details: ["the body is not valid JSON"] });
   }
 }

@@ -108,7 +108,7 @@ export class DeploymentStore {
     const lost = app.unchangedModuleHashes.find(({ path, sha256 }) => known.get(path) !== sha256);
     if (lost)
       throw new InvalidPushError(
-        `the push says that ${lost.path} is unchanged, and what is deployed differs from it: deploy again`,
+        `the code push lists ${lost.path} as unchanged, but no deployed module has that path and hash: deploy again`,
       );
     const changed = app.changedModules.map((module) => ({
       path: module.path,

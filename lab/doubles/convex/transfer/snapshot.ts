@@ -33,7 +33,7 @@ export class SnapshotZipReader {
           `the snapshot has a table ${JSON.stringify(table)}: Convex's table names are letters, digits and _, a letter first, 64 at most`,
         );
     if (snapshot.tables.length === 0 && !snapshot.hasStorage)
-      throw new Error("the file has no <table>/documents.jsonl: it is no snapshot");
+      throw new Error("the file has no <table>/documents.jsonl, so it is not a Convex snapshot");
     return snapshot;
   }
 

@@ -38,5 +38,5 @@ export async function requireFailure(work: Promise<unknown>, expected: RegExp): 
     () => "success",
     (error: Error) => error.message,
   );
-  if (!expected.test(outcome)) throw new Error(`${format(outcome)}, expected a failure that matches ${expected}`);
+  if (!expected.test(outcome)) throw new Error(`expected an error matching ${expected}, but got ${format(outcome)}`);
 }

@@ -103,7 +103,7 @@ export function buildTarLiveBackupStreamScript(
 ): string {
   const { identity, mark, wal, objects } = STREAM_FILES;
   const live = `${volumesRoot}/${hostVolume(JOBS.backup)}/${STREAMS_FOLDER}/${stream}`;
-  const replaced = `a new base backup replaced the stream in ${live} since this restore point was chosen. Fix: repeat the command`;
+  const replaced = `a new base backup replaced the continuous backup (WAL stream) in ${live} after this restore point was chosen. Fix: repeat the command`;
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/fetch/archive-live-stream.sh", {
       LIVE_FOLDER: quoteShellWord(live),

@@ -77,8 +77,8 @@ export async function requireHostReachesTargetConvex(
   if (imported && targetImports.length === 0)
     throw createDataMoveRefusalError([
       `the platform's Convex, ${clients.target.address}, shows no completed import, ` +
-        `although this move has just imported into it. The move recognizes that instance by its import ids, ` +
-        `so it is unknown whether the legacy host reaches it at ${convexUrl}. Fix: check its log; ` +
+        `although this move has just imported into it. Without an import id to compare, ` +
+        `the move cannot verify that ${convexUrl} leads from the legacy host to the platform's Convex. Fix: check that Convex's log; ` +
         `then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
     ]);
   if (targetImports.join() !== importsSeenByHost.join())

@@ -116,9 +116,9 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
     const other = Object.keys(values).filter((key) => effective[key] !== values[key]);
     if (other.length > 0)
       throw new Error(
-        `the env files on the legacy host were changed, but the effective value (from ${settings.envFiles.join(", ")}, ` +
-          `the first that sets a key) is still ${other.map((key) => formatRedactedAssignment(key, effective[key])).join(" and ")}; ` +
-          `set it in that file by hand, and resume the move`,
+        `the env files on the legacy host were changed, but the first of ${settings.envFiles.join(", ")} ` +
+          `to set a variable takes precedence, and the effective value is still ${other.map((key) => formatRedactedAssignment(key, effective[key])).join(" and ")}; ` +
+          `correct the first file that sets it, and resume the move`,
       );
     return { files: envFiles.map(({ path }) => path) };
   },
