@@ -2,7 +2,7 @@
  * The two environment variables that make the app store data in the Postgres database at TIMESCALE_URL. Both are on, as
  * in the app's own deployment, unless an environment's `tuning` turns them off.
  */
-import { FEEDS } from "./markets";
+import { TABLE_NAME_BY_FEED } from "./markets";
 
 export const POSTGRES_STORAGE_FLAGS = {
   /** Stores market data in Postgres. When off, market data is stored in Convex. */
@@ -34,7 +34,7 @@ export const isStoredInPostgres = (tuning: Readonly<Record<string, string>>, key
  * true. The migration from the legacy host (`gvfx data move`) does not copy their rows to Postgres.
  */
 export const REPLACED_CONVEX_TABLES: Readonly<Record<PostgresStorageFlag, readonly string[]>> = {
-  [POSTGRES_STORAGE_FLAGS.marketData]: Object.values(FEEDS),
+  [POSTGRES_STORAGE_FLAGS.marketData]: Object.values(TABLE_NAME_BY_FEED),
   // With trading data in Postgres, only the frontend's statistics still read the Convex table `trades`.
   [POSTGRES_STORAGE_FLAGS.trading]: [
     "account_risk_policies",

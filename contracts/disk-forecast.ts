@@ -21,7 +21,7 @@ export const REFERENCE_WRITE_RATES: WriteRates = {
  * Peak size of market data with a 30-day retention, as a multiple of its daily growth. It exceeds 30, because indexes
  * are slow to reuse freed space.
  */
-export const PEAK_SIZE_IN_GROWTH_DAYS = 40;
+export const PEAK_SIZE_TO_DAILY_GROWTH_RATIO = 40;
 /**
  * Space for Nomad, Consul and Vault snapshots in the restic repository: one day of them until the next prune, plus
  * 10 MB for each retained backup.
@@ -60,13 +60,13 @@ export interface DiskForecast {
 /**
  * Returns the peak disk use once the repository holds as many backups as the retention policy keeps.
  * @param dataBytes current size of Postgres and the object store
- * @param growthDays days of database growth to add. @default PEAK_SIZE_IN_GROWTH_DAYS
+ * @param growthDays days of database growth to add. @default PEAK_SIZE_TO_DAILY_GROWTH_RATIO
  */
 export function forecastDisk(
   dataBytes: number,
   settings: RetentionSettings,
   { growthPerDay, walPerDay, compression }: WriteRates = REFERENCE_WRITE_RATES,
-  growthDays: number = PEAK_SIZE_IN_GROWTH_DAYS,
+  growthDays: number = PEAK_SIZE_TO_DAILY_GROWTH_RATIO,
 ): DiskForecast {
   const data = dataBytes + growthPerDay.bytes * growthDays;
   const baseDays = settings.baseEvery.seconds / DAY_SECONDS;
@@ -109,12 +109,12 @@ function withTotal<Parts extends Record<string, number>>(parts: Parts): Parts & 
 }
 
 /** Returns the size at which market data levels off under `retention`, as a multiple of its daily growth. */
-export const estimatePeakGrowthDays = (retention: Duration = Duration.days(30)): number =>
-  PEAK_SIZE_IN_GROWTH_DAYS - 30 + retention.seconds / DAY_SECONDS;
+export const estimatePeakSizeToDailyGrowthRatio = (retention: Duration = Duration.days(30)): number =>
+  PEAK_SIZE_TO_DAILY_GROWTH_RATIO - 30 + retention.seconds / DAY_SECONDS;
 
-/** @deprecated Use {@link PEAK_SIZE_IN_GROWTH_DAYS}. */
-export { PEAK_SIZE_IN_GROWTH_DAYS as TRIMMED_GROWTH_DAYS };
-/** @deprecated Use {@link estimatePeakGrowthDays}. */
-export { estimatePeakGrowthDays as trimmedGrowthDays };
+/** @deprecated Use {@link PEAK_SIZE_TO_DAILY_GROWTH_RATIO}. */
+export { PEAK_SIZE_TO_DAILY_GROWTH_RATIO as TRIMMED_GROWTH_DAYS };
+/** @deprecated Use {@link estimatePeakSizeToDailyGrowthRatio}. */
+export { estimatePeakSizeToDailyGrowthRatio as trimmedGrowthDays };
 /** @deprecated Use {@link REFERENCE_WRITE_RATES}. */
 export { REFERENCE_WRITE_RATES as REFERENCE_RATES };

@@ -125,7 +125,7 @@ function isUrl(value: string): boolean {
 }
 
 /** Returns an error message if `value` is invalid for the variable, or undefined if it is valid. */
-export function valueError(entry: EnvEntry, value: string): string | undefined {
+export function findEnvValueError(entry: EnvEntry, value: string): string | undefined {
   const allowed = entry.kind === "enum" ? ENUM_VALUES[entry.key] : undefined;
   if (allowed) return allowed.includes(value) ? undefined : `is "${value}"; use one of ${allowed.join(", ")}`;
   const { test, expected } = KIND_VALIDATORS[entry.kind];
@@ -152,7 +152,7 @@ export function validateEnv(service: AppService, env: EnvSpec, contract: readonl
         `${key} is a secret and is given as plain ${source.from}: it would be readable in the job; use { from: "secret" }`,
       );
     else if (source.from !== "secret") {
-      const error = valueError(entry, source.value);
+      const error = findEnvValueError(entry, source.value);
       if (error) errors.push(`${key} ${error}`);
     }
   }
@@ -183,3 +183,5 @@ function productionErrors(env: EnvSpec): string[] {
 export { buildEnvContract as contractOf };
 /** @deprecated Use {@link listServiceEnvEntries}. */
 export { listServiceEnvEntries as entriesFor };
+/** @deprecated Use {@link findEnvValueError}. */
+export { findEnvValueError as valueError };

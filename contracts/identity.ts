@@ -40,11 +40,11 @@ export const VAULT_AUDIENCE = "vault.io";
 export const CONSUL_AUDIENCE = "consul.io";
 
 /** Access levels in Nomad. Each has an ACL policy, a role and a token. */
-export const NOMAD_ROLES = ["deployer", "operator", "reader", "guardian"] as const;
-export type NomadRole = (typeof NOMAD_ROLES)[number];
+export const NOMAD_ACL_ROLE_KINDS = ["deployer", "operator", "reader", "guardian"] as const;
+export type NomadAclRoleKind = (typeof NOMAD_ACL_ROLE_KINDS)[number];
 
 /** Returns the name shared by the Nomad ACL policy, role and token of one access level, such as "deployer". */
-export function nomadRole(namespace: string, holder: NomadRole | "cutover-operator"): string {
+export function formatNomadAclRoleName(namespace: string, holder: NomadAclRoleKind | "cutover-operator"): string {
   return `${namespace}-${holder}`;
 }
 
@@ -79,3 +79,8 @@ export const APP_NODE_META = { key: "gvfx_role", value: "app" } as const;
 
 /** @deprecated Import from the module that defines it. */
 export { PLATFORM_SERVICES, listJobConsulServices as servicesOf } from "./services";
+
+/** @deprecated Use {@link NOMAD_ACL_ROLE_KINDS}. */
+export { NOMAD_ACL_ROLE_KINDS as NOMAD_ROLES };
+/** @deprecated Use {@link formatNomadAclRoleName}. */
+export { formatNomadAclRoleName as nomadRole };

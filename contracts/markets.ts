@@ -50,7 +50,9 @@ export type Feed = keyof typeof FEED_DEFINITIONS;
 export const FEED_NAMES = Object.keys(FEED_DEFINITIONS) as readonly Feed[];
 
 /** Maps each feed to its Convex table. */
-export const FEEDS = Object.fromEntries(FEED_NAMES.map((feed) => [feed, FEED_DEFINITIONS[feed].table])) as {
+export const TABLE_NAME_BY_FEED = Object.fromEntries(
+  FEED_NAMES.map((feed) => [feed, FEED_DEFINITIONS[feed].table]),
+) as {
   readonly [Name in Feed]: (typeof FEED_DEFINITIONS)[Name]["table"];
 };
 
@@ -156,3 +158,5 @@ export { FEED_DEFINITIONS as FEED_RECORDS };
 export { findDuplicatePairErrors as catalogErrors };
 /** @deprecated Use {@link marketCatalogToEnvVars}. */
 export { marketCatalogToEnvVars as catalogEnv };
+/** @deprecated Use {@link TABLE_NAME_BY_FEED}. */
+export { TABLE_NAME_BY_FEED as FEEDS };

@@ -27,7 +27,7 @@ export type Rotation = Readonly<Record<ClusterWideKeyName, KeyRotationState>> & 
 };
 
 /** Rotation state of a cluster whose keys have never been rotated. */
-export const FIRST_GENERATIONS: Rotation = {
+export const INITIAL_KEY_ROTATION_STATE: Rotation = {
   authority: { accepted: [1], used: 1 },
   gossipKey: { accepted: [1], used: 1 },
   managementToken: 1,
@@ -154,3 +154,5 @@ export { addGenerationSuffix as ofGeneration };
 export { CLUSTER_WIDE_KEY_NAMES as SHARED_KEYS };
 /** @deprecated Use {@link KEY_ROTATION_STEPS}. */
 export { KEY_ROTATION_STEPS as STEPS };
+/** @deprecated Use {@link INITIAL_KEY_ROTATION_STATE}. */
+export { INITIAL_KEY_ROTATION_STATE as FIRST_GENERATIONS };

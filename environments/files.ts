@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseImageLock, UNPINNED_IMAGES, type ImageLock } from "../contracts/images";
 import { ProblemError } from "../contracts/problem";
-import { FIRST_GENERATIONS, parseCaFile, parseRotation, type Rotation } from "../contracts/rotation";
+import { INITIAL_KEY_ROTATION_STATE, parseCaFile, parseRotation, type Rotation } from "../contracts/rotation";
 import { readText } from "../contracts/text-file";
 import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
@@ -37,7 +37,7 @@ export function readImageLock(file: string): ImageLock {
  * @throws Error that lists every validation error
  */
 export function readKeyRotationFile({ nomad: { rotationFile } }: Environment): Rotation {
-  return existsSync(rotationFile) ? parseRotation(readText(rotationFile), rotationFile) : FIRST_GENERATIONS;
+  return existsSync(rotationFile) ? parseRotation(readText(rotationFile), rotationFile) : INITIAL_KEY_ROTATION_STATE;
 }
 
 /**

@@ -7,7 +7,7 @@ import {
   nomadPolicyText,
   type NomadRules,
 } from "../../constructs/access/nomad-rules";
-import { NOMAD_ROLES } from "../../contracts/identity";
+import { NOMAD_ACL_ROLE_KINDS } from "../../contracts/identity";
 import { JOB_NAME_BY_APP_SERVICE, APP_SERVICES, JOB_KEYS } from "../../contracts/services";
 import { pinned } from "../jobs/support/example-environment";
 import { all, named, production, staging, synthesize } from "./support/identities";
@@ -53,7 +53,7 @@ describe("namespace and scheduler", () => {
 });
 
 describe("Nomad ACL roles, policies and tokens", () => {
-  test.each(NOMAD_ROLES)(
+  test.each(NOMAD_ACL_ROLE_KINDS)(
     "the Nomad role %s has one ACL policy, one ACL role and one client token that never expires",
     (role) => {
       const name = `gvfx-${role}`;
@@ -72,7 +72,7 @@ describe("Nomad ACL roles, policies and tokens", () => {
   );
 
   test("the stack creates exactly one Nomad ACL token per role, and no others", () => {
-    expect(all(resource, "nomad_acl_token")).toHaveLength(NOMAD_ROLES.length);
+    expect(all(resource, "nomad_acl_token")).toHaveLength(NOMAD_ACL_ROLE_KINDS.length);
   });
 
   test("the deployer's Nomad policy allows managing jobs and writing the market and tuning variables, and no other variables", () => {

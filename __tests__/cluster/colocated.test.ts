@@ -5,7 +5,7 @@ import { nodeBundle } from "../../constructs/cluster/bundle";
 import { nomadAgentConfig } from "../../constructs/cluster/nomad-agent";
 import { nomadUnit } from "../../constructs/cluster/units";
 import { consulJwksUrl } from "../../constructs/consul/jwks";
-import { FIRST_GENERATIONS } from "../../contracts/rotation";
+import { INITIAL_KEY_ROTATION_STATE } from "../../contracts/rotation";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
 import { FoundationStack } from "../../stacks/foundation";
@@ -16,7 +16,7 @@ const env = parseEnvironment("colocated", colocated);
 const { all, server1, server2 } = cluster(env);
 const mixed: Environment = { ...env, consul: { ...env.consul, servers: [server1.address, "100.64.0.21"] } };
 const text = Testing.synth(
-  new FoundationStack(Testing.app(), "foundation", { environment: env, rotation: FIRST_GENERATIONS }),
+  new FoundationStack(Testing.app(), "foundation", { environment: env, rotation: INITIAL_KEY_ROTATION_STATE }),
 );
 const { resource, data } = JSON.parse(text) as Synthesized;
 

@@ -1,8 +1,8 @@
 import { certificateNames, ClusterPki } from "../../constructs/cluster/pki";
-import { FIRST_GENERATIONS, type Rotation } from "../../contracts/rotation";
+import { INITIAL_KEY_ROTATION_STATE, type Rotation } from "../../contracts/rotation";
 import { cluster, one, synthesize, type Cluster } from "./support/cluster";
 
-function pki({ env, all }: Cluster, protect = true, rotation: Rotation = FIRST_GENERATIONS) {
+function pki({ env, all }: Cluster, protect = true, rotation: Rotation = INITIAL_KEY_ROTATION_STATE) {
   return synthesize((stack) => {
     const made = new ClusterPki(stack, "pki", {
       nodes: all,
@@ -100,7 +100,7 @@ describe("while the CA and the gossip key are rotated", () => {
   });
 
   test("certificates are signed by the active CA", () => {
-    expect(signedBy(FIRST_GENERATIONS)).toEqual(keyOf("pki_ca-key_"));
+    expect(signedBy(INITIAL_KEY_ROTATION_STATE)).toEqual(keyOf("pki_ca-key_"));
     expect(signedBy(two(1))).toEqual(keyOf("pki_ca-key_"));
     expect(signedBy(two(2))).toEqual(keyOf("pki_ca-key-2_"));
   });

@@ -1,6 +1,6 @@
 import fc from "../support/properties";
 import {
-  FIRST_GENERATIONS,
+  INITIAL_KEY_ROTATION_STATE,
   planNextRotationStep,
   parseRotation,
   currentRotationStep,
@@ -37,23 +37,27 @@ test("at every step of a key rotation, nodes that are one deploy apart accept th
 });
 
 test("parseRotation returns the same key rotation state that was serialized to JSON", () => {
-  expect(parseRotation(JSON.stringify(FIRST_GENERATIONS), "x.json")).toEqual(FIRST_GENERATIONS);
+  expect(parseRotation(JSON.stringify(INITIAL_KEY_ROTATION_STATE), "x.json")).toEqual(INITIAL_KEY_ROTATION_STATE);
 });
 
 test.each([
   ["no JSON", "{", /^x\.json /],
   [
     "a key that is not used by anyone",
-    JSON.stringify({ ...FIRST_GENERATIONS, authority: { accepted: [1, 2], used: 3 } }),
+    JSON.stringify({ ...INITIAL_KEY_ROTATION_STATE, authority: { accepted: [1, 2], used: 3 } }),
     /authority\.used/,
   ],
-  ["a gap", JSON.stringify({ ...FIRST_GENERATIONS, gossipKey: { accepted: [1, 3], used: 1 } }), /gossipKey\.accepted/],
+  [
+    "a gap",
+    JSON.stringify({ ...INITIAL_KEY_ROTATION_STATE, gossipKey: { accepted: [1, 3], used: 1 } }),
+    /gossipKey\.accepted/,
+  ],
   [
     "three at once",
-    JSON.stringify({ ...FIRST_GENERATIONS, authority: { accepted: [1, 2, 3], used: 1 } }),
+    JSON.stringify({ ...INITIAL_KEY_ROTATION_STATE, authority: { accepted: [1, 2, 3], used: 1 } }),
     /authority\.accepted/,
   ],
-  ["a member too many", JSON.stringify({ ...FIRST_GENERATIONS, vault: 1 }), /vault/],
+  ["a member too many", JSON.stringify({ ...INITIAL_KEY_ROTATION_STATE, vault: 1 }), /vault/],
 ])("parseRotation rejects a key rotation state file with %s, and names the invalid part", (_what, text, message) => {
   expect(() => parseRotation(text, "x.json")).toThrow(message);
 });

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import {
   measureShutdownTimes,
-  computeTimingMargins,
+  computeWorstFailoverTimesAndLimits,
   measureReplacementStartDelays,
   measureTakeoverTimes,
 } from "../../scripts/drill/analysis-margins";
@@ -202,7 +202,7 @@ test("replacement time runs from the fault to the start of a new allocation, and
 
 describe("a drill report's timing margins (measured times against their limits)", () => {
   test("each margin gives the longest measured time, its limit and the number of samples", () => {
-    const margins = computeTimingMargins(exampleReport());
+    const margins = computeWorstFailoverTimesAndLimits(exampleReport());
     expect(margins).toEqual({
       "hand-over": { measuredMs: 2_080, of: 5_000, samples: 3 },
       "node-lost": { measuredMs: 38_730, of: 45_000, samples: 12 },
@@ -217,10 +217,10 @@ describe("a drill report's timing margins (measured times against their limits)"
   test("aborted runs contribute no samples, and a margin is omitted if the report lacks the setting for its limit", () => {
     const report = exampleReport();
     const broken = { ...report, runs: report.runs.map((it) => ({ ...it, error: "no answer" })) };
-    expect(computeTimingMargins(broken)).toEqual({});
+    expect(computeWorstFailoverTimesAndLimits(broken)).toEqual({});
     const { "lease.deadAfter": _, ...values } = report.settings.values;
-    expect(computeTimingMargins({ ...report, settings: { ...report.settings, values } })).not.toHaveProperty(
-      "dead-after",
-    );
+    expect(
+      computeWorstFailoverTimesAndLimits({ ...report, settings: { ...report.settings, values } }),
+    ).not.toHaveProperty("dead-after");
   });
 });

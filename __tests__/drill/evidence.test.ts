@@ -1,5 +1,5 @@
 /** Parsing a drill's evidence: ticks, connections, orders, ingestion runs, logs and clocks. */
-import { selectWorkerConnections, countOrders, listOrderTimesOfLeasedWorkers } from "../../scripts/drill/exchange";
+import { selectWorkerConnections, countOrders, listOrderTimesOfWorkersWithLease } from "../../scripts/drill/exchange";
 import { DrillClock } from "../../scripts/drill/clock";
 import { countDuplicateIngestionRuns } from "../../scripts/drill/database";
 import { findMainProcessId } from "../../scripts/drill/lab-faults";
@@ -146,7 +146,7 @@ describe("connections and orders recorded by the lab's fake exchange", () => {
       order("worker-gvfx-worker-plain-40", 40_000, "p1"),
     ];
     expect(countOrders({ orders, duplicates: [] }, stretches, window, 0).ordersInOverlap).toBe(1);
-    expect(listOrderTimesOfLeasedWorkers({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
+    expect(listOrderTimesOfWorkersWithLease({ orders }, { from: 32_950, to: 61_050 })).toEqual([33_000, 61_050]);
   });
 });
 

@@ -2,7 +2,7 @@
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
-import { findEnvViolations } from "../../lab/doubles/backend/settings";
+import { findBackendEnvVariableErrors } from "../../lab/doubles/backend/settings";
 import {
   hasFakeWallClock,
   hasDrillChanges,
@@ -43,7 +43,7 @@ describe("the drill's plain (lease-free) comparison worker job", () => {
     ]));
 
   test("has valid worker environment variables, connects to the lab's exchange, and has its data writes disabled", () => {
-    expect(findEnvViolations("worker", { ...task.Env })).toEqual([]);
+    expect(findBackendEnvVariableErrors("worker", { ...task.Env })).toEqual([]);
     expect(task.Env).toMatchObject({
       LAB_SINK: "none",
       BINGX_WS_ENABLED: "true",

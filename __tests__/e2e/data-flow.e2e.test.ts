@@ -5,7 +5,7 @@ import {
   findIngestionGaps,
   findIngestionOverlaps,
 } from "../../lab/doubles/backend/ingestion-faults";
-import { FEEDS } from "../../contracts/markets";
+import { TABLE_NAME_BY_FEED } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
@@ -39,7 +39,7 @@ describeUnless(labMissing(), "ingestion and orders", () => {
       .sort();
     expect(pairs).toHaveLength(8);
     await eventually(60, async () => {
-      for (const table of Object.values(FEEDS))
+      for (const table of Object.values(TABLE_NAME_BY_FEED))
         expect([table, (await requestApp(`SELECT DISTINCT pair FROM ${table}`)).sort()]).toEqual([table, pairs]);
     });
   }, 90_000);

@@ -1,8 +1,8 @@
 /** Certificates, keys, tokens and secrets are rotated for real, under 200 requests a second through both gateways. */
 import { existsSync, readFileSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
-import { FIRST_GENERATIONS, parseRotation, type Rotation } from "../../contracts/rotation";
-import { NOMAD_ROLES } from "../../contracts/identity";
+import { INITIAL_KEY_ROTATION_STATE, parseRotation, type Rotation } from "../../contracts/rotation";
+import { NOMAD_ACL_ROLE_KINDS } from "../../contracts/identity";
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { request, Unreachable } from "../../scripts/systems/http";
@@ -71,7 +71,7 @@ const onEachNode = <T>(ask: (node: string) => Promise<T>): Promise<T[]> => Promi
 const rotation = (): Rotation =>
   existsSync(environment.nomad.rotationFile)
     ? parseRotation(readFileSync(environment.nomad.rotationFile, "utf8"), environment.nomad.rotationFile)
-    : FIRST_GENERATIONS;
+    : INITIAL_KEY_ROTATION_STATE;
 /** Runs `gvfx secrets`, and passes `values` as KEY=value lines on standard input. */
 const gvfxSecrets = (
   args: readonly string[],
@@ -173,7 +173,7 @@ describeUnderLoad("rotation, under load", () => {
   }, 900_000);
 
   test("gvfx rotate of every token: the old ones are revoked, the new ones work, and users notice nothing", async () => {
-    const roles = NOMAD_ROLES.map((role) => [role, outputOf("foundation", `${role}-token`)] as const);
+    const roles = NOMAD_ACL_ROLE_KINDS.map((role) => [role, outputOf("foundation", `${role}-token`)] as const);
     const old = [
       ...roles.map(([, token]) => token),
       outputOf("foundation", "management-token"),
@@ -181,7 +181,7 @@ describeUnderLoad("rotation, under load", () => {
     ];
     quiet(
       await underLoad("tokens of Nomad, and of the nodes' Consul agents", () =>
-        gvfx("rotate", "consul-agents", "cutover-operator", "management-token", ...NOMAD_ROLES),
+        gvfx("rotate", "consul-agents", "cutover-operator", "management-token", ...NOMAD_ACL_ROLE_KINDS),
       ),
     );
     const now = [

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FIRST_GENERATIONS } from "../../contracts/rotation";
+import { INITIAL_KEY_ROTATION_STATE } from "../../contracts/rotation";
 import { readCaFile, readEnvironmentImageLock, readKeyRotationFile } from "../../environments/files";
 import images from "../../images.lock.json";
 import { problem } from "../command/support/problem";
@@ -20,7 +20,7 @@ const env = {
 };
 const saved = (how: (text: string) => string | Buffer) => {
   writeFileSync(file("images"), how(`${JSON.stringify(images, null, 2)}\n`));
-  writeFileSync(file("rotation"), how(`${JSON.stringify(FIRST_GENERATIONS, null, 2)}\n`));
+  writeFileSync(file("rotation"), how(`${JSON.stringify(INITIAL_KEY_ROTATION_STATE, null, 2)}\n`));
   writeFileSync(file("authority"), how(PEM + PEM));
   return [readEnvironmentImageLock(env), readKeyRotationFile(env), readCaFile(env)];
 };

@@ -2,11 +2,11 @@
 import { IngestLockReaper } from "../../runtime/guardian/lock-reaper";
 import { MANUAL_UNLOCK_RUN_ERROR_SUMMARY, type IngestLock } from "../../runtime/shared/ingest-locks";
 import type { AllocationWithPorts } from "../../runtime/shared/nomad-types";
-import { formatIngestId, type AppStatusReport } from "../../runtime/shared/work-report";
+import { formatMarketDataIngestionId, type AppStatusReport } from "../../runtime/shared/work-report";
 import { double, type Double } from "./support/doubles";
 
 const RUN: IngestLock = { id: "run", source_type: "candles", status: "running", trigger: "schedule", started_at: "t1" };
-const INGEST = formatIngestId(RUN);
+const INGEST = formatMarketDataIngestionId(RUN);
 
 /** An allocation's report, or why it gives none. A "lost" one does not run, according to Nomad. */
 type Reply = Partial<AppStatusReport> | "silent" | "invalid" | "no port" | "lost";

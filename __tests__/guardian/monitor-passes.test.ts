@@ -3,7 +3,7 @@
  * worker.
  */
 import fc from "fast-check";
-import { runDataSourceMonitor, loadSourceStatuses } from "../../lab/doubles/backend/source-status";
+import { runDataSourceMonitor, loadMarketDataSourceStatuses } from "../../lab/doubles/backend/source-status";
 import { DuplicateWorkerDetector } from "../../runtime/guardian/monitor-passes";
 import { RollbackTriggerSampler } from "../../runtime/guardian/sampler";
 import { MemoryStore } from "../lab/backend/support/store-double";
@@ -106,7 +106,7 @@ test("the duplicate-worker sample counts interleaved monitor runs, ignores overl
     const samples = [await sample()];
     for (now of [60_000, 120_000, 140_000, 180_000, 200_000]) {
       await runDataSourceMonitor(store, pairs, now);
-      statuses = await loadSourceStatuses(store, pairs, now);
+      statuses = await loadMarketDataSourceStatuses(store, pairs, now);
       samples.push(await sample());
     }
     expect(samples).toEqual(["missing", 0, 0, 0, 0, 4]);

@@ -1,11 +1,12 @@
 import type { IngestionRun } from "../../runtime/guardian/ingestion-runs";
-import { convertProbeToSample, RollbackTriggerSampler } from "../../runtime/guardian/sampler";
+import { convertProbeToRollbackTriggerSample, RollbackTriggerSampler } from "../../runtime/guardian/sampler";
 import { Api, double, TOKENS, type Double } from "./support/doubles";
 
 const now = () => 1_000;
-const probeWithStatus = (status: number) => convertProbeToSample(Promise.resolve({ status, text: "" }), now);
+const probeWithStatus = (status: number) =>
+  convertProbeToRollbackTriggerSample(Promise.resolve({ status, text: "" }), now);
 const probeWithError = (code: string) =>
-  convertProbeToSample(Promise.reject(Object.assign(new Error("no"), { code })), now);
+  convertProbeToRollbackTriggerSample(Promise.reject(Object.assign(new Error("no"), { code })), now);
 
 describe("a service health probe", () => {
   test.each([200, 204])("with status %d is healthy", async (status) =>

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { jobViolations } from "../../constructs/guardrails/rules";
 import { backupStreamJob } from "../../constructs/jobs/backup-stream";
 import { backupJob } from "../../constructs/jobs/backup";
-import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "../../constructs/jobs/backup-scripts";
+import { POSTGRES_BASE_BACKUP_SCRIPT, RESTIC_SCRIPT } from "../../constructs/jobs/backup-scripts";
 import { deployTimeout } from "../../constructs/nomad/job";
 import { renderJob } from "../../constructs/nomad/render";
 import { BACKUP_PATHS, BACKUP_RUN_DATA_FOLDER } from "../../contracts/backup";
@@ -151,7 +151,7 @@ test.each<[string, string | RegExp]>([
 });
 
 test.each([
-  ["database", "bash", DATABASE_SCRIPT],
+  ["database", "bash", POSTGRES_BASE_BACKUP_SCRIPT],
   ["restic", "sh", RESTIC_SCRIPT],
 ])("the script of the backup's %s task has valid shell syntax", (_name, shell, text) => {
   expect(spawnSync(shell, ["-n"], { input: text, encoding: "utf8" })).toMatchObject({ status: 0, stderr: "" });

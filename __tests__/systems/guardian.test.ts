@@ -1,7 +1,7 @@
 /** Reads the worker's report and the guardian's pages from doubles of Nomad and of the allocations. */
 import { JOBS } from "../../contracts/services";
 import { connect } from "../../scripts/systems/connect";
-import { readMarketDataReport, readOpenAlertPagesAndSilences } from "../../scripts/systems/guardian";
+import { readMarketDataReport, readOpenAlertsAndSilences } from "../../scripts/systems/guardian";
 import { double, type Double } from "../guardian/support/doubles";
 import { environment } from "../jobs/support/example-environment";
 
@@ -45,7 +45,7 @@ test.each([
 test("open alerts are read from a guardian of version 1.2.0, which reports no silences", async () => {
   const pages = [{ id: "outage:api", severity: "critical", summary: "The API fails" }];
   expect(
-    await readOpenAlertPagesAndSilences(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }])),
+    await readOpenAlertsAndSilences(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }])),
   ).toEqual({
     pages: [{ ...pages[0], conditions: {} }],
     isComplete: true,
@@ -60,6 +60,6 @@ test.each<[string, [Record<string, object>][]]>([
 ])(
   "reading the open alerts throws if the guardian cannot list them all, with a message that contains '%s'",
   async (message, allocations) => {
-    await expect(readOpenAlertPagesAndSilences(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
+    await expect(readOpenAlertsAndSilences(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
   },
 );

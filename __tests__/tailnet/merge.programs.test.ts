@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { candidatePolicy } from "../../constructs/tailnet/candidate";
+import { mergePlatformEntriesIntoPolicy } from "../../constructs/tailnet/candidate";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import { mergeModule, plannedOutputs, PRODUCTION, productionWith, STAGING } from "./support/stack";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
@@ -222,8 +222,8 @@ describeUnless(
     });
 
     test("gives the same policy as the one that `gvfx doctor` computes for validation", () => {
-      expect(candidatePolicy(PRODUCTION, OPERATORS_OWN)).toEqual(policy("once"));
-      expect(candidatePolicy(PRODUCTION, policy("older"))).toEqual(policy("upgraded"));
+      expect(mergePlatformEntriesIntoPolicy(PRODUCTION, OPERATORS_OWN)).toEqual(policy("once"));
+      expect(mergePlatformEntriesIntoPolicy(PRODUCTION, policy("older"))).toEqual(policy("upgraded"));
     });
 
     test("merging twice changes nothing", () => {

@@ -1,5 +1,5 @@
 /** The operator's own policy beside the platform's, on three existing machines, evaluated by Terraform. */
-import { candidatePolicy } from "../../constructs/tailnet/candidate";
+import { mergePlatformEntriesIntoPolicy } from "../../constructs/tailnet/candidate";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import { buildGrantsBeforeFirstDeploy } from "../../constructs/tailnet/ports";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
@@ -136,7 +136,7 @@ describeUnless(
         const { acls, grants = [] } = live as { acls?: object[]; grants?: object[] };
         expect(policy(`kept${i}`).acls).toEqual(acls);
         expect(policy(`kept${i}`).grants.slice(0, grants.length)).toEqual(grants);
-        expect(candidatePolicy(withClient, { ...live })).toEqual(policy(`kept${i}`));
+        expect(mergePlatformEntriesIntoPolicy(withClient, { ...live })).toEqual(policy(`kept${i}`));
       },
     );
 
@@ -156,7 +156,7 @@ describeUnless(
         grants: [...EXISTING.Grants, ...ours.grants],
         tests: [...EXISTING.Tests, ...ours.tests],
       });
-      expect(candidatePolicy(withClient, EXISTING)).toEqual(policy("once"));
+      expect(mergePlatformEntriesIntoPolicy(withClient, EXISTING)).toEqual(policy("once"));
     });
 
     test("keep their group:gvfx-users if the environment lists no users; if they lack that group, it is added empty and gets no policy test", () => {
@@ -164,8 +164,8 @@ describeUnless(
       expect(policy("nobody").groups).toMatchObject({ "group:gvfx-users": [] });
       expect(policy("somebody").groups).toMatchObject(WITH_USERS.groups);
       expect([asksForUsers("nobody"), asksForUsers("somebody")]).toEqual([false, true]);
-      expect(candidatePolicy(unlisted, { grants: [] })).toEqual(policy("nobody"));
-      expect(candidatePolicy(unlisted, WITH_USERS)).toEqual(policy("somebody"));
+      expect(mergePlatformEntriesIntoPolicy(unlisted, { grants: [] })).toEqual(policy("nobody"));
+      expect(mergePlatformEntriesIntoPolicy(unlisted, WITH_USERS)).toEqual(policy("somebody"));
     });
 
     test("give the same policy when the platform's rules are merged into them a second time", () =>
@@ -174,7 +174,7 @@ describeUnless(
     test("no longer include the grants to the legacy laptop's IP address once legacy is retired", () => {
       expect(results.once.policy).toContain("100.64.0.31");
       expect(results.retired.policy).not.toContain("100.64.0.31");
-      expect(candidatePolicy(retired, policy("once"))).toEqual(policy("retired"));
+      expect(mergePlatformEntriesIntoPolicy(retired, policy("once"))).toEqual(policy("retired"));
     });
 
     test("are reported if they match a node by its user identity, until that node is tagged", () => {

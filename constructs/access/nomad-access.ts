@@ -6,7 +6,7 @@ import { Namespace } from "@cdktf/provider-nomad/lib/namespace";
 import { SchedulerConfig } from "@cdktf/provider-nomad/lib/scheduler-config";
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
-import { NOMAD_ROLES, nomadRole, type NomadRole } from "../../contracts/identity";
+import { NOMAD_ACL_ROLE_KINDS, formatNomadAclRoleName, type NomadAclRoleKind } from "../../contracts/identity";
 import type { Secret } from "../../contracts/secrets";
 import { JOB_NAME_BY_APP_SERVICE, JOBS } from "../../contracts/services";
 import { TUNABLE_SERVICES } from "../../contracts/variables";
@@ -47,7 +47,7 @@ interface Role {
   readonly description: string;
 }
 
-const ROLES: Readonly<Record<NomadRole, Role>> = {
+const ROLES: Readonly<Record<NomadAclRoleKind, Role>> = {
   deployer: { rules: deployerRules, description: "Deploys jobs, their host volumes and variables" },
   operator: { rules: operatorRules, description: "Day two: deploys, drains, reads logs, restarts, takes snapshots" },
   reader: { rules: readerRules, description: "Reads and plans; submits nothing" },
@@ -59,7 +59,7 @@ export class NomadAccess extends Construct {
   /**
    * One client token per role. The ACL tokens' secrets are stored in this stack's Terraform state (see docs/decisions).
    */
-  readonly tokens: Readonly<Record<NomadRole, AclToken>>;
+  readonly tokens: Readonly<Record<NomadAclRoleKind, AclToken>>;
 
   constructor(scope: Construct, id: string, props: NomadAccessProps) {
     super(scope, id);
@@ -90,10 +90,9 @@ export class NomadAccess extends Construct {
       dependsOn,
     });
 
-    this.tokens = Object.fromEntries(NOMAD_ROLES.map((role) => [role, this.createRoleToken(role, props)])) as Record<
-      NomadRole,
-      AclToken
-    >;
+    this.tokens = Object.fromEntries(
+      NOMAD_ACL_ROLE_KINDS.map((role) => [role, this.createRoleToken(role, props)]),
+    ) as Record<NomadAclRoleKind, AclToken>;
 
     for (const service of TUNABLE_SERVICES) {
       const jobId = JOB_NAME_BY_APP_SERVICE[service];
@@ -140,10 +139,10 @@ export class NomadAccess extends Construct {
     });
   }
 
-  private createRoleToken(role: NomadRole, props: NomadAccessProps): AclToken {
+  private createRoleToken(role: NomadAclRoleKind, props: NomadAccessProps): AclToken {
     const { namespace, dependsOn } = props;
     const { rules, description } = ROLES[role];
-    const name = nomadRole(namespace, role);
+    const name = formatNomadAclRoleName(namespace, role);
     const policy = new AclPolicy(this, `policy-${role}`, {
       name,
       description,

@@ -4,7 +4,7 @@ import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { TerraformData } from "../state/terraform-data";
 import { adoptionSettings, ADOPTION_CHECK_FUNCTION, ADOPTION_SURVEY_SCRIPT } from "./adopt/survey";
-import { FOREIGN_AGENT_CHECK_SCRIPT, ownershipSettings } from "./apply/ownership";
+import { FOREIGN_AGENT_CHECK_SCRIPT, buildForeignAgentCheckSettings } from "./apply/ownership";
 import { RUN_AS_ROOT_SCRIPT, formatSettings } from "./apply/script";
 import { assertNoTerraformTemplate } from "./bundle";
 import type { ClusterNode } from "./node";
@@ -62,7 +62,7 @@ function ownershipCheckScript(env: Environment, { name }: ClusterNode): string {
   return [
     "#!/bin/sh\nset -eu",
     `trap 'rm -rf ${CHECK_DIRECTORY} ${CHECK_DIRECTORY}-*.sh' EXIT`,
-    ...formatSettings({ node: name, ...ownershipSettings(env, "", name), ...adoptionSettings(env, name) }),
+    ...formatSettings({ node: name, ...buildForeignAgentCheckSettings(env, "", name), ...adoptionSettings(env, name) }),
     RUN_AS_ROOT_SCRIPT,
     FOREIGN_AGENT_CHECK_SCRIPT,
     ...(env.nomad.adopt

@@ -9,7 +9,7 @@ import { AclPolicy as NomadPolicy } from "@cdktf/provider-nomad/lib/acl-policy";
 import { AclRole as NomadRole } from "@cdktf/provider-nomad/lib/acl-role";
 import { AclToken as NomadToken } from "@cdktf/provider-nomad/lib/acl-token";
 import { Construct } from "constructs";
-import { consulPolicy, nomadRole } from "../../contracts/identity";
+import { consulPolicy, formatNomadAclRoleName } from "../../contracts/identity";
 import {
   cutoverOperatorRules as nomadRules,
   nomadPolicyText,
@@ -33,7 +33,7 @@ export class CutoverOperator extends Construct {
 
   constructor(scope: Construct, id: string, props: CutoverOperatorProps) {
     super(scope, id);
-    const name = nomadRole(props.namespace, "cutover-operator");
+    const name = formatNomadAclRoleName(props.namespace, "cutover-operator");
     const nomadPolicy = new NomadPolicy(this, "nomad-policy", {
       name,
       description: DESCRIPTION,

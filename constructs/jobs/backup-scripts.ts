@@ -10,7 +10,7 @@ function scriptPrelude(task: string): string {
 }
 
 /** Script of the `database` task, which takes a base backup of Postgres and verifies it. */
-export const DATABASE_SCRIPT: string = [
+export const POSTGRES_BASE_BACKUP_SCRIPT: string = [
   "#!/bin/bash\n",
   scriptPrelude("database"),
   loadShellScript("constructs/jobs/backup/database.sh", { COLLATION_VERSION_COMMAND }),
@@ -24,3 +24,6 @@ export const RESTIC_SCRIPT: string = [
   SNAPSHOT_FUNCTIONS,
   loadShellScript("constructs/jobs/backup/restic.sh"),
 ].join("");
+
+/** @deprecated Use {@link POSTGRES_BASE_BACKUP_SCRIPT}. */
+export { POSTGRES_BASE_BACKUP_SCRIPT as DATABASE_SCRIPT };

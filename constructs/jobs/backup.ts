@@ -17,7 +17,7 @@ import type { ClusterSnapshotPermission } from "../../runtime/backup/run";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
-import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
+import { POSTGRES_BASE_BACKUP_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
 import { readRuntimeProgram } from "./program";
 import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
 import { BACKUP_ROLE } from "./postgres";
@@ -120,7 +120,7 @@ function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
     },
     templates: [
       secretEnvTemplate(env, JOBS.backup, ["BACKUP_DB_PASSWORD"]),
-      scriptTemplate("database", DATABASE_SCRIPT),
+      scriptTemplate("database", POSTGRES_BASE_BACKUP_SCRIPT),
     ],
     resources: { cpuMhz: 200, memory: Size.mebibytes(256) },
     hook: "poststart",

@@ -9,7 +9,7 @@ import { secretUuid } from "../state/secret-uuid";
 import type { MachineFile } from "./machine";
 
 /** Name of a host volume that the existing cluster defines on both app nodes. */
-export const FOREIGN_VOLUME = "reports";
+export const EXISTING_HOST_VOLUME_NAME = "reports";
 
 const EMPTY_VAULT_SETTINGS: readonly string[] = [
   "ca_file",
@@ -147,7 +147,7 @@ ${EMPTY_VAULT_SETTINGS.map((key) => `  ${key} = ""`).join("\n")}
   gc_max_allocs = "50"
   gc_parallel_destroys = 2
   meta { rack = "${name}" }
-  host_volume "${FOREIGN_VOLUME}" { path = "/var/tmp" }
+  host_volume "${EXISTING_HOST_VOLUME_NAME}" { path = "/var/tmp" }
   options { "fingerprint.denylist" = "env_aws,env_azure,env_digitalocean,env_gce" }
 }
 plugin "docker" {
@@ -161,3 +161,6 @@ plugin "raw_exec" {
 `;
   }
 }
+
+/** @deprecated Use {@link EXISTING_HOST_VOLUME_NAME}. */
+export { EXISTING_HOST_VOLUME_NAME as FOREIGN_VOLUME };

@@ -17,7 +17,7 @@ export const DOWNLOAD_SERVER_MACHINE = "releases";
 /** A tailnet user who is in none of the platform's groups. */
 const GUEST_LOGIN = "guest@lab.internal";
 
-export interface LabMember {
+export interface LabTailnetDevice {
   readonly name: string;
   readonly address: string;
   /** The device's owner: a user's login, or comma-separated tags. */
@@ -28,7 +28,7 @@ export interface LabMember {
  * Returns the members of the lab's tailnet. Users own the nodes and the personal devices; the other machines are
  * tagged.
  */
-export function labMembers(environment: TailnetEnvironment, lab: Lab): readonly LabMember[] {
+export function listLabTailnetDevices(environment: TailnetEnvironment, lab: Lab): readonly LabTailnetDevice[] {
   const { consul, vault, legacy, images, nodes, tailnet, witness } = environment;
   const [operator] = tailnet.operators;
   const [user = operator] = tailnet.userGroupMembers;
@@ -69,3 +69,5 @@ export { EXIT_NODE_TAG as EXIT };
 export { EXTRA_CLIENT_MACHINE as CLIENT };
 /** @deprecated Use {@link DOWNLOAD_SERVER_MACHINE}. */
 export { DOWNLOAD_SERVER_MACHINE as RELEASES };
+/** @deprecated Use {@link listLabTailnetDevices}. */
+export { listLabTailnetDevices as labMembers };

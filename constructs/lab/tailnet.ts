@@ -10,7 +10,7 @@ import { tailnetTags } from "../tailnet/policy";
 import type { TailnetEnvironment } from "../tailnet/policy-types";
 import type { LabCa } from "./ca";
 import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
-import { EXIT_NODE_TAG, labMembers, EXTERNAL_SERVICE_TAG } from "./members";
+import { EXIT_NODE_TAG, listLabTailnetDevices, EXTERNAL_SERVICE_TAG } from "./members";
 import { containerAddress, containerName, HEADSCALE_DUMMY_ADDRESS } from "./names";
 import type { SystemdMachineFactory } from "./nodes";
 import type { TailnetJoinConfig } from "./membership";
@@ -62,7 +62,7 @@ export class LabTailnet extends Construct {
         { path: "/etc/headscale/policy.json", content: JSON.stringify(existingPolicy(environment)) },
         {
           path: "/etc/headscale/members",
-          content: labMembers(environment, lab)
+          content: listLabTailnetDevices(environment, lab)
             // Create no auth key for the witness here, because it joins with the auth key that the foundation stack
             // creates.
             .map(({ name, address: wanted, owner }) =>
@@ -207,7 +207,7 @@ export function operatorMachine(
   system?: SystemdMachineFactory,
 ): void {
   const { lab } = network;
-  const members = labMembers(environment, lab);
+  const members = listLabTailnetDevices(environment, lab);
   const forwards = lab.published.flatMap(({ machine, port, on }) =>
     members.filter(({ name }) => name === machine).map(({ address }) => ({ to: `${address}:${port}`, on })),
   );

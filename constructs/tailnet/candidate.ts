@@ -34,7 +34,7 @@ export function allowsAllImplicitly(live: LivePolicy): boolean {
 }
 
 /** Returns the live tailnet policy with the platform's entries merged in. */
-export function candidatePolicy(environment: TailnetEnvironment, live: LivePolicy): LivePolicy {
+export function mergePlatformEntriesIntoPolicy(environment: TailnetEnvironment, live: LivePolicy): LivePolicy {
   const ours = buildPlatformPolicyEntries(environment);
   const isOurGrant = (grant: unknown): boolean => {
     const dst = asStrings(getFieldIgnoringCase(grant, "dst"));
@@ -86,3 +86,6 @@ export function candidatePolicy(environment: TailnetEnvironment, live: LivePolic
     tests: merged("tests", isOurTest),
   };
 }
+
+/** @deprecated Use {@link mergePlatformEntriesIntoPolicy}. */
+export { mergePlatformEntriesIntoPolicy as candidatePolicy };

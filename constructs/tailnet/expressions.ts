@@ -38,7 +38,7 @@ export const MERGE_LOCAL_NAMES = {
 export type Locals = Partial<Record<keyof typeof MERGE_LOCAL_NAMES, unknown>>;
 
 /** Wraps HCL in a single-line Terraform interpolation. */
-export const expression = (text: string): string => "${" + text.replaceAll(/\s*\n\s*/g, " ").trim() + "}";
+export const toTerraformInterpolation = (text: string): string => "${" + text.replaceAll(/\s*\n\s*/g, " ").trim() + "}";
 /** Returns the HCL reference to one of the locals in {@link MERGE_LOCAL_NAMES}. */
 export const mergeLocalRef = (name: keyof typeof MERGE_LOCAL_NAMES): string => `local.${MERGE_LOCAL_NAMES[name]}`;
 /** Returns the HCL reference to a field of the Terraform local that holds the platform's tailnet policy entries. */
@@ -104,3 +104,5 @@ export { renderTargetHost as hostOf };
 export { renderPortRanges as portRanges };
 /** @deprecated Use {@link renderPortRangesOverlap}. */
 export { renderPortRangesOverlap as overlaps };
+/** @deprecated Use {@link toTerraformInterpolation}. */
+export { toTerraformInterpolation as expression };

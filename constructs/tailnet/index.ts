@@ -20,9 +20,14 @@ import { DnsSplitNameservers } from "../../bindings/tailscale/dns-split-nameserv
 import { TailnetKey } from "../../bindings/tailscale/tailnet-key";
 import { Duration } from "../../contracts/units";
 import type { AppNode } from "../../environments/schema";
-import { expression, mergeLocalRef, MERGE_LOCAL_NAMES } from "./expressions";
+import { toTerraformInterpolation, mergeLocalRef, MERGE_LOCAL_NAMES } from "./expressions";
 import { buildPlatformPolicyEntries, policyLocals } from "./merge";
-import { buildOwnerRulesWarning, operatorRuleLocals, policyPreconditions, renderDeviceTags } from "./operator-rules";
+import {
+  buildRulesBrokenByTaggingWarning,
+  operatorRuleLocals,
+  policyPreconditions,
+  renderDeviceTags,
+} from "./operator-rules";
 import { appNodeTags, deviceName, tailnetPolicy, witnessTags } from "./policy";
 import type { TailnetEnvironment, TailnetPolicy } from "./policy-types";
 import { policyErrors } from "./policy-errors";
@@ -166,7 +171,7 @@ export class Tailnet extends Construct {
     }
     TerraformStack.of(this).addOverride(
       "check.tailnet-rules-after-tagging.assert",
-      buildOwnerRulesWarning(environment),
+      buildRulesBrokenByTaggingWarning(environment),
     );
 
     // Stores the policy from before the first deploy in the state, so that the operator can restore it.
@@ -176,7 +181,7 @@ export class Tailnet extends Construct {
     });
 
     return new Acl(this, "policy", {
-      acl: expression(mergeLocalRef("policy")),
+      acl: toTerraformInterpolation(mergeLocalRef("policy")),
       // Overwriting the live tailnet policy is safe, because the new policy already includes the operator's entries.
       overwriteExistingContent: true,
       // Keep the tailnet policy on destroy, because a reset would restore Tailscale's allow-all policy.
@@ -219,7 +224,7 @@ export class Tailnet extends Construct {
     const tags = new DeviceTags(this, `tags-${node.name}`, {
       deviceId,
       // Keep the device's other tags, so that it keeps the access that the operator's rules grant to them.
-      tags: Token.asList(expression(wanted)),
+      tags: Token.asList(toTerraformInterpolation(wanted)),
       dependsOn: [policy],
       ...(client && {
         lifecycle: { precondition: [clientOwnsTags(client, node.name, renderDeviceTags(device), wanted)] },
@@ -255,9 +260,9 @@ function clientOwnsTags(
   const owners = `${mergeLocalRef("merged")}.tagOwners`;
   const unowned = `[for tag in ${wanted} : tag if tag != "${client}" && !try(contains(${owners}[tag], "${client}"), false)]`;
   return {
-    condition: expression(`sort(${present}) == sort(${wanted}) || length(${unowned}) == 0`),
+    condition: toTerraformInterpolation(`sort(${present}) == sort(${wanted}) || length(${unowned}) == 0`),
     errorMessage:
-      `${name} already has ${expression(`join(", ", ${unowned})`)}, which the OAuth client's ${client} does not own. ` +
+      `${name} already has ${toTerraformInterpolation(`join(", ", ${unowned})`)}, which the OAuth client's ${client} does not own. ` +
       `Adding a tag sets all of the device's tags again, and the client may set only tags that it owns. ` +
       `Fix: in the admin console (Access controls), add "${client}" to the tagOwners of each, then deploy again.`,
   };

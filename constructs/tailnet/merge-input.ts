@@ -1,6 +1,6 @@
 /** The input of `mergeLocals`, for stacks that add entries to the tailnet policy without the `Tailnet` construct. */
 import {
-  expression,
+  toTerraformInterpolation,
   renderTargetHost,
   renderLivePolicyList,
   mergeLocalRef,
@@ -83,8 +83,8 @@ export function buildOpenPortCheckLocals({ nodeAddresses }: MergeInput): Pick<Me
     addresses: JSON.stringify([...nodeAddresses, TAILNET_IPV6]),
   };
   return {
-    ipSets: expression(renderNodeAddressesByIpSet(reach)),
-    wideRules: expression(`[for rule in concat(
+    ipSets: toTerraformInterpolation(renderNodeAddressesByIpSet(reach)),
+    wideRules: toTerraformInterpolation(`[for rule in concat(
       [for entry in ${renderLivePolicyList("acls")} : { text = jsonencode(entry), hosts = [for target in try(entry.dst, entry.ports, []) : ${renderTargetHost("target")}] }],
       [for entry in ${mergeLocalRef("liveGrants")} : { text = entry.text, hosts = try(jsondecode(entry.text).dst, []) }
         if !entry.ours && length(try(jsondecode(entry.text).ip, [])) > 0]

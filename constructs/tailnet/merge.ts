@@ -20,7 +20,7 @@
  */
 import {
   bindHclVariable,
-  expression,
+  toTerraformInterpolation,
   renderTargetHost,
   renderLivePolicyList,
   mergeLocalRef,
@@ -147,16 +147,16 @@ const HAS_EXIT_NODE_APPROVERS = `length(concat(${APPROVED_EXIT_NODES}, ${platfor
 export function policyLocals(subject: PlatformPolicyToMerge, { json, hujson }: LivePolicy): Locals {
   return {
     ours: subject,
-    live: expression(`jsondecode(${json})`),
-    sections: expression(renderLowercaseKeys(mergeLocalRef("live"))),
-    liveGrants: expression(classifyEntries("grants", IS_OUR_GRANT)),
-    liveTests: expression(classifyEntries("tests", IS_OUR_TEST)),
-    grants: expression(mergedSection(mergeLocalRef("liveGrants"), platformPolicyRef("grants"))),
-    tests: expression(mergedSection(mergeLocalRef("liveTests"), OUR_TESTS)),
-    exitNodes: expression(
+    live: toTerraformInterpolation(`jsondecode(${json})`),
+    sections: toTerraformInterpolation(renderLowercaseKeys(mergeLocalRef("live"))),
+    liveGrants: toTerraformInterpolation(classifyEntries("grants", IS_OUR_GRANT)),
+    liveTests: toTerraformInterpolation(classifyEntries("tests", IS_OUR_TEST)),
+    grants: toTerraformInterpolation(mergedSection(mergeLocalRef("liveGrants"), platformPolicyRef("grants"))),
+    tests: toTerraformInterpolation(mergedSection(mergeLocalRef("liveTests"), OUR_TESTS)),
+    exitNodes: toTerraformInterpolation(
       `concat([for tag in ${APPROVED_EXIT_NODES} : tag if !contains(${platformPolicyRef("tags")}, tag)], ${platformPolicyRef("exitNodes")})`,
     ),
-    merged: expression(`merge(
+    merged: toTerraformInterpolation(`merge(
       {for key, value in ${mergeLocalRef("live")} : key => value if !contains(${MERGED_SECTIONS}, lower(key))
         && !(lower(key) == "autoapprovers" && ${HAS_EXIT_NODE_APPROVERS})},
       {for key, value in { autoApprovers = merge(
@@ -175,7 +175,7 @@ export function policyLocals(subject: PlatformPolicyToMerge, { json, hujson }: L
         tests = [for text in ${mergeLocalRef("tests")} : jsondecode(text)]
       }
     )`),
-    policy: expression(
+    policy: toTerraformInterpolation(
       `jsonencode(${mergeLocalRef("merged")}) == jsonencode(${mergeLocalRef("live")}) ? ${hujson} : jsonencode(${mergeLocalRef("merged")})`,
     ),
   };

@@ -4,7 +4,7 @@
  */
 import {
   bindHclVariable,
-  expression,
+  toTerraformInterpolation,
   renderTargetHost,
   renderLivePolicyList,
   mergeLocalRef,
@@ -114,7 +114,7 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
         ? `contains(device.addresses, "${address}")`
         : `contains(${renderDeviceTags("device")}, "${tailnetTags(environment).witness}")`;
       const ofDevice = (value: string, known: readonly string[] = []): string =>
-        expression(
+        toTerraformInterpolation(
           `distinct(flatten([${JSON.stringify(known)}, [for device in ${devices} : ${value} if ${matchesNode}]]))`,
         );
       const taggedByUs = name !== witness.name || witness.tailnetName !== undefined;
@@ -135,14 +135,15 @@ export function operatorRuleLocals(environment: TailnetEnvironment, devices: str
     nodes,
     // Map each tag that the platform does not use to its devices' addresses. The tags that the platform uses are
     // skipped, because Tailscale's policy tests already cover them.
-    carriers: expression(`{for tag in distinct(flatten([for device in ${devices} : ${renderDeviceTags("device")}])) :
+    carriers:
+      toTerraformInterpolation(`{for tag in distinct(flatten([for device in ${devices} : ${renderDeviceTags("device")}])) :
       tag => [for device in ${devices} : try([for address in device.addresses : address if length(split(".", address)) == 4][0], "")
         if contains(${renderDeviceTags("device")}, tag)]
       if !contains(concat(${platformPolicyRef("tags")}, ${platformPolicyRef("sharedTags")}, ${platformPolicyRef("peers")}), tag)}`),
-    ipSets: expression(renderNodeAddressesByIpSet(reach)),
-    operatorRules: expression(OPERATOR_RULES),
-    wideRules: expression(OVERLY_PERMISSIVE_RULES),
-    lapsingRules: expression(RULES_AFFECTED_BY_TAGGING),
+    ipSets: toTerraformInterpolation(renderNodeAddressesByIpSet(reach)),
+    operatorRules: toTerraformInterpolation(OPERATOR_RULES),
+    wideRules: toTerraformInterpolation(OVERLY_PERMISSIVE_RULES),
+    lapsingRules: toTerraformInterpolation(RULES_AFFECTED_BY_TAGGING),
   };
 }
 
@@ -151,7 +152,7 @@ export function renderDeviceTags(device: string): string {
   return `try([for tag in ${device}.tags : tag], [])`;
 }
 
-const indentedLines = (rules: string): string => expression(`join("\\n", formatlist("  %s", ${rules}))`);
+const indentedLines = (rules: string): string => toTerraformInterpolation(`join("\\n", formatlist("  %s", ${rules}))`);
 
 /**
  * Returns error message lines that suggest grants to replace an allow-all rule without disconnecting running services.
@@ -176,7 +177,9 @@ function replacementRules(environment: TailnetEnvironment): string[] {
 export function policyPreconditions(environment: TailnetEnvironment): { condition: string; errorMessage: string }[] {
   return [
     {
-      condition: expression(`can(${mergeLocalRef("sections")}.acls) || can(${mergeLocalRef("sections")}.grants)`),
+      condition: toTerraformInterpolation(
+        `can(${mergeLocalRef("sections")}.acls) || can(${mergeLocalRef("sections")}.grants)`,
+      ),
       errorMessage: [
         'The tailnet\'s policy has neither a "grants" nor an "acls" section, which means that every device may reach every other.',
         "The platform's grants would end that, and cut every connection that other users rely on.",
@@ -185,7 +188,7 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
       ].join("\n"),
     },
     {
-      condition: expression(`length(${mergeLocalRef("wideRules")}) == 0`),
+      condition: toTerraformInterpolation(`length(${mergeLocalRef("wideRules")}) == 0`),
       errorMessage: [
         "The tailnet's policy has rules that open the platform's ports to sources that the platform does not admit:",
         indentedLines(mergeLocalRef("wideRules")),
@@ -202,12 +205,15 @@ export function policyPreconditions(environment: TailnetEnvironment): { conditio
  * Returns a `check` assertion that warns of the operator's rules which stop matching a node once it is tagged. It is
  * only a warning, because the platform does not depend on those rules.
  */
-export function buildOwnerRulesWarning(environment: TailnetEnvironment): { condition: string; error_message: string } {
+export function buildRulesBrokenByTaggingWarning(environment: TailnetEnvironment): {
+  condition: string;
+  error_message: string;
+} {
   const { tailnet, nodes } = environment;
   return {
-    condition: expression(`length(${mergeLocalRef("lapsingRules")}) == 0`),
+    condition: toTerraformInterpolation(`length(${mergeLocalRef("lapsingRules")}) == 0`),
     error_message: [
-      `Tagging removes the user identity of ${expression(`join(", ", [for node in ${mergeLocalRef("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
+      `Tagging removes the user identity of ${toTerraformInterpolation(`join(", ", [for node in ${mergeLocalRef("nodes")} : node.name if length(node.owners) > 0])`)}. ` +
         "These rules stay and still apply to the user's other devices, but no longer match those machines by user, as source or destination:",
       indentedLines(mergeLocalRef("lapsingRules")),
       "The platform grants SSH, Nomad, Consul and the app itself. Anything else to or from the nodes needs a rule that names their address or tag.",
@@ -218,7 +224,7 @@ export function buildOwnerRulesWarning(environment: TailnetEnvironment): { condi
   };
 }
 
-/** @deprecated Use {@link buildOwnerRulesWarning}. */
-export { buildOwnerRulesWarning as lapsingRulesWarning };
+/** @deprecated Use {@link buildRulesBrokenByTaggingWarning}. */
+export { buildRulesBrokenByTaggingWarning as lapsingRulesWarning };
 /** @deprecated Use {@link renderDeviceTags}. */
 export { renderDeviceTags as tagsOf };

@@ -5,7 +5,7 @@ import {
   listServiceEnvEntries,
   ENV_CONTRACT,
   FORBIDDEN_KEYS,
-  valueError,
+  findEnvValueError,
   WORKER_ONLY_KEYS,
 } from "../../contracts/env";
 import type { EnvEntry } from "../../contracts/env-entry";
@@ -73,7 +73,7 @@ export function findTuningError(
     return "is set by the platform from other fields of the environment; remove it";
   if (service !== "worker" && WORKER_ONLY_KEYS.has(key))
     return "is for the worker only: a second process with it would run the same scheduler twice; move it to tuning.worker";
-  return valueError(entry, value);
+  return findEnvValueError(entry, value);
 }
 
 /** Checks that the online learning pair is among the ingested pairs, as the app requires. */

@@ -1,7 +1,7 @@
 /** Records which ingest locks this process holds, from its requests to Convex. The app's locks name no holder. */
 import { tryParseJson } from "../shared/http";
 import type { IngestLock } from "../shared/ingest-locks";
-import { formatIngestId, type AppStatusReport } from "../shared/work-report";
+import { formatMarketDataIngestionId, type AppStatusReport } from "../shared/work-report";
 
 export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 type Locks = Omit<AppStatusReport, "problems">;
@@ -48,7 +48,7 @@ export class IngestLockTracker {
       if (run)
         this.runs.set([run.source_type, run.source_id, run.feed].join("/"), {
           id: run.id,
-          ingest: formatIngestId(run),
+          ingest: formatMarketDataIngestionId(run),
           isHeld: true,
         });
       return response;

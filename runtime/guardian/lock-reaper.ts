@@ -13,7 +13,7 @@ import {
 } from "../shared/ingest-locks";
 import type { NomadClient } from "../shared/nomad";
 import type { AllocationWithPorts } from "../shared/nomad-types";
-import { formatIngestId, APP_STATUS_REPORT_HTTP_PATH, type AppStatusReport } from "../shared/work-report";
+import { formatMarketDataIngestionId, APP_STATUS_REPORT_HTTP_PATH, type AppStatusReport } from "../shared/work-report";
 import { isRunningAllocation } from "./allocations";
 
 export interface LockReaperSettings {
@@ -80,13 +80,15 @@ export class IngestLockReaper {
     );
     this.problems = Object.assign(silent.size > 0 ? this.problems : {}, ...reports.map(({ problems }) => problems));
     this.marketData = reports.find(({ marketData }) => marketData)?.marketData;
-    const openIngests = new Set(open.map(formatIngestId));
+    const openIngests = new Set(open.map(formatMarketDataIngestionId));
     for (const ingest of this.holders.keys()) if (!openIngests.has(ingest)) this.holders.delete(ingest);
 
-    const unclaimed = open.filter((run) => !reports.some(({ held }) => held.includes(formatIngestId(run))));
+    const unclaimed = open.filter(
+      (run) => !reports.some(({ held }) => held.includes(formatMarketDataIngestionId(run))),
+    );
     const haveAllAnswered = unclaimed.length > 0 && silent.size === 0 && !(await this.mayLegacyHoldLocks());
     return unclaimed.filter((run) => {
-      const holder = this.holders.get(formatIngestId(run));
+      const holder = this.holders.get(formatMarketDataIngestionId(run));
       if (holder) return !silent.has(holder);
       return haveAllAnswered && !reports.some(({ acquiring }) => acquiring.includes(run.source_type));
     });

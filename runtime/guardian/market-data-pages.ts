@@ -6,16 +6,16 @@ import type { MarketDataReport } from "../../contracts/market-data-report";
 import { joinWithLimit, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-export type MarketDataCondition = "differing" | "missing" | "refused";
+export type MarketDataFaultKind = "differing" | "missing" | "refused";
 
 export interface MarketDataFault {
-  readonly condition: MarketDataCondition;
+  readonly condition: MarketDataFaultKind;
   readonly what: string;
   readonly help: string;
 }
 
 const MAX_NAMED_SERIES = 12;
-const RESOLUTIONS: Readonly<Record<MarketDataCondition, string>> = {
+const RESOLUTIONS: Readonly<Record<MarketDataFaultKind, string>> = {
   differing: "the compared market data equals the exchange's",
   missing: "the app has every function that the preload needs",
   refused: "the exchange serves every pair",

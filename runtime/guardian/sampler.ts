@@ -50,7 +50,7 @@ const DNS_RESOLVER_ERROR_CODES = new Set([
  * Converts a probe's outcome to a sample. A 2xx status is a success. A 5xx status, a timeout or a refused connection is
  * an error. Any other status concerns the request rather than the service's health, and counts as missing data.
  */
-export async function convertProbeToSample(
+export async function convertProbeToRollbackTriggerSample(
   answer: Promise<HttpResponse>,
   now: () => number,
 ): Promise<{ sample: RollbackTriggerSample; text: string | undefined }> {
@@ -90,8 +90,8 @@ export class RollbackTriggerSampler {
   async probeApi(): Promise<{ samples: RollbackTriggerSample[]; fresh: boolean }> {
     const { api, probeTimeoutMs, readTimeoutMs } = this.settings;
     const [health, status] = await Promise.all([
-      convertProbeToSample(sendHttpRequest(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
-      convertProbeToSample(
+      convertProbeToRollbackTriggerSample(sendHttpRequest(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
+      convertProbeToRollbackTriggerSample(
         sendHttpRequest(`${api}/data-sources/status`, { headers: this.authorization, timeoutMs: readTimeoutMs }),
         this.now,
       ),
@@ -104,7 +104,7 @@ export class RollbackTriggerSampler {
 
   async probeRlService(): Promise<RollbackTriggerSample> {
     return (
-      await convertProbeToSample(
+      await convertProbeToRollbackTriggerSample(
         sendHttpRequest(`${this.settings.rlService}/health`, { timeoutMs: this.settings.probeTimeoutMs }),
         this.now,
       )

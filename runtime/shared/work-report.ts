@@ -20,7 +20,7 @@ export const MARKET_DATA_REPAIR_ENV_VARIABLE = "GVFX_MARKET_REPAIR";
 const DEAD_RECORD_RETENTION_MS = 3_600_000;
 
 export interface AppStatusReport {
-  /** IDs (see `formatIngestId`) of the market data ingestions that are in progress and hold their locks. */
+  /** IDs (see `formatMarketDataIngestionId`) of the market data ingestions that are in progress and hold their locks. */
   held: string[];
   /** IDs of the market data ingestions that ended without releasing their locks. */
   dropped: string[];
@@ -36,7 +36,7 @@ export interface AppStatusReport {
  * Returns the ID of one market data ingestion. Its runs (one per feed, each acting as a lock) start together, and so
  * share this ID.
  */
-export function formatIngestId(run: { source_type: string; started_at: string }): string {
+export function formatMarketDataIngestionId(run: { source_type: string; started_at: string }): string {
   return `${run.source_type}/${run.started_at}`;
 }
 

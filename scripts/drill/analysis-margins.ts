@@ -30,7 +30,7 @@ export interface MeasuredTimeWithLimit {
 }
 
 /** Returns the worst measured value and the limit of each failover time. Times that no run measured are omitted. */
-export function computeTimingMargins(
+export function computeWorstFailoverTimesAndLimits(
   report: DrillReport,
 ): Partial<Record<FailoverTimeMetricId, MeasuredTimeWithLimit>> {
   const runs = report.runs.filter(({ error }) => error === null);

@@ -31,7 +31,7 @@ interface WorkerPolicySummary {
   readonly undisturbed: number;
 }
 
-export interface CaseSummary {
+export interface DrillCaseSummary {
   readonly caseId: string;
   readonly title: string;
   readonly group: string;
@@ -51,11 +51,11 @@ export interface CaseSummary {
 }
 
 /** Returns one summary per case, in the order in which the cases first ran. */
-export function summarizeCases({ runs }: Pick<DrillReport, "runs">): CaseSummary[] {
+export function summarizeCases({ runs }: Pick<DrillReport, "runs">): DrillCaseSummary[] {
   return [...groupBy(runs, ({ caseId }) => caseId).values()].map(summarizeCase);
 }
 
-function summarizeCase(runs: readonly DrillCaseRun[]): CaseSummary {
+function summarizeCase(runs: readonly DrillCaseRun[]): DrillCaseSummary {
   const [{ caseId, title, group }] = runs;
   const measured = runs.filter(({ error }) => error === null);
   const expectations = measured.flatMap((run) => run.expectations);

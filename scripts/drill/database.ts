@@ -1,6 +1,6 @@
 /** Counts the duplicate ingestion runs and rows that workers wrote to the database during a case. */
 import { z } from "zod";
-import { FEEDS } from "../../contracts/markets";
+import { TABLE_NAME_BY_FEED } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import {
   findDuplicateRows,
@@ -72,7 +72,7 @@ export class DuplicateRowCounter {
         { field: "started_at", op: "gte", value: iso(from - MAX_INGESTION_RUN_DURATION.milliseconds) },
       ]),
       this.query(
-        FEEDS.orderbook,
+        TABLE_NAME_BY_FEED.orderbook,
         orderBookSchema,
         [
           { field: "captured_at", op: "gte", value: iso(from) },

@@ -69,7 +69,7 @@ const isPlainWorkerOrder = (id: string | null): boolean =>
  * Returns when orders from the platform's workers (those with a lease) reached the exchange, within a time range. Each
  * worker sends one order per second.
  */
-export function listOrderTimesOfLeasedWorkers(
+export function listOrderTimesOfWorkersWithLease(
   { orders }: Pick<RecordedOrders, "orders">,
   window: { readonly from: number; readonly to: number },
 ): number[] {

@@ -3,9 +3,9 @@ import { JOBS } from "../../contracts/services";
 import type { WorkerOverlapBetweenRunsTracker } from "./between-runs";
 import type { DrillClock } from "./clock";
 import type { DuplicateRowCounter } from "./database";
-import { countOrders, listOrderTimesOfLeasedWorkers, type ExchangeTestDoubleClient } from "./exchange";
+import { countOrders, listOrderTimesOfWorkersWithLease, type ExchangeTestDoubleClient } from "./exchange";
 import { startSendingTestOrders } from "./order-stream";
-import { parseLeaseStateTransitions, type WorkerLeaseAllocationLog } from "./phases";
+import { parseLeaseStateTransitions, type LeaseWrapperLog } from "./phases";
 import { WORKER_FREEZE_THRESHOLD_MS, type LeaseStateTransition } from "./result";
 import type { ActiveDrillCaseRecording } from "./drill-lab";
 import type { WorkerHeartbeatReader } from "./tick-reader";
@@ -69,7 +69,7 @@ export async function startDrillCaseRecording(sources: DrillObservationSources):
         phases,
         overlapBeforeMs: between.measureOverlap(record),
         lastWorkerRuns: runWriters.filter((instance) => instance === leased.at(-1)?.instance).length,
-        workerOrders: listOrderTimesOfLeasedWorkers(seen, { from, to }),
+        workerOrders: listOrderTimesOfWorkersWithLease(seen, { from, to }),
         duplicates: {
           ...countOrders(
             seen,
@@ -98,7 +98,7 @@ async function readLeasePhases(
     .slice(0, MAX_ALLOCATION_LOGS);
   const logs = await Promise.all(
     allocations.flatMap(({ id, node }) =>
-      (["stdout", "stderr"] as const).map(async (stream): Promise<WorkerLeaseAllocationLog | undefined> => {
+      (["stdout", "stderr"] as const).map(async (stream): Promise<LeaseWrapperLog | undefined> => {
         const text = await jobs.log(id, stream, LOG_BYTES).catch(() => undefined);
         return text === undefined
           ? undefined

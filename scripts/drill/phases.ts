@@ -10,7 +10,7 @@ const entrySchema = z.object({
   reason: z.string().nullish(),
 });
 
-export interface WorkerLeaseAllocationLog {
+export interface LeaseWrapperLog {
   readonly node: string;
   readonly allocation: string;
   readonly text: string;
@@ -23,7 +23,7 @@ export interface WorkerLeaseAllocationLog {
  * @param onClock converts epoch milliseconds to the workers' monotonic clock
  */
 export function parseLeaseStateTransitions(
-  { node, allocation, text, whole }: WorkerLeaseAllocationLog,
+  { node, allocation, text, whole }: LeaseWrapperLog,
   onClock: (wallMs: number) => number,
 ): LeaseStateTransition[] {
   const entries = text.split("\n").flatMap((line) => {

@@ -1,5 +1,5 @@
 /** Seeds the lab's pre-existing cluster with Nomad jobs and a Consul key that must survive adoption by the platform. */
-import { FOREIGN_VOLUME } from "../../constructs/lab/existing";
+import { EXISTING_HOST_VOLUME_NAME } from "../../constructs/lab/existing";
 import { EXTRA_CLIENT_MACHINE } from "../../constructs/lab/members";
 import { containerName } from "../../constructs/lab/names";
 import { loadShellScript } from "../../constructs/shell-script";
@@ -29,7 +29,7 @@ export async function seedExistingCluster(env: Environment, consulToken: string,
     CONSUL_KEY: PREEXISTING_CONSUL_KV_PATH,
     NODE: node,
     CLIENT: EXTRA_CLIENT_MACHINE,
-    VOLUME: FOREIGN_VOLUME,
+    VOLUME: EXISTING_HOST_VOLUME_NAME,
     IMAGE: image,
     HOST_PATH: SAMPLE_NOMAD_JOB_OUTPUT_FOLDER,
   });

@@ -44,20 +44,20 @@ export interface ProcedureLockOptions {
 }
 
 /** The part of a held Consul lock (claim) that the running work may use. It cannot release or suspend the lock. */
-export type HeldClaimWithoutRelease = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
+export type NonReleasableProcedureClaim = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
 
-export interface LockedWorkContext {
+export interface WithLocksCallbackContext {
   /** Aborted by an interrupt or a lost lock. */
   readonly signal: AbortSignal;
-  readonly claim: HeldClaimWithoutRelease | undefined;
+  readonly claim: NonReleasableProcedureClaim | undefined;
   /** Takes the Consul lock (claim) that `deferClaim` postponed. Idempotent. */
-  takeClaim(): Promise<HeldClaimWithoutRelease | undefined>;
+  takeClaim(): Promise<NonReleasableProcedureClaim | undefined>;
 }
 
 /** Runs `work` while holding the mutex and the Consul lock. For work that has steps, use `runProcedure`. */
 export async function withLocks<T>(
   locks: ProcedureLockOptions,
-  work: (scope: LockedWorkContext) => Promise<T>,
+  work: (scope: WithLocksCallbackContext) => Promise<T>,
   interrupt?: AbortSignal,
 ): Promise<T> {
   const mutex = await locks.mutex?.();
@@ -66,7 +66,7 @@ export async function withLocks<T>(
   // Remove the listener limit, because every request of every step adds a listener to the signal.
   setMaxListeners(0, signal);
   let claim: HeldClaim | undefined;
-  const scope: LockedWorkContext = {
+  const scope: WithLocksCallbackContext = {
     signal,
     get claim() {
       return claim;

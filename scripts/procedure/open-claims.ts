@@ -16,7 +16,7 @@ import {
   type ClaimKind,
   type Claim,
 } from "./claims";
-import { withLocks, type HeldClaimWithoutRelease, type LockedWorkContext } from "./lock-lifetime";
+import { withLocks, type NonReleasableProcedureClaim, type WithLocksCallbackContext } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 /** Returns the new Consul token for a command that revokes its own token while it runs. */
@@ -121,10 +121,10 @@ export function acquireDeployClaim(
 export async function withClaim<T>(
   task: ClaimAcquisitionContext,
   kind: ClaimKind,
-  work: (signal: AbortSignal, claim: HeldClaimWithoutRelease | undefined) => Promise<T>,
+  work: (signal: AbortSignal, claim: NonReleasableProcedureClaim | undefined) => Promise<T>,
 ): Promise<T> {
   const locks = { claim: () => takeClaimOrAskToContinueWithout(task, kind), stopOnLostClaim: true };
-  const run = async ({ signal, claim }: LockedWorkContext): Promise<T> => {
+  const run = async ({ signal, claim }: WithLocksCallbackContext): Promise<T> => {
     const result = await work(signal, claim);
     // Log the loss of the Consul lock here, because the aborted work reports only an interrupt or a partial result.
     if (claim?.lost.aborted) task.logError((claim.lost.reason as Error).message);

@@ -3,7 +3,7 @@ import { CommandInterrupted } from "../command/errors";
 import { withInterruptSignal } from "../command/interrupt";
 import { settleAll } from "../command/settle";
 import type { StepJournal } from "./journal";
-import { withLocks, type ProcedureLockOptions, type LockedWorkContext } from "./lock-lifetime";
+import { withLocks, type ProcedureLockOptions, type WithLocksCallbackContext } from "./lock-lifetime";
 import type { StepReporter } from "./reporter";
 import type { PlannedDowntime, RunnableProcedureStep, ProcedureStepSequence } from "./step";
 import { currentWriteGuard } from "../command/write-guard";
@@ -16,14 +16,14 @@ export interface Procedure<Result = unknown> extends ProcedureLockOptions {
   readonly steps: ProcedureStepSequence<Result>;
   readonly journal?: StepJournal<Result>;
   /** Runs before the step is recorded as begun. */
-  readonly beforeStep?: (step: string, scope: LockedWorkContext) => Promise<void>;
+  readonly beforeStep?: (step: string, scope: WithLocksCallbackContext) => Promise<void>;
   /** Runs after the step's result is recorded. */
   readonly afterStep?: (step: string, result: Result) => Promise<void>;
   /**
    * Cleans up after a failed or interrupted step, unless the Consul lock was revoked. May throw a more helpful error.
    */
   readonly onFailure?: (step: string, error: Error) => void | Promise<void>;
-  readonly onSuccess?: (scope: LockedWorkContext) => Promise<void>;
+  readonly onSuccess?: (scope: WithLocksCallbackContext) => Promise<void>;
   /** Error message to use if the procedure is interrupted between two steps. @default "interrupted" */
   readonly interruptMessage?: string;
 }
@@ -53,7 +53,7 @@ export function runProcedure<Result>(
   procedure: Procedure<Result>,
   { signal, trapInterrupt, reporter }: ProcedureRunOptions = {},
 ): Promise<StepTiming[]> {
-  const run = (scope: LockedWorkContext): Promise<StepTiming[]> => {
+  const run = (scope: WithLocksCallbackContext): Promise<StepTiming[]> => {
     if (!trapInterrupt) return runSteps(procedure, scope, scope.signal, reporter);
     return withInterruptSignal(
       (trapped) => runSteps(procedure, scope, AbortSignal.any([scope.signal, trapped]), reporter),
@@ -65,7 +65,7 @@ export function runProcedure<Result>(
 
 async function runSteps<Result>(
   procedure: Procedure<Result>,
-  scope: LockedWorkContext,
+  scope: WithLocksCallbackContext,
   signal: AbortSignal,
   reporter: StepReporter | undefined,
 ): Promise<StepTiming[]> {

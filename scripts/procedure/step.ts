@@ -1,6 +1,6 @@
 /** A step of a procedure. */
 import type { Duration } from "../../contracts/units";
-import type { LockedWorkContext } from "./lock-lifetime";
+import type { WithLocksCallbackContext } from "./lock-lifetime";
 
 export interface RunnableProcedureStep<Result = unknown> {
   readonly title: string;
@@ -40,7 +40,7 @@ export interface PlannedDowntime {
   readonly atMost: Duration;
 }
 
-export interface StepContext extends LockedWorkContext {
+export interface StepContext extends WithLocksCallbackContext {
   /** Displays what the step is doing now. */
   readonly report: (line: string) => void;
   readonly advance: (count: number) => void;

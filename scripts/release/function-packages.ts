@@ -20,7 +20,7 @@ import { ProblemError } from "../../contracts/problem";
 import { quoteShellWord } from "../../contracts/shell";
 import { readText } from "../../contracts/text-file";
 import { listImports } from "../../images/imports.cjs";
-import { SAVED_NODE_MODULES_MARKER_FILE, readFunctionsFolderName } from "../systems/convex/cli";
+import { RELEASE_NODE_MODULES_MARKER_FILE, readFunctionsFolderName } from "../systems/convex/cli";
 
 interface PackageSource {
   readonly checkout: string;
@@ -77,7 +77,7 @@ export function copyConvexFunctionPackages(folder: string, source: PackageSource
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(relative(dirname(link), workspace), link);
   }
-  writeFileSync(join(staged, SAVED_NODE_MODULES_MARKER_FILE), "");
+  writeFileSync(join(staged, RELEASE_NODE_MODULES_MARKER_FILE), "");
   rmSync(modules, { force: true });
   renameSync(staged, modules);
 }

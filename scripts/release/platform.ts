@@ -24,7 +24,7 @@ import { openConsulOnlyClaimClient } from "../procedure/open-claims";
 import type { CheckResult } from "../health/acceptance/result";
 import { DEPLOYED_BY_DATA_MOVE_MARKER, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
-import type { NomadRole } from "../systems/connection";
+import type { NomadTokenAccessLevel } from "../systems/connection";
 import { createConvexAccess } from "../systems/convex/access";
 import { ConvexInstance } from "../systems/convex/instance";
 import { formatUpdatedImageLock, imageLockPath, updateImageLock } from "../systems/image-lock";
@@ -86,7 +86,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
   /** When the last deploy was approved, in epoch milliseconds. */
   let deployBegan = 0;
 
-  const openNomad = (role: NomadRole): NomadApi =>
+  const openNomad = (role: NomadTokenAccessLevel): NomadApi =>
     new NomadApi({ ...connection.nomad(role), leaderTimeout: NOMAD_LEADER_TIMEOUT });
   const readWorkers = (): Promise<AllocationListEntry[]> => openNomad("reader").allocations(JOBS.worker);
   const readJobs = async (): Promise<AppJobImages[]> => {

@@ -8,7 +8,7 @@ import { pluralize } from "../command/format";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../command/outcome";
 import { markInconclusiveOnExchangeFault } from "../health/acceptance/exchange-faults";
 import { WORKER_LOG_HINT } from "../health/acceptance/market-data-report";
-import { CONTINUOUS_MARKET_DATA_FEEDS, readNewestRowTimes, type SmokeOptions } from "../health/acceptance/smoke";
+import { CONTINUOUS_MARKET_DATA_FEEDS, readNewestRowTimePerFeed, type SmokeOptions } from "../health/acceptance/smoke";
 import { listJobFailures } from "../systems/nomad/failing-tasks";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 
@@ -74,7 +74,7 @@ export async function checkWorkerWrites(
   let silent = feeds;
   const pairs = options.pairs.filter((one) => !isUnstreamedPair(one));
   for (const pair of pairs) {
-    const times = await readNewestRowTimes(options, pair, silent);
+    const times = await readNewestRowTimePerFeed(options, pair, silent);
     silent = silent.filter((_, at) => (times[at] ?? 0) <= started);
     if (silent.length === 0) return passedOutcome(`${feeds.length} feeds`);
   }

@@ -11,10 +11,12 @@ import type { SshTarget } from "./ssh";
 import type { VaultClient } from "./vault";
 
 /** The roles of Nomad tokens. A command requests the least privileged role that it needs. */
-export type NomadRole = "reader" | "operator" | "cutover-operator" | "management";
+export type NomadTokenAccessLevel = "reader" | "operator" | "cutover-operator" | "management";
 
 /** The stack and Terraform output that hold each role's Nomad token. */
-export const NOMAD_TOKEN_OUTPUTS: Readonly<Record<NomadRole, { readonly stack: string; readonly output: string }>> = {
+export const NOMAD_TOKEN_OUTPUTS: Readonly<
+  Record<NomadTokenAccessLevel, { readonly stack: string; readonly output: string }>
+> = {
   reader: { stack: "foundation", output: "reader-token" },
   operator: { stack: "foundation", output: "operator-token" },
   management: { stack: "foundation", output: "management-token" },
@@ -61,7 +63,7 @@ export interface Connection {
   /** The SSH private key file. @default the operator's SSH configuration */
   identityFile(): string | undefined;
   /** Returns Nomad's addresses with a token for the role. @throws MissingCredential */
-  nomad(role: NomadRole): NomadEndpoint;
+  nomad(role: NomadTokenAccessLevel): NomadEndpoint;
   /**
    * Returns Consul's addresses and token. Pass "anybody" if anonymous access is enough.
    * @throws MissingCredential when a token is required but there is none

@@ -143,7 +143,7 @@ export async function readMarketDataReport(
  * Returns the open alerts (pages) and the alert silences of the watchdog job (the guardian).
  * @throws Error if the guardian is unreachable, or has not yet loaded the alerts that were open before it started
  */
-export async function readOpenAlertPagesAndSilences(
+export async function readOpenAlertsAndSilences(
   connection: AllocationAccess & Pick<Connection, "env">,
   signal?: AbortSignal,
 ): Promise<OpenPagesResponse> {

@@ -2,7 +2,7 @@
 import { workerDisplayName, type LeaseCommandHints, type LeaseStatus } from "./assess";
 import { formatDuration, formatTable } from "../command/format";
 import type { HandoverResult } from "./handover";
-import { LEGACY_STOPPED_FLAG, formatPossibleLegacyWorkerError } from "./legacy-stop-guard";
+import { LEGACY_STOPPED_FLAG, formatLegacyStopUnconfirmedError } from "./legacy-stop-guard";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 
 /** Returns a warning headline if two workers or no worker is running, and otherwise undefined. */
@@ -92,7 +92,7 @@ export function formatHandoverResult(result: HandoverResult, to: CutoverSide, co
         : `The owner was already ${to}; nothing was changed. ${result.status.runs}, after ${formatDuration(result.tookMs)} of waiting.`;
     }
     case "refused":
-      if (result.why === "legacy-unproven") return formatPossibleLegacyWorkerError(result.status, commands);
+      if (result.why === "legacy-unproven") return formatLegacyStopUnconfirmedError(result.status, commands);
       if (result.why === "legacy-runs")
         return [
           `Nothing was changed: the legacy worker runs without the lease, ${result.workers.join(", ")}, and would run alongside Nomad's.`,

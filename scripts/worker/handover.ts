@@ -13,11 +13,11 @@ import {
   type LeaseStatus,
 } from "./assess";
 import { isLeaseHeldByLegacyWorker } from "./legacy-stop-guard";
-import { readLease, type LeaseObservation, type UnleasedWorkerLister } from "./read-lease";
+import { readLease, type LeaseObservation, type WorkersWithoutLeaseLister } from "./read-lease";
 import type { OwnerAndLeaseConsulKeys, LeaseStateApi, WorkerOwnerConsulKey } from "./sources";
 import type { CutoverSide } from "../systems/sides";
 import type { HeldClaim } from "../procedure/claims";
-import { withLocks, type HeldClaimWithoutRelease } from "../procedure/lock-lifetime";
+import { withLocks, type NonReleasableProcedureClaim } from "../procedure/lock-lifetime";
 
 /**
  * Default handover timeout. It covers the old worker's 20 s shutdown grace period, the 20 s expiry and 12 s lock-delay
@@ -57,7 +57,7 @@ export interface HandoverOptions {
    * minutes old.
    * @default no check
    */
-  readonly seeUnleased?: UnleasedWorkerLister;
+  readonly seeUnleased?: WorkersWithoutLeaseLister;
   /** Time allowed from the owner change until the new side holds the lease. @default 60 s */
   readonly timeout?: Duration;
   /** Aborting it ends the wait for the new lease holder, but does not revert the owner change in Consul. */
@@ -148,7 +148,7 @@ async function performHandover(
   options: HandoverOptions,
   before: LeaseObservation,
   owner: WorkerOwnerConsulKey,
-  claim: HeldClaimWithoutRelease | undefined,
+  claim: NonReleasableProcedureClaim | undefined,
 ): Promise<HandoverResult> {
   const { say = () => undefined, now = () => performance.now() } = options;
   let began = now();

@@ -14,7 +14,7 @@ export function isLeaseHeldByLegacyWorker({ holder }: Pick<LeaseStatus, "holder"
 }
 
 /** Formats the refusal of a handover to Nomad while a legacy worker might be running, with both possible fixes. */
-export function formatPossibleLegacyWorkerError({ runs }: LeaseStatus, commands: LeaseCommandHints): string {
+export function formatLegacyStopUnconfirmedError({ runs }: LeaseStatus, commands: LeaseCommandHints): string {
   return [
     `Nothing was changed: the legacy worker does not hold the lease, so the lease cannot show whether one runs. Found: ${runs}.`,
     "A legacy worker that was started without the lease would keep running alongside Nomad's, and both would ingest and reconcile.",

@@ -26,7 +26,7 @@ export interface LeaseObservation extends OwnerAndLeaseConsulKeys {
  * Lists the workers on the legacy host that run without the lease.
  * @throws Error if the host cannot be inspected
  */
-export type UnleasedWorkerLister = () => Promise<readonly string[]>;
+export type WorkersWithoutLeaseLister = () => Promise<readonly string[]>;
 
 /**
  * Maximum attempts to get a consistent view of the lease. Its Consul keys and its session are read in separate
@@ -38,7 +38,10 @@ const MAX_READ_ATTEMPTS = 3;
  * Reads the current state of the lease and the workers.
  * @throws Error if the keys cannot be read
  */
-export async function readLease(sources: LeaseStateApi, seeUnleased?: UnleasedWorkerLister): Promise<LeaseObservation> {
+export async function readLease(
+  sources: LeaseStateApi,
+  seeUnleased?: WorkersWithoutLeaseLister,
+): Promise<LeaseObservation> {
   const [seen, unleased] = await Promise.all([
     readLeaseFromConsul(sources),
     seeUnleased && captureProblem(seeUnleased),

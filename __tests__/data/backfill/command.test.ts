@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { FEED_DEFINITIONS, FEEDS, type Feed } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, TABLE_NAME_BY_FEED, type Feed } from "../../../contracts/markets";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
@@ -55,13 +55,13 @@ const iso = (ms: number): string => new Date(ms).toISOString();
  * @param keep selects the rows to write
  */
 async function fill(pair: string, keep: (feed: Feed, time: number) => boolean = () => true): Promise<void> {
-  for (const feed of Object.keys(FEEDS) as Feed[]) {
+  for (const feed of Object.keys(TABLE_NAME_BY_FEED) as Feed[]) {
     const step = feed === "candles" ? MINUTE : feed === "funding" ? 8 * 60 * MINUTE : 10_000;
     const back = feed === "candles" || feed === "funding" ? env.coverage.history.milliseconds : 3 * MINUTE;
     const times: number[] = [];
     for (let time = Math.floor(now / step) * step; time >= now - back; time -= step) times.push(time);
     await platform.store.insert(
-      FEEDS[feed],
+      TABLE_NAME_BY_FEED[feed],
       times
         .filter((time) => keep(feed, time))
         .reverse()
@@ -168,7 +168,7 @@ describe("the market data coverage command", () => {
     const gone = Math.floor(now / MINUTE) * MINUTE - 77 * MINUTE;
     await fill("BTC-USDT", (feed, time) => feed !== "candles" || time !== gone);
     // With an older candle, the stored ones span the window, so the backfill leaves the gap.
-    await platform.store.insert(FEEDS.candles, [
+    await platform.store.insert(TABLE_NAME_BY_FEED.candles, [
       { pair: "BTC-USDT", interval: "1m", open_time: iso(gone - 600 * MINUTE) },
     ]);
     workerReport = report(gone);

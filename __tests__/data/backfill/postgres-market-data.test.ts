@@ -1,6 +1,6 @@
 /** Tests reading market data from Postgres, using canned psql output. */
 import { createPostgresMarketDataReader } from "../../../scripts/data/backfill/postgres-market-data";
-import { measureFeedAges } from "../../../scripts/health/status/freshness-and-expiry";
+import { measureMarketDataFreshness } from "../../../scripts/health/status/freshness-and-expiry";
 import { createCommandHints } from "../../../scripts/systems/connect";
 import { environment } from "../../jobs/support/example-environment";
 
@@ -53,7 +53,9 @@ describe("the ages of each feed's newest row, which gvfx status shows", () => {
   const measure = async (query: (sql: string) => Promise<string[]>) => {
     const market = createPostgresMarketDataReader({ address: "here", query }, [], { lockRuns: async () => [] });
     const env = { ...environment, markets: { ...environment.markets, bingxOverride: ["BTC-USDT"] } };
-    return (await measureFeedAges(env, market, createCommandHints(env))).map(({ since }) => since?.getTime());
+    return (await measureMarketDataFreshness(env, market, createCommandHints(env))).map(({ since }) =>
+      since?.getTime(),
+    );
   };
 
   test("are read in one query, because each query needs an SSH connection", async () => {

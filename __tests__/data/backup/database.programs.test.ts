@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { DATABASE_SCRIPT } from "../../../constructs/jobs/backup-scripts";
+import { POSTGRES_BASE_BACKUP_SCRIPT } from "../../../constructs/jobs/backup-scripts";
 import { BACKUP_ROLE } from "../../../constructs/jobs/postgres";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "./support/postgres-server";
@@ -34,7 +34,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
   afterEach(() => folder.remove());
 
   const dump = (env: Readonly<Record<string, string>> = {}) =>
-    folder.runScript("bash", DATABASE_SCRIPT, {
+    folder.runScript("bash", POSTGRES_BASE_BACKUP_SCRIPT, {
       PATH: POSTGRES_PATH,
       POSTGRES_SERVER: `host=127.0.0.1 port=${server.port} user=${BACKUP_ROLE}`,
       BACKUP_DB_PASSWORD: "backup-secret",

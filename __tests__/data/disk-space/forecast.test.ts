@@ -1,4 +1,4 @@
-import { forecastDisk, REFERENCE_WRITE_RATES, PEAK_SIZE_IN_GROWTH_DAYS } from "../../../contracts/disk-forecast";
+import { forecastDisk, REFERENCE_WRITE_RATES, PEAK_SIZE_TO_DAILY_GROWTH_RATIO } from "../../../contracts/disk-forecast";
 import { Duration, Size } from "../../../contracts/units";
 import { environment } from "../../jobs/support/example-environment";
 import { GUIDE } from "./support/guide";
@@ -8,7 +8,7 @@ const GIB = 2 ** 30;
 
 test("the disk space table in the guide matches the computed forecast for the default backup settings", () => {
   const rows = [...GUIDE.matchAll(/^\|[^|]+\| (\d+) \| (\d+) \|/gm)];
-  const columns = [PEAK_SIZE_IN_GROWTH_DAYS, 365].map((days) => {
+  const columns = [PEAK_SIZE_TO_DAILY_GROWTH_RATIO, 365].map((days) => {
     const { dataNode, backupNode } = forecastDisk(5 * GIB, backup, REFERENCE_WRITE_RATES, days);
     const figures = [dataNode, backupNode].flatMap(({ reserve: _, ...parts }) => Object.values(parts));
     return figures.map((bytes) => Math.round(bytes / GIB)).join(" ");

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import {
-  findInventoryProblems,
+  findObjectInventoryProblems,
   parseManifestHashAlgorithm,
   findRestoredObjectProblems,
   parseHashes,
@@ -120,7 +120,7 @@ describe("restored object store files", () => {
   });
 
   test("restored objects pass verification if they match the backup's object inventory and manifest", () => {
-    expect(findInventoryProblems(inventory, buckets)).toEqual([]);
+    expect(findObjectInventoryProblems(inventory, buckets)).toEqual([]);
     expect(
       findRestoredObjectProblems(
         inventory.lines,
@@ -147,12 +147,12 @@ describe("restored object store files", () => {
       expect.stringContaining("objects/convex-files/x "),
       expect.stringContaining("objects/convex-files/i/u-2 "),
     ]);
-    expect(findInventoryProblems(parseObjectInventory(lines.slice(1)), buckets).join()).toMatch(
+    expect(findObjectInventoryProblems(parseObjectInventory(lines.slice(1)), buckets).join()).toMatch(
       /\b1\b.*\b3\b.*convex-files.*\b2\b.*\b6\b/,
     );
-    expect(findInventoryProblems(parseObjectInventory([lines[0], lines[1].replace("u-2", "u-3")]), buckets)).toEqual([
-      expect.stringContaining("convex-files"),
-    ]);
+    expect(
+      findObjectInventoryProblems(parseObjectInventory([lines[0], lines[1].replace("u-2", "u-3")]), buckets),
+    ).toEqual([expect.stringContaining("convex-files")]);
     expect(() => parseObjectInventory([lines[0], '{"bucket":1}'])).toThrow(/objects\.jsonl line 2/);
   });
 

@@ -4,7 +4,7 @@ import { appNodeTags, hasTailnet } from "../../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
 import { listDoctorChecks } from "../../../scripts/health/doctor/command";
 import type { TailscaleCredentials } from "../../../scripts/systems/tailscale";
-import { candidatePolicy } from "../../../constructs/tailnet/candidate";
+import { mergePlatformEntriesIntoPolicy } from "../../../constructs/tailnet/candidate";
 import { productionEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
 import { startDouble, type Double } from "./doubles/server";
@@ -309,7 +309,9 @@ test("the policy check sends Tailscale the current tailnet policy merged with th
   state.policy = live;
   await check("policy");
   const posted = double.requests.find(({ path }) => path.endsWith("acl/validate"));
-  expect(JSON.parse(posted?.body ?? "")).toEqual(JSON.parse(JSON.stringify(candidatePolicy(tailnetEnv, live))));
+  expect(JSON.parse(posted?.body ?? "")).toEqual(
+    JSON.parse(JSON.stringify(mergePlatformEntriesIntoPolicy(tailnetEnv, live))),
+  );
 });
 
 test("with a headscale control server, the split DNS check is omitted, because headscale sets split DNS in its configuration file", () => {

@@ -13,7 +13,7 @@ import type { ObservedJob } from "../../../scripts/health/status/report";
 import { assembleStatus } from "../../../scripts/health/status/status";
 import type { PlatformStatus } from "../../../scripts/health/status/platform-status";
 import { readReleaseStatus } from "../../../scripts/health/status/release";
-import { readProcedureClaims } from "../../../scripts/health/status/claims";
+import { readProceduresInProgress } from "../../../scripts/health/status/claims";
 import { claimsIn, KEY, MemoryKv } from "../../procedure/support/memory-kv";
 import { Operator } from "../../worker/support/operator";
 import { parsed } from "../../command/support/parsed";
@@ -382,7 +382,7 @@ describe("the command", () => {
   test("does not report healthy if the claim (lock) in Consul belongs to a half-done operation or cannot be read", async () => {
     const operator = await new Operator().start();
     const read = async (variables = operator.variables) =>
-      status({}, await readProcedureClaims(connect(operator.env, variables, () => "ca")));
+      status({}, await readProceduresInProgress(connect(operator.env, variables, () => "ca")));
     try {
       expect((await run(await read())).status).toBe(0);
       expect((await run(await read({}))).status).toBe(3);

@@ -1,5 +1,5 @@
 /** `gvfx rotate` over doubles of Terraform and Nomad. */
-import { FIRST_GENERATIONS } from "../../../contracts/rotation";
+import { INITIAL_KEY_ROTATION_STATE } from "../../../contracts/rotation";
 import { formatCertificateRenewalWarning } from "../../../scripts/keys/rotation/certificates";
 import { rotateCommand } from "../../../scripts/keys/rotation/command";
 import { parsed } from "../../command/support/parsed";
@@ -72,12 +72,12 @@ describe("CA and gossip key", () => {
         ["1+2", 2],
         ["2", 2],
       ]);
-    expect(file.rotation).toEqual({ ...FIRST_GENERATIONS, authority: second, gossipKey: second });
+    expect(file.rotation).toEqual({ ...INITIAL_KEY_ROTATION_STATE, authority: second, gossipKey: second });
   });
 
   test("rotating only the gossip key leaves the CA unchanged", async () => {
     await rotate("gossip-key", ...CONFIRMED);
-    expect(file.rotation).toEqual({ ...FIRST_GENERATIONS, gossipKey: second });
+    expect(file.rotation).toEqual({ ...INITIAL_KEY_ROTATION_STATE, gossipKey: second });
   });
 
   test.each([
@@ -108,7 +108,7 @@ describe("CA and gossip key", () => {
   test("the rotation deploys nothing if the foundation stack has unrelated pending changes", async () => {
     deployer.pending = true;
     await scene("other changes of foundation", "ca", ...CONFIRMED);
-    expect([deployer.applies, file.rotation]).toEqual([[], FIRST_GENERATIONS]);
+    expect([deployer.applies, file.rotation]).toEqual([[], INITIAL_KEY_ROTATION_STATE]);
   });
 
   test("a gossip key rotation is refused while a CA rotation is unfinished", async () => {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import type { Browser, Cookie } from "playwright-core";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../scripts/build/screenshot/chromium";
-import { convertCookiesFile, findStoredCookiesProblem } from "../../../scripts/keys/secrets/cookies";
+import { convertCookiesFileToJson, findStoredCookiesProblem } from "../../../scripts/keys/secrets/cookies";
 import { SecretValueSource } from "../../../scripts/keys/secrets/value-source";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { EXPORTS, extensionExport, FUTURE, LOGIN } from "./support/cookie-exports";
@@ -63,7 +63,7 @@ describeUnless(
       [{ hostOnly: false }, { domain: ".www.tradingview.com" }],
       [{ value: '{"a": "b=c, é"}' }, { value: '{"a": "b=c, é"}' }],
     ])("an exported cookie with %j is loaded with %j", async (fields, expected) => {
-      const cookies = await load(convertCookiesFile(extensionExport(fields)));
+      const cookies = await load(convertCookiesFileToJson(extensionExport(fields)));
       expect(cookies.filter(({ name }) => name !== "sessionid")).toMatchObject([expected]);
     });
 
@@ -111,9 +111,11 @@ describeUnless(
         ),
       });
       const samples = fc.sample(fields, { seed: 1, numRuns: 150 });
-      const stored = convertCookiesFile(JSON.stringify(samples.map((one, at) => ({ ...one, name: one.name + at }))));
+      const stored = convertCookiesFileToJson(
+        JSON.stringify(samples.map((one, at) => ({ ...one, name: one.name + at }))),
+      );
       expect(await load(stored)).toHaveLength(samples.length);
-      expect(convertCookiesFile(stored)).toBe(stored);
+      expect(convertCookiesFileToJson(stored)).toBe(stored);
       expect(findStoredCookiesProblem(stored)).toBeUndefined();
     });
   },

@@ -2,7 +2,7 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { secretsCommand } from "../../../scripts/keys/secrets/command";
-import { convertCookiesFile, findStoredCookiesProblem } from "../../../scripts/keys/secrets/cookies";
+import { convertCookiesFileToJson, findStoredCookiesProblem } from "../../../scripts/keys/secrets/cookies";
 import { SecretValueSource } from "../../../scripts/keys/secrets/value-source";
 import { JOBS } from "../../../contracts/services";
 import { parsed } from "../../command/support/parsed";
@@ -58,8 +58,8 @@ test.each<[string, string[] | undefined]>([
   [extensionExport({ domain: undefined }), ["cookie 2: no domain"]],
   [extensionExport({ value: "a".repeat(4096) }), ["cookie 2: longer than 4096 bytes"]],
 ])("an invalid cookies file is refused with an error that shows no cookie value (case %#)", (text, problems) => {
-  expect(() => convertCookiesFile(text)).toThrow(problem("cookies-invalid", problems ? { problems } : {}));
-  expect(() => convertCookiesFile(text)).not.toThrow(LOGIN);
+  expect(() => convertCookiesFileToJson(text)).toThrow(problem("cookies-invalid", problems ? { problems } : {}));
+  expect(() => convertCookiesFileToJson(text)).not.toThrow(LOGIN);
 });
 
 test("secrets check reports a browser's cookie export that was stored without conversion, until secrets rotate replaces it", async () => {
@@ -73,7 +73,7 @@ test("secrets check reports a browser's cookie export that was stored without co
 });
 
 test("stored cookies are reported as a problem once their login cookie has expired", () => {
-  const stored = convertCookiesFile(extensionExport());
+  const stored = convertCookiesFileToJson(extensionExport());
   expect(findStoredCookiesProblem(stored, (FUTURE - 1) * 1000)).toBeUndefined();
   expect(findStoredCookiesProblem(stored, (FUTURE + 1) * 1000)).toContain("expired");
 });

@@ -6,7 +6,7 @@ import {
   findIngestionOverlaps,
   type IngestionRun,
 } from "../../../lab/doubles/backend/ingestion-faults";
-import { FEEDS, type Feed } from "../../../contracts/markets";
+import { TABLE_NAME_BY_FEED, type Feed } from "../../../contracts/markets";
 import { APP_TRADING_STATE_SQL } from "../../../contracts/positions";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { buildLabImage, docker, Engine, imagesMissing, POSTGRES } from "./support/engine";
@@ -85,11 +85,11 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
 
   test("the worker double stores market data for every pair and feed, using both REST and the exchange's WebSocket stream", async () => {
     await eventually(60, async () => {
-      for (const feed of Object.keys(FEEDS) as Feed[])
-        expect([feed, new Set((await table<{ pair: string }>(FEEDS[feed])).map((row) => row.pair)).size]).toEqual([
+      for (const feed of Object.keys(TABLE_NAME_BY_FEED) as Feed[])
+        expect([
           feed,
-          8,
-        ]);
+          new Set((await table<{ pair: string }>(TABLE_NAME_BY_FEED[feed])).map((row) => row.pair)).size,
+        ]).toEqual([feed, 8]);
     });
     expect((await json<{ connections: unknown[] }>(`${exchange}/lab/connections`)).connections).toHaveLength(1);
     await eventually(30, async () => {
@@ -173,7 +173,9 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     });
     expect(findIngestionOverlaps(await runs())).toEqual([]);
     await eventually(40, async () => {
-      const missing = Object.values(countMissingTrades(await table<{ pair: string; trade_id: string }>(FEEDS.trades)));
+      const missing = Object.values(
+        countMissingTrades(await table<{ pair: string; trade_id: string }>(TABLE_NAME_BY_FEED.trades)),
+      );
       expect(missing).toEqual(Array(8).fill(0));
     });
   }, 130_000);
@@ -182,11 +184,13 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     await startWorker("worker-c");
     await eventually(60, async () => {
       expect(new Set(findIngestionOverlaps(await runs()).map(({ series }) => series.split("/")[2]))).toEqual(
-        new Set(Object.keys(FEEDS)),
+        new Set(Object.keys(TABLE_NAME_BY_FEED)),
       );
       expect(
-        findDuplicateRows(await table<{ pair: string; captured_at: string }>(FEEDS.orderbook), ["pair", "captured_at"])
-          .length,
+        findDuplicateRows(await table<{ pair: string; captured_at: string }>(TABLE_NAME_BY_FEED.orderbook), [
+          "pair",
+          "captured_at",
+        ]).length,
       ).toBeGreaterThan(0);
     });
     await engine.kill("worker-c", "SIGTERM");

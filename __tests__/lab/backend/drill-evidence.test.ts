@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PeriodicOrderPlacer } from "../../../lab/doubles/backend/jobs/periodic-orders";
 import { heartbeatLogFileName, heartbeatLogFolder, HeartbeatTickLog } from "../../../lab/doubles/backend/jobs/tick-log";
-import { readBackendSettings, findEnvViolations } from "../../../lab/doubles/backend/settings";
+import { readBackendSettings, findBackendEnvVariableErrors } from "../../../lab/doubles/backend/settings";
 import { parseHeartbeatTicks } from "../../../scripts/drill/analysis-ticks";
 import { MINIMAL_ENV } from "./support/api-double";
 
@@ -100,7 +100,7 @@ describe("the worker double's periodic test orders", () => {
 test("LAB_SINK=none turns off the worker double's database writes, and any other LAB_SINK value is refused", () => {
   expect(readBackendSettings("worker", { ...MINIMAL_ENV, LAB_SINK: "none" }).sink).toBe("none");
   expect(readBackendSettings("worker", MINIMAL_ENV).sink).toBe("convex");
-  expect(findEnvViolations("worker", { ...MINIMAL_ENV, LAB_SINK: "file" })).toEqual([
+  expect(findBackendEnvVariableErrors("worker", { ...MINIMAL_ENV, LAB_SINK: "file" })).toEqual([
     expect.stringMatching(/^LAB_SINK /),
   ]);
 });

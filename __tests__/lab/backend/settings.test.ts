@@ -3,7 +3,11 @@
  * values.
  */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { readBackendSettings, findEnvViolations, createUniqueProcessName } from "../../../lab/doubles/backend/settings";
+import {
+  readBackendSettings,
+  findBackendEnvVariableErrors,
+  createUniqueProcessName,
+} from "../../../lab/doubles/backend/settings";
 import {
   findPair,
   groupPairsBySymbol,
@@ -14,7 +18,7 @@ import {
 import { MINIMAL_ENV } from "./support/api-double";
 
 test("the backend double reports all invalid environment variables at once, by name and without their values", () => {
-  const errors = findEnvViolations("worker", {
+  const errors = findBackendEnvVariableErrors("worker", {
     NODE_ENV: "production",
     BINGX_WS_URL: "hunter2",
     BINGX_WS_FLUSH_INTERVAL_MS: "soon",
@@ -39,7 +43,7 @@ test("the backend double reports all invalid environment variables at once, by n
 });
 
 test("an environment variable's error message stays readable when the redacted value (here 'is') is also a word of the message", () => {
-  expect(findEnvViolations("api", { ...MINIMAL_ENV, PORT: "is" }).join()).toMatch(
+  expect(findBackendEnvVariableErrors("api", { ...MINIMAL_ENV, PORT: "is" }).join()).toMatch(
     /^PORT is set to something, which is not of kind int; use a whole number/,
   );
 });
@@ -52,14 +56,16 @@ test("the environment variables that the API and worker jobs set pass the backen
     ...MINIMAL_ENV,
   };
   expect(
-    findEnvViolations("api", {
+    findBackendEnvVariableErrors("api", {
       ...production,
       PORT: "8787",
       CORS_ORIGIN: "http://f:3000",
       OPS_READ_TIMEOUT_MS: "4000",
     }),
   ).toEqual([]);
-  expect(findEnvViolations("worker", { ...production, BINGX_WS_ENABLED: "true", METRICS_PORT: "9464" })).toEqual([]);
+  expect(
+    findBackendEnvVariableErrors("worker", { ...production, BINGX_WS_ENABLED: "true", METRICS_PORT: "9464" }),
+  ).toEqual([]);
 });
 
 test("unset environment variables get the same defaults in the backend double as in the app", () => {

@@ -24,7 +24,7 @@ const REPLACED_FLAGS = "config|server|bootstrap-expect|data-dir|bind|dc|region|n
 
 /**
  * Returns the shell variables for the script that checks whether an existing Nomad cluster can be adopted (ADOPTION_SURVEY_SCRIPT).
- * That script also needs the variables from `ownershipSettings`. Returns none unless `nomad.adopt` is set.
+ * That script also needs the variables from `buildForeignAgentCheckSettings`. Returns none unless `nomad.adopt` is set.
  * @param root prefix of every path, for tests
  */
 export function adoptionSettings(env: Environment, name: string, root: string = ""): Readonly<Record<string, string>> {

@@ -19,7 +19,7 @@ export const FOREIGN_AGENT_FIX =
  * @param root prefix of every path, for tests
  * @param name the node's name. If omitted, the node is assumed to have no existing Consul agent
  */
-export function ownershipSettings(
+export function buildForeignAgentCheckSettings(
   env: Environment,
   root: string = "",
   name?: string,
@@ -73,3 +73,5 @@ former=$(former_agent)
 export { LIST_FOREIGN_AGENTS_FUNCTION as FOREIGN_AGENTS };
 /** @deprecated Use {@link FOREIGN_AGENT_CHECK_SCRIPT}. */
 export { FOREIGN_AGENT_CHECK_SCRIPT as REFUSE_FOREIGN_NODE };
+/** @deprecated Use {@link buildForeignAgentCheckSettings}. */
+export { buildForeignAgentCheckSettings as ownershipSettings };

@@ -19,7 +19,7 @@ import { CONSUL_APPLY_FUNCTIONS } from "./consul";
 import { BUNDLE_INSTALL_FUNCTIONS } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
 import { APPLY_MAIN_SCRIPT } from "./main";
-import { ownershipSettings, FOREIGN_AGENT_CHECK_SCRIPT } from "./ownership";
+import { buildForeignAgentCheckSettings, FOREIGN_AGENT_CHECK_SCRIPT } from "./ownership";
 import { QUORUM_CHECK_FUNCTIONS } from "./quorum";
 
 /** @deprecated Import from contracts/shell.ts. */
@@ -121,7 +121,7 @@ export function renderApplyScriptVariables(
     staging: `${root ? `${root}/` : ""}${BUNDLE_UPLOAD_DIR}`,
     programs: root + NODE_BIN_DIR,
     cache: root + PROGRAM_CACHE,
-    ...ownershipSettings(env, root, node.name),
+    ...buildForeignAgentCheckSettings(env, root, node.name),
     ...adoptionSettings(env, node.name, root),
     ...(env.nomad.adopt && {
       nomad_certificate: root + nomad.certificate,

@@ -1,5 +1,5 @@
 /** Fetches market data feeds by REST and converts them to rows of the app's tables. */
-import { FEEDS, type Feed } from "../../../contracts/markets";
+import { TABLE_NAME_BY_FEED, type Feed } from "../../../contracts/markets";
 
 import type { BingxClient } from "./bingx";
 import type { StoredRow, BackendStore } from "./store";
@@ -189,6 +189,11 @@ export const FEED_FETCHERS: Readonly<Record<Exclude<Feed, "candles">, FeedFetche
 export async function writeFeedRows(store: BackendStore, feed: Feed, rows: readonly StoredRow[]): Promise<void> {
   if (rows.length === 0) return;
   if (feed === "orderbook")
-    await store.mutation("data:write", { table: FEEDS.orderbook, action: "insert", payload: rows, select: ["id"] });
-  else await store.mutation(`${FEEDS[feed]}:upsertBatch`, { rows });
+    await store.mutation("data:write", {
+      table: TABLE_NAME_BY_FEED.orderbook,
+      action: "insert",
+      payload: rows,
+      select: ["id"],
+    });
+  else await store.mutation(`${TABLE_NAME_BY_FEED[feed]}:upsertBatch`, { rows });
 }

@@ -9,7 +9,7 @@ import {
   FEED_FETCHERS,
   writeFeedRows,
 } from "./feeds";
-import { recordSourcesLastSeen } from "./source-status";
+import { recordMarketDataLastSeenTimes } from "./source-status";
 import { updateRows, equalsFilter, type StoredRow, type BackendStore } from "./store";
 
 /**
@@ -173,6 +173,6 @@ async function ingestPair(
   for (const feed of FEED_NAMES)
     if (feed !== "candles" && !(feed === "funding" && backfill))
       await write(feed, await FEED_FETCHERS[feed](bingx, pair, now()));
-  await recordSourcesLastSeen(store, seen, now());
+  await recordMarketDataLastSeenTimes(store, seen, now());
   return { pair, ...Object.fromEntries([...written].map(([feed, count]) => [insertedCountKey(feed), count])) };
 }

@@ -70,7 +70,7 @@ const REAL_BINGX_URLS = {
 const DEFAULT_INTERVALS = "1m";
 
 /** Returns one message per violation of the app's environment contract. Messages name the key but never its value. */
-export function findEnvViolations(service: "api" | "worker", env: ProcessEnv): string[] {
+export function findBackendEnvVariableErrors(service: "api" | "worker", env: ProcessEnv): string[] {
   const given = listServiceEnvEntries(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
     return value === undefined ? [] : [[key, secret ? { from: "secret" } : { from: "value", value }]];
@@ -103,7 +103,7 @@ function findLabEnvViolations(env: ProcessEnv): string[] {
  * @throws Error that lists every contract violation
  */
 export function readBackendSettings(service: "api" | "worker", env: ProcessEnv): BackendSettings {
-  const errors = findEnvViolations(service, env);
+  const errors = findBackendEnvVariableErrors(service, env);
   if (errors.length > 0)
     throw new Error(`the environment breaks the app's contract:\n${errors.map((e) => `  ${e}`).join("\n")}`);
   const defaults = new Map(listServiceEnvEntries(service).map((entry) => [entry.key, entry.default]));

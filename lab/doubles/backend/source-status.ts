@@ -19,7 +19,7 @@ const FRESHNESS_THRESHOLD_SECONDS: Readonly<Record<string, number>> = {
 };
 
 /** Upserts the last-seen times into data_source_status. @param seen ISO times by feed and pair */
-export async function recordSourcesLastSeen(
+export async function recordMarketDataLastSeenTimes(
   store: BackendStore,
   seen: ReadonlyMap<Feed, ReadonlyMap<string, string>>,
   nowMs: number,
@@ -52,7 +52,7 @@ export async function runDataSourceMonitor(
   const touched = pairs.map((pair) => ({ pair, source_type: "trades", updated_at }));
   await upsertRows(store, "data_source_status", touched, ["pair", "source_type"]);
   for (const run of await queryRows(store, "agent_runs", { filters: [equalsFilter("status", "running")] })) {
-    const sources = await loadSourceStatuses(store, [String(run.pair)], nowMs);
+    const sources = await loadMarketDataSourceStatuses(store, [String(run.pair)], nowMs);
     if (sources.some(({ enabled, status }) => enabled && status !== "ok"))
       await updateRows(store, "agent_runs", [equalsFilter("id", run.id)], { status: "paused", updated_at });
   }
@@ -68,7 +68,7 @@ function freshnessStatus(lastSeenAt: string | null, seconds: number, nowMs: numb
  * Returns the status of every source for every pair. As in the app, a source that was never seen and is not configured
  * is "ok".
  */
-export async function loadSourceStatuses(
+export async function loadMarketDataSourceStatuses(
   store: BackendStore,
   pairs: readonly string[],
   nowMs: number,

@@ -34,7 +34,7 @@ export function findCandleHistoryGap(
 }
 
 /** Returns the latest time that a range includes. */
-export const lastIncludedTime = (
+export const lastTimeInRequestedRange = (
   { to }: RequestedRange,
   nowMs: number,
   { exclusiveEndTime }: ExchangeBehavior,
@@ -55,7 +55,7 @@ export function listCandles(
   const { symbol, interval } = series;
   const firstOpenFrom = (atMs: number): number => openTimeAt(interval, atMs - 1, 1);
   const oldest = firstOpenFrom(Math.max(range.from ?? 0, historyStart(interval, nowMs, behavior)));
-  const newest = openTimeAt(interval, lastIncludedTime(range, nowMs, behavior));
+  const newest = openTimeAt(interval, lastTimeInRequestedRange(range, nowMs, behavior));
   const keepsOldest =
     range.from !== undefined &&
     (behavior.limitKeeps === "oldest" || (behavior.limitKeeps === "oldest-without-end" && range.to === undefined));

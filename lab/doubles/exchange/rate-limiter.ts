@@ -7,7 +7,7 @@ const LIMITS = {
   "1-per-second-per-endpoint": { requests: 1, windowMs: 1_000, perEndpoint: true, peak: "perSecondPerEndpoint" },
 } as const;
 
-export interface RateReport {
+export interface RequestRateReport {
   /** The most requests that one address sent in a sliding window, refused ones included. */
   readonly peak: Readonly<Record<(typeof LIMITS)[keyof typeof LIMITS]["peak"], number>>;
   /** Number of requests that were refused with the code 100410. */
@@ -42,7 +42,7 @@ export class RateLimiter {
     return bannedUntil;
   }
 
-  report(): RateReport {
+  report(): RequestRateReport {
     return { peak: { ...this.peak }, refused: this.refused };
   }
 

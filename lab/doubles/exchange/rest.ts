@@ -1,6 +1,6 @@
 /** REST market data endpoints of BingX's swap API. README.md gives the source of each format. */
 import type { ExchangeBehavior } from "./behavior";
-import { lastIncludedTime, listCandles, type RequestedRange } from "./history";
+import { lastTimeInRequestedRange, listCandles, type RequestedRange } from "./history";
 import { HOUR_MS, INTERVALS, isInterval } from "./intervals";
 import {
   formatPrice,
@@ -134,7 +134,7 @@ const getFundingRates: SymbolEndpoint = (symbol, params, nowMs, behavior) => {
   if (range.limit > MAX_FUNDING_RATES)
     return invalidParameterError("limit", `be less than or equal to ${MAX_FUNDING_RATES}`);
   const everyMs = fundingIntervalMs(symbol);
-  const newest = Math.floor(lastIncludedTime(range, nowMs, behavior) / everyMs);
+  const newest = Math.floor(lastTimeInRequestedRange(range, nowMs, behavior) / everyMs);
   const oldest = Math.ceil(Math.max(range.from ?? 0, HISTORY_START_MS) / everyMs);
   if (newest < oldest) return successEnvelope(null);
   const times = Array.from({ length: Math.min(range.limit, newest - oldest + 1) }, (_, i) => (newest - i) * everyMs);

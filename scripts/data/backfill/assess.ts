@@ -1,6 +1,6 @@
 /** Pure functions that judge the stored rows of one pair and feed against the environment's `coverage` limits. */
 import type { CandleSpan } from "../../../contracts/market-data-report";
-import { FEED_DEFINITIONS, FEEDS, hasPair, type Feed } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, TABLE_NAME_BY_FEED, hasPair, type Feed } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
 import { formatDuration, pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
@@ -123,7 +123,7 @@ function buildCoverageCell(
   return {
     pair,
     feed,
-    table: FEEDS[feed],
+    table: TABLE_NAME_BY_FEED[feed],
     verdict: worstVerdict(judged.map(({ verdict }) => verdict)),
     reasons:
       reasons.length > MAX_REASONS

@@ -6,7 +6,7 @@
  */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
-import { FEED_DEFINITIONS, FEEDS, type Feed } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, TABLE_NAME_BY_FEED, type Feed } from "../../../contracts/markets";
 import type { ConvexQueryClient } from "../../systems/convex/queries";
 import { INGEST_LOCK_FEED_NAME, type CandleTimeRange, type IngestionRun, type MarketDataReader } from "./market-data";
 
@@ -81,12 +81,21 @@ export function createConvexMarketDataReader(
           ...(start === undefined ? { limit: 1 } : { start, limit: rowsPerPage }),
         }),
       )
-      .map((time) => parseRowTime(time, FEEDS.candles, "open_time"));
+      .map((time) => parseRowTime(time, TABLE_NAME_BY_FEED.candles, "open_time"));
 
   const listed = async (feed: TimedFeed, pair: string, start: string): Promise<number[]> =>
     rowsSchema
-      .parse(await calls.query(`${FEEDS[feed]}:listByRange`, { pair, start, limit: rowsPerPage, order: "asc" }))
-      .map((row) => parseRowTime(row[FEED_DEFINITIONS[feed].time], FEEDS[feed], FEED_DEFINITIONS[feed].time));
+      .parse(
+        await calls.query(`${TABLE_NAME_BY_FEED[feed]}:listByRange`, {
+          pair,
+          start,
+          limit: rowsPerPage,
+          order: "asc",
+        }),
+      )
+      .map((row) =>
+        parseRowTime(row[FEED_DEFINITIONS[feed].time], TABLE_NAME_BY_FEED[feed], FEED_DEFINITIONS[feed].time),
+      );
 
   const scanned = async (feed: TimedFeed, pair: string, from: number): Promise<number[]> => {
     const field = FEED_DEFINITIONS[feed].time;
@@ -96,13 +105,13 @@ export function createConvexMarketDataReader(
     ];
     const { data } = z.object({ data: rowsSchema }).parse(
       await calls.query("data:query", {
-        table: FEEDS[feed],
+        table: TABLE_NAME_BY_FEED[feed],
         filters,
         select: [field],
         order: { field, direction: "asc" },
       }),
     );
-    return data.map((row) => parseRowTime(row[field], FEEDS[feed], field));
+    return data.map((row) => parseRowTime(row[field], TABLE_NAME_BY_FEED[feed], field));
   };
 
   // Caches one scan per table, which serves all pairs of a coverage check. A check with a different start time (`from`)
@@ -132,7 +141,7 @@ export function createConvexMarketDataReader(
       const [newest] = rowsSchema.parse(
         await calls.query("bingx_candles:listByRange", { pair, interval, order: "desc", limit: 1 }),
       );
-      return { oldest, newest: newest && parseRowTime(newest.open_time, FEEDS.candles, "open_time") };
+      return { oldest, newest: newest && parseRowTime(newest.open_time, TABLE_NAME_BY_FEED.candles, "open_time") };
     },
     async times(feed, pair, from) {
       if (FEED_DEFINITIONS[feed].listed) return readAllPages(from, rowsPerPage, (start) => listed(feed, pair, start));
@@ -208,7 +217,7 @@ async function readRecentTimesByPair(
   from: number,
   adminKey: string,
 ): Promise<ReadonlyMap<string, readonly number[]>> {
-  const [table, field] = [FEEDS[feed], FEED_DEFINITIONS[feed].time];
+  const [table, field] = [TABLE_NAME_BY_FEED[feed], FEED_DEFINITIONS[feed].time];
   const byPair = new Map<string, number[]>();
   for (let cursor: string | null = null; ;) {
     const { page, isDone, continueCursor }: z.infer<typeof pageSchema> = pageSchema.parse(

@@ -2,7 +2,7 @@
  * Reads market data from the Postgres database that the app's TIMESCALE_URL names. Each query opens a new connection to
  * the data node, so all pairs are fetched in one query.
  */
-import { FEED_DEFINITIONS, FEEDS } from "../../../contracts/markets";
+import { FEED_DEFINITIONS, TABLE_NAME_BY_FEED } from "../../../contracts/markets";
 import type { MarketDataReader } from "./market-data";
 import type { SqlDatabase } from "../../systems/legacy/psql";
 
@@ -48,10 +48,11 @@ export function createPostgresMarketDataReader(
     address,
     lockRuns,
     now: async () => Number((await queryOrEmpty(`SELECT ${epochMsSql("clock_timestamp()")}`))[0]),
-    openTimes: async (pair, interval, from) => (await since(from, FEEDS.candles, candles, interval)).get(pair) ?? [],
+    openTimes: async (pair, interval, from) =>
+      (await since(from, TABLE_NAME_BY_FEED.candles, candles, interval)).get(pair) ?? [],
     async edges(pair, interval) {
       const [line = "|"] = await queryOrEmpty(
-        `SELECT ${epochMsSql(`min(${candles})`)}, ${epochMsSql(`max(${candles})`)} FROM ${FEEDS.candles} WHERE pair = ${sqlLiteral(pair)} AND interval = ${sqlLiteral(interval)}`,
+        `SELECT ${epochMsSql(`min(${candles})`)}, ${epochMsSql(`max(${candles})`)} FROM ${TABLE_NAME_BY_FEED.candles} WHERE pair = ${sqlLiteral(pair)} AND interval = ${sqlLiteral(interval)}`,
       );
       const [oldest, newest] = parseTimes(line);
       return { oldest, newest };
@@ -60,12 +61,13 @@ export function createPostgresMarketDataReader(
       const columns = windows.map(({ feed, maxAgeMs }) => {
         const { time } = FEED_DEFINITIONS[feed];
         const series = `pair = ${sqlLiteral(pair)}${feed === "candles" ? ` AND interval = ${sqlLiteral(interval)}` : ""}`;
-        return `(SELECT ${epochMsSql(`max(${time})`)} FROM ${FEEDS[feed]} WHERE ${series} AND ${time} >= now() - interval '${maxAgeMs} ms')`;
+        return `(SELECT ${epochMsSql(`max(${time})`)} FROM ${TABLE_NAME_BY_FEED[feed]} WHERE ${series} AND ${time} >= now() - interval '${maxAgeMs} ms')`;
       });
       // If any feed's table is missing, the whole query yields no row, and the caller must read the feeds separately.
       return (await queryOrEmpty(`SELECT ${columns.join(", ")}`)).map(parseTimes).at(0);
     },
-    times: async (feed, pair, from) => (await since(from, FEEDS[feed], FEED_DEFINITIONS[feed].time)).get(pair) ?? [],
+    times: async (feed, pair, from) =>
+      (await since(from, TABLE_NAME_BY_FEED[feed], FEED_DEFINITIONS[feed].time)).get(pair) ?? [],
   };
 }
 

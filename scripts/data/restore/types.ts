@@ -82,7 +82,7 @@ export interface RestorePointWithSource {
  * A folder that a restore created on a node. An `unfinished` one is unusable; a `proven` one is verified and can
  * replace the live data; a `damaged` one can too, but only with the same `--accept-damage` value.
  */
-export interface RestoredFolder {
+export interface RestoreFolderFacts {
   readonly path: string;
   /** The part of the folder's name after RESTORE_FOLDER_PREFIX. */
   readonly shortId: string;
@@ -119,7 +119,7 @@ export interface NodeFacts {
   /** Whether the node has a backup repository on its disk. */
   readonly hasRepository: boolean;
   readonly volumes: readonly VolumeFacts[];
-  readonly restored: readonly RestoredFolder[];
+  readonly restored: readonly RestoreFolderFacts[];
   /** Folders of old data that in-place restores and undos have kept. */
   readonly keptAside: readonly string[];
   /** Whether an `--undo` was started and has not finished. */

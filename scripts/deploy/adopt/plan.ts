@@ -1,6 +1,9 @@
 /** Plans how the platform takes over (adopts) an existing Nomad cluster. Only inspects the nodes, over SSH. */
 import { adoptionSettings, ADOPTION_SURVEY_SCRIPT } from "../../../constructs/cluster/adopt/survey";
-import { LIST_FOREIGN_AGENTS_FUNCTION, ownershipSettings } from "../../../constructs/cluster/apply/ownership";
+import {
+  LIST_FOREIGN_AGENTS_FUNCTION,
+  buildForeignAgentCheckSettings,
+} from "../../../constructs/cluster/apply/ownership";
 import { formatSettings } from "../../../constructs/cluster/apply/script";
 import type { Environment } from "../../../environments/schema";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
@@ -74,7 +77,7 @@ export function buildInspectNomadAgentScript(env: Environment, name: string, roo
   return [
     "set -eu",
     "export LC_ALL=C",
-    ...formatSettings({ ...ownershipSettings(env, root, name), ...adoptionSettings(env, name, root) }),
+    ...formatSettings({ ...buildForeignAgentCheckSettings(env, root, name), ...adoptionSettings(env, name, root) }),
     LIST_FOREIGN_AGENTS_FUNCTION,
     ADOPTION_SURVEY_SCRIPT,
     "former=$(former_agent)",

@@ -14,7 +14,7 @@ import {
   describeCommaSeparatedListChange,
   type JsonObject,
 } from "./job-changes";
-import { describePostgresIncompatibility, type ImageSourceByDigest } from "./image-changes";
+import { describePostgresIncompatibility, type ImageTagOrCommitByDigest } from "./image-changes";
 import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
@@ -109,7 +109,11 @@ function findImageChange(before: JsonObject | undefined, after: JsonObject | und
   return findChangedLeaves(before, after).find(({ path }) => path.slice(-2).join() === "Config,image");
 }
 
-function describeChange(change: PlannedChange, path: string, versions: ImageSourceByDigest): ResourceChangeDescription {
+function describeChange(
+  change: PlannedChange,
+  path: string,
+  versions: ImageTagOrCommitByDigest,
+): ResourceChangeDescription {
   const { address, type, action } = change;
   const { words, danger, effect } =
     type === "nomad_job"
@@ -202,7 +206,7 @@ function parseJobspec({ jobspec }: Readonly<Record<string, unknown>>): JsonObjec
 
 function describeJobResource(
   { action, before, after, unknown, sensitive }: PlannedChange,
-  versions: ImageSourceByDigest,
+  versions: ImageTagOrCommitByDigest,
 ): Pick<ResourceChangeDescription, "words" | "danger" | "effect"> {
   const [was, is] = [parseJobspec(before), parseJobspec(after)];
   const hidden =

@@ -8,14 +8,14 @@ import { formatRedactedValue } from "./value-changes";
  * Each image's tag or commit (`source` in the image lock file), by digest. Stacks deployed by earlier platform releases
  * do not record these.
  */
-export type ImageSourceByDigest = Readonly<Record<string, unknown>>;
+export type ImageTagOrCommitByDigest = Readonly<Record<string, unknown>>;
 
 /** Number of hex digits in an abbreviated image digest. */
 const SHORT_DIGEST_LENGTH = 12;
 const UNPINNED_DIGEST = /^sha256:0{64}$/;
 
 /** Describes an image change, such as "image tv-goldviewfx-backend: sha256:1234… (v1) to sha256:abcd… (v2)". */
-export function describeImageChange(before: unknown, after: unknown, versions: ImageSourceByDigest = {}): string {
+export function describeImageChange(before: unknown, after: unknown, versions: ImageTagOrCommitByDigest = {}): string {
   const [was, is] = [parseImage(before, versions), parseImage(after, versions)];
   if (!was) return `image ${formatImage(is)}`;
   if (!is) return `image ${formatImage(was)} is removed`;
@@ -31,7 +31,7 @@ interface Image {
   readonly source: string | undefined;
 }
 
-function parseImage(image: unknown, versions: ImageSourceByDigest): Image | undefined {
+function parseImage(image: unknown, versions: ImageTagOrCommitByDigest): Image | undefined {
   if (typeof image !== "string") return undefined;
   const [, repository, pinned, tag] = /^(.*?)(?:@(sha256:[0-9a-f]+)|:([^/:@]+))?$/.exec(image)!;
   const source = versions[pinned];
@@ -56,7 +56,7 @@ const POSTGRES_TAG = /(?:^|[: ]|pg)(\d\d)(?:\.\d+|(?:beta|rc)\d)?(?:-([a-z]+)[\d
 export function describePostgresIncompatibility(
   before: unknown,
   after: unknown,
-  versions: ImageSourceByDigest,
+  versions: ImageTagOrCommitByDigest,
 ): string | undefined {
   const [recorded, is] = [before, after].map((image) => POSTGRES_TAG.exec(parseImage(image, versions)?.source ?? ""));
   if (!is)

@@ -6,7 +6,7 @@ import { Duration } from "../../../contracts/units";
 import { joinWithAnd } from "../preview/descriptions";
 import { pluralize } from "../../command/format";
 import { isRecord } from "../../command/json";
-import { describeImageChange, type ImageSourceByDigest } from "./image-changes";
+import { describeImageChange, type ImageTagOrCommitByDigest } from "./image-changes";
 import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
 import { describeTemplateChange } from "./template-changes";
@@ -36,7 +36,7 @@ interface FieldLocation {
 export function describeJobChanges(
   before: JsonObject,
   after: JsonObject,
-  versions: ImageSourceByDigest = {},
+  versions: ImageTagOrCommitByDigest = {},
 ): JobChangeDescription[] {
   const sentences = findChangedLeaves(before, after)
     .flatMap(splitCollection)
@@ -79,7 +79,7 @@ type DescriptionRule = readonly [
   words: (
     leaf: LeafChange,
     match: readonly string[],
-    versions: ImageSourceByDigest,
+    versions: ImageTagOrCommitByDigest,
   ) => string | readonly JobChangeDescription[],
 ];
 
@@ -211,7 +211,7 @@ function describeSettingChange(key: string, { before, after }: LeafChange): stri
 function describeLeafChange(
   leaf: LeafChange,
   { of, key }: FieldLocation,
-  versions: ImageSourceByDigest,
+  versions: ImageTagOrCommitByDigest,
 ): JobChangeDescription[] {
   // Hide the value of a field whose name suggests a secret: a job deployed without the guardrail against secrets may
   // contain one.

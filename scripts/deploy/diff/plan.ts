@@ -1,7 +1,7 @@
 /** Parses a stack's saved plan from the output of `terraform show -json`. */
 import { z } from "zod";
 import { IMAGE_VERSIONS_OUTPUT } from "../../../contracts/images";
-import type { ImageSourceByDigest } from "./image-changes";
+import type { ImageTagOrCommitByDigest } from "./image-changes";
 import { isSameJson } from "./json-diff";
 
 const valuesSchema = z.record(z.string(), z.unknown()).nullish();
@@ -126,7 +126,7 @@ export interface StackPlan {
   /** Names of outputs that change; never their values. */
   readonly outputs: readonly string[];
   /** The tag or commit of each deployed or planned image, by digest. @default none */
-  readonly imageVersions?: ImageSourceByDigest;
+  readonly imageVersions?: ImageTagOrCommitByDigest;
   /** Addresses of the resources that can be planned only after this apply. */
   readonly deferred: readonly string[];
   /** Whether the plan covers every resource. False with -target or deferred changes. */

@@ -8,7 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import { formatKitCreateCommand } from "../../keys/kit/status";
+import { formatRecoveryKitCreateCommand } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
 import { describeDotenvSettingDifferences, initSecrets, type OperatorSuppliedSecrets } from "../../keys/secrets/init";
 import { readSecretPaths, type SecretPathReadResult } from "../../keys/secrets/state";
@@ -99,7 +99,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
       `Commit ${imageLockPath(env)} and ${env.nomad.caFile}.`,
-      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${formatKitCreateCommand(env)}`,
+      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${formatRecoveryKitCreateCommand(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${DISABLE_VOLUME_INIT_INSTRUCTION}.`] : []),
       ...(differences.length > 0
         ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]

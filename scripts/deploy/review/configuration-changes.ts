@@ -13,7 +13,7 @@ import { describeJobChanges, type JsonObject } from "../diff/job-changes";
 import { isSameJson } from "../diff/json-diff";
 import type { PlannedAction, PlannedChange } from "../diff/plan";
 import { mapAddressesToConstructPaths } from "../diff/planner";
-import { describeImageChange, type ImageSourceByDigest } from "../diff/image-changes";
+import { describeImageChange, type ImageTagOrCommitByDigest } from "../diff/image-changes";
 import { formatRedactedValue } from "../diff/value-changes";
 import { joinWithAnd } from "../preview/descriptions";
 import { describeArgumentChanges } from "../diff/argument-changes";
@@ -50,7 +50,7 @@ export function describeConfigurationChanges(changed: ChangedStack): StackPlanDe
     ]),
   );
   const locals = findChangedLocals(toRecord(before.locals), toRecord(after.locals));
-  const versions: ImageSourceByDigest = Object.assign(
+  const versions: ImageTagOrCommitByDigest = Object.assign(
     {},
     ...[before, after].map(({ output }) => output?.[IMAGE_VERSIONS_OUTPUT]?.value),
   );
@@ -142,7 +142,7 @@ function pairResources(
 function describeResource(
   resource: ResourceVersions,
   changedLocals: ReadonlySet<string>,
-  versions: ImageSourceByDigest,
+  versions: ImageTagOrCommitByDigest,
 ): ChangeWithNotes[] {
   const { address, path, movedFrom } = resource;
   const [type, name] = address.split(".");
@@ -231,7 +231,7 @@ function parseJob(jobspec: unknown): JsonObject | undefined {
 function describeAsPlanned(
   change: Pick<PlannedChange, "address" | "type" | "action" | "before" | "after">,
   path: string,
-  imageVersions: ImageSourceByDigest,
+  imageVersions: ImageTagOrCommitByDigest,
 ): ChangeWithNotes {
   const planned: PlannedChange = {
     ...change,
@@ -250,7 +250,7 @@ function describeAsPlanned(
   return { ...changes[0], notes };
 }
 
-function describeNewJob(job: JsonObject, versions: ImageSourceByDigest): string[] {
+function describeNewJob(job: JsonObject, versions: ImageTagOrCommitByDigest): string[] {
   return [
     `type ${formatRedactedValue(job.Type)}`,
     ...toRecords(job.TaskGroups).flatMap(({ Count, Tasks }) => [

@@ -4,11 +4,11 @@ import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
 import { withClaim, createContinueWithoutClaimOption } from "../../procedure/open-claims";
-import type { HeldClaimWithoutRelease } from "../../procedure/lock-lifetime";
+import type { NonReleasableProcedureClaim } from "../../procedure/lock-lifetime";
 import type { CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
 import { isDisposableEnvironment } from "../../systems/connect";
-import { createAcceptanceCommandWrapper, type AcceptanceDependencies } from "../../health/acceptance/action";
+import { createAcceptanceTestActionFactory, type AcceptanceDependencies } from "../../health/acceptance/action";
 import { connectDrillCluster } from "./live-cluster";
 import { runDataPlaneDrill } from "./data-plane";
 import { runFailoverDrill, type DrillOutcome } from "./failover";
@@ -32,7 +32,7 @@ interface Drill {
 }
 
 type UnderClaim = <Result>(
-  work: (signal: AbortSignal, held?: HeldClaimWithoutRelease) => Promise<Result>,
+  work: (signal: AbortSignal, held?: NonReleasableProcedureClaim) => Promise<Result>,
 ) => Promise<Result>;
 
 const DRILLS: readonly Drill[] = [
@@ -67,7 +67,7 @@ export function acceptanceDrillCommands(
   io: AcceptanceDrillDependencies = {},
 ): Command[] {
   const { cluster = connectDrillCluster } = io;
-  const perform = createAcceptanceCommandWrapper(environment, io);
+  const perform = createAcceptanceTestActionFactory(environment, io);
   return DRILLS.map(({ name, description, run }) =>
     new Command(name)
       .description(description)

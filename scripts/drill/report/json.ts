@@ -1,6 +1,10 @@
 /** Serializes the drill report as JSON. docs/reference/drill.md describes the fields. */
-import { computeTimingMargins, type MeasuredTimeWithLimit, type FailoverTimeMetricId } from "../analysis-margins";
-import { summarizeCases, computeDrillVerdict, type CaseSummary, type DrillVerdict } from "../analysis-summary";
+import {
+  computeWorstFailoverTimesAndLimits,
+  type MeasuredTimeWithLimit,
+  type FailoverTimeMetricId,
+} from "../analysis-margins";
+import { summarizeCases, computeDrillVerdict, type DrillCaseSummary, type DrillVerdict } from "../analysis-summary";
 import type { DrillReport } from "../result";
 
 /** File that `drill report --record` writes and `npm run docs` reads. Not committed. */
@@ -13,7 +17,7 @@ export const JSON_FORMAT_VERSION = 1;
 export interface SummarizedDrillReport extends Omit<DrillReport, "runs"> {
   readonly format: typeof JSON_FORMAT_VERSION;
   readonly verdict: DrillVerdict;
-  readonly summary: readonly CaseSummary[];
+  readonly summary: readonly DrillCaseSummary[];
   readonly margins: Partial<Record<FailoverTimeMetricId, MeasuredTimeWithLimit>>;
 }
 
@@ -25,7 +29,7 @@ export function summarizeDrillReport({ runs, ...known }: DrillReport): Summarize
     verdict: computeDrillVerdict(report),
     ...known,
     summary: summarizeCases(report),
-    margins: computeTimingMargins(report),
+    margins: computeWorstFailoverTimesAndLimits(report),
   };
 }
 

@@ -7,7 +7,7 @@ import { pluralize } from "../../command/format";
 import {
   countUnstartedDrillRuns,
   computeDrillVerdict,
-  type CaseSummary,
+  type DrillCaseSummary,
   type WorstAndMedian,
 } from "../analysis-summary";
 import {
@@ -77,7 +77,7 @@ const CASE_TABLE_COLUMNS = [
   "held",
 ] as const;
 
-export function renderCaseResultsTable(summaries: readonly CaseSummary[]): Html {
+export function renderCaseResultsTable(summaries: readonly DrillCaseSummary[]): Html {
   const most = (of: "overlapMs" | "longestGapMs"): number =>
     Math.max(
       1,
@@ -99,7 +99,10 @@ and a striped bar is an overlap. “At most” counts ${HEARTBEAT_TICK_MS} ms af
 in which it may still have run. A gap is measured from tick to tick.</p>`;
 }
 
-function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; readonly longestGapMs: number }): Html {
+function caseRow(
+  summary: DrillCaseSummary,
+  scales: { readonly overlapMs: number; readonly longestGapMs: number },
+): Html {
   const { caseId, title, policies, duplicates, runs, measured } = summary;
   const held = summary.passed;
   const cell = (index: number, body: Html): Html =>

@@ -16,7 +16,7 @@ export type AcceptanceFindings = Pick<AcceptanceResult, "checks"> &
   Partial<Pick<AcceptanceResult, "figures" | "lanes">>;
 
 /** Returns a factory that turns a command's name and check function into its Commander action. */
-export function createAcceptanceCommandWrapper(environment: () => Environment, io: AcceptanceDependencies = {}) {
+export function createAcceptanceTestActionFactory(environment: () => Environment, io: AcceptanceDependencies = {}) {
   const { save = writeAcceptanceReport } = io;
   const run = createCommandActionFactory(environment, io, { interrupt: {} });
   return <Flags>(name: string, work: (task: CommandContext, flags: Flags) => Promise<AcceptanceFindings>) =>

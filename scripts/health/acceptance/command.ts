@@ -11,7 +11,7 @@ import { parseJson } from "../../command/json";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import type { Connection } from "../../systems/connection";
 import { resolveGoldAndCryptoCheckOptions, resolveSmokeOptions } from "./options";
-import { createAcceptanceCommandWrapper, type AcceptanceDependencies } from "./action";
+import { createAcceptanceTestActionFactory, type AcceptanceDependencies } from "./action";
 import { runAcceptanceChecks, type AcceptanceCheck } from "./result";
 import {
   latencyBaselineSchema,
@@ -44,7 +44,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
       createGoldAndCryptoPageChecks(await resolveGoldAndCryptoCheckOptions(connection, expected)),
   } = io;
   const { workloads = perfWorkloads, baseline: baselineFile = perfBaselinePath } = io;
-  const perform = createAcceptanceCommandWrapper(environment, io);
+  const perform = createAcceptanceTestActionFactory(environment, io);
   return [
     new Command("smoke")
       .description("check a side's API and frontend responses, and that new rows arrive")

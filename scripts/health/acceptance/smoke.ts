@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
-import { FEEDS, isUnstreamedPair, type Feed } from "../../../contracts/markets";
+import { TABLE_NAME_BY_FEED, isUnstreamedPair, type Feed } from "../../../contracts/markets";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
@@ -108,7 +108,9 @@ const RESPONSE_SCHEMAS = {
 /** API paths that require the bearer token, according to the app's contract. */
 const PROTECTED_PATHS = ["/ops/alerts", "/ops/gaps/health", "/bingx/market-data/pairs"] as const;
 /** Feeds that receive new rows continuously. Excludes funding, which arrives every four or eight hours. */
-export const CONTINUOUS_MARKET_DATA_FEEDS = (Object.keys(FEEDS) as Feed[]).filter((feed) => feed !== "funding");
+export const CONTINUOUS_MARKET_DATA_FEEDS = (Object.keys(TABLE_NAME_BY_FEED) as Feed[]).filter(
+  (feed) => feed !== "funding",
+);
 
 export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
   const { apis, frontends, rlServices, token, side } = options;
@@ -374,7 +376,7 @@ async function newestRowTime(
 }
 
 /** Returns the time of each feed's newest row, in one query if possible: each Postgres query opens an SSH session. */
-export async function readNewestRowTimes(
+export async function readNewestRowTimePerFeed(
   options: Pick<SmokeOptions, "data" | "maxSilence" | "interval">,
   pair: string,
   feeds: readonly Feed[],
@@ -428,7 +430,7 @@ async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): P
   // Watch the order book and ticker, which are streamed. A polled feed, such as trades, gets new rows only every minute
   // or two.
   const readNewestRow = async (): Promise<number> =>
-    Math.max(...(await readNewestRowTimes(options, pair, ["orderbook", "ticker"])).map((time) => time ?? 0));
+    Math.max(...(await readNewestRowTimePerFeed(options, pair, ["orderbook", "ticker"])).map((time) => time ?? 0));
   const before = await readNewestRow();
   let after = before;
   for (let read = 0; read < NEW_ROW_READS && after <= before; read++) {

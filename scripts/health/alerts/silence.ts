@@ -16,7 +16,7 @@ import { pollUntil } from "../../command/poll";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
 import { formatAlertSilenceExpiry } from "../status/pages";
-import { readOpenAlertPagesAndSilences, readSilences, updateSilences } from "../../systems/guardian";
+import { readOpenAlertsAndSilences, readSilences, updateSilences } from "../../systems/guardian";
 
 /** Maximum duration of an alert silence, so that a silenced alert is not forgotten. */
 const LONGEST_SILENCE = Duration.days(7);
@@ -99,11 +99,7 @@ function listPlannableIds(env: Environment): Map<string, string> {
 
 async function changeSilence(
   { env, connection, printResult }: CommandContext,
-  {
-    readPages = readOpenAlertPagesAndSilences,
-    store = connection,
-    confirmWithin = CONFIRM_WITHIN,
-  }: SilenceDependencies,
+  { readPages = readOpenAlertsAndSilences, store = connection, confirmWithin = CONFIRM_WITHIN }: SilenceDependencies,
   given: string,
   { for: duration, end }: SilenceOptions,
 ): Promise<number> {

@@ -12,7 +12,7 @@ export const MAX_NODE_CLOCK_SKEW = Duration.ms(500);
  * Maximum offset of Consul's and Vault's clocks. Both allow 60 s of skew from the clock that signed a workload identity
  * (clock_skew_leeway). The limit is half of that, since either clock may drift.
  */
-export const MAX_CONSUL_VAULT_CLOCK_SKEW = Duration.seconds(30);
+export const MAX_CONSUL_AND_VAULT_CLOCK_SKEW = Duration.seconds(30);
 
 /**
  * Maximum 99th percentile latency of synchronous 4 KiB writes. Raft responds only after a write is on disk, and etcd,
@@ -76,12 +76,12 @@ export const MAX_CONSUL_MINOR_VERSION_LAG = 2;
  * Minimum remaining lifetime of the Consul and Vault tokens for a first deploy, which must not expire midway. That
  * deploy waits up to 15 minutes for the witness server's VM, and several minutes for each node.
  */
-export const MIN_CONSUL_VAULT_TOKEN_TTL = Duration.hours(1);
+export const MIN_CONSUL_AND_VAULT_TOKEN_TTL = Duration.hours(1);
 /**
  * Minimum remaining lifetime of a personal device's tailnet key, such as a laptop's. It is renewed at each login, and
  * must outlast the migration.
  */
-export const MIN_PERSONAL_TAILNET_KEY_TTL = Duration.days(30);
+export const MIN_PERSONAL_DEVICE_KEY_TTL = Duration.days(30);
 /**
  * Minimum remaining lifetime of a CA certificate, so that there is time to plan a rotation before the cluster's
  * connections fail.

@@ -8,7 +8,7 @@ import type { Connection, SuggestedCommandLines } from "../../systems/connection
 import { tryQuery } from "./observation";
 import type { StatusProblem, QueryResult } from "./report";
 
-export interface ObservedProcedureClaims {
+export interface ObservedProceduresInProgress {
   readonly claims: QueryResult<readonly ProcedureClaimStatus[]>;
   /**
    * The error from reading the cutover's event log, if that failed. Without that log, an unfinished cutover that holds
@@ -17,15 +17,15 @@ export interface ObservedProcedureClaims {
   readonly ledgerError?: string;
 }
 
-export async function readProcedureClaims(connection: Connection): Promise<ObservedProcedureClaims> {
+export async function readProceduresInProgress(connection: Connection): Promise<ObservedProceduresInProgress> {
   let ledgerError: string | undefined;
   const asReader = { ...connection, nomad: () => connection.nomad("reader") };
   const claims = await tryQuery(() => connectToProcedureClaimStore(asReader, (line) => (ledgerError = line)).inspect());
   return { claims, ledgerError };
 }
 
-export function findProcedureClaimProblems(
-  claims: ObservedProcedureClaims["claims"],
+export function findIncompleteProcedureProblems(
+  claims: ObservedProceduresInProgress["claims"],
   help: SuggestedCommandLines,
 ): StatusProblem[] {
   if ("error" in claims)
@@ -44,7 +44,9 @@ const CLAIM_STATE_TEXTS: Readonly<Record<ProcedureClaimStatus["state"], string>>
   stale: "exited without releasing its claim, which blocks nothing",
 };
 
-export function formatProcedureClaimsSection(claims: ObservedProcedureClaims["claims"] | undefined): string[] {
+export function formatProceduresInProgressSection(
+  claims: ObservedProceduresInProgress["claims"] | undefined,
+): string[] {
   if (!claims || "error" in claims || claims.value.length === 0) return [];
   const lines = claims.value.map((claim) => {
     const { state, downtime } = claim;

@@ -15,7 +15,7 @@ import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 import { listEvents } from "../history/events";
 import { formatEventHistory } from "../history/format-events";
 import { readAlertHistory } from "../history/alerts";
-import { formatProcedureClaimsSection } from "./claims";
+import { formatProceduresInProgressSection } from "./claims";
 import { formatMarketDataSection } from "./market-data";
 import { formatOpenAlertsSection } from "./pages";
 import { formatPositionsSection } from "./positions";
@@ -132,7 +132,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatTradingAgentSection(status.agent),
     ...formatPositionsSection(status.positions, at),
     ...formatMarketDataSection(status.marketData),
-    ...formatProcedureClaimsSection(status.claims),
+    ...formatProceduresInProgressSection(status.claims),
     ...formatJobsSection(jobs),
     ...(kills.length === 0 ? [] : ["", ...kills]),
     ...formatDisasterRecoverySection(status.continuousBackup, status.kit),

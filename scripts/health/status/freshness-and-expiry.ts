@@ -10,7 +10,7 @@ import type { MarketDataReader } from "../../data/backfill/market-data";
 import { formatCertificateRenewalCommand } from "../../keys/rotation/certificates";
 import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
-import { CONTINUOUS_MARKET_DATA_FEEDS, readNewestRowTimes } from "../acceptance/smoke";
+import { CONTINUOUS_MARKET_DATA_FEEDS, readNewestRowTimePerFeed } from "../acceptance/smoke";
 import { MIN_CA_LIFETIME } from "../doctor/thresholds";
 import type { SuggestedCommandLines } from "../../systems/connection";
 import type { DataFreshness, ExpiringItem, StatusProblem } from "./report";
@@ -50,7 +50,7 @@ export function findFutureTimestampProblems(ages: readonly DataFreshness[], now:
  * Returns the age of the newest row in each live market data feed. Checks only the first trading pair that is expected
  * to have data, because one worker ingests all pairs; `gvfx smoke` checks every pair.
  */
-export async function measureFeedAges(
+export async function measureMarketDataFreshness(
   env: Environment,
   data: MarketDataReader,
   help: SuggestedCommandLines,
@@ -59,7 +59,7 @@ export async function measureFeedAges(
   const pair = pairs.find((one) => !isUnstreamedPair(one)) ?? pairs[0];
   const { maxSilence, intervals } = env.coverage;
   const [interval] = intervals;
-  const rows = await readNewestRowTimes({ data, maxSilence, interval }, pair, CONTINUOUS_MARKET_DATA_FEEDS);
+  const rows = await readNewestRowTimePerFeed({ data, maxSilence, interval }, pair, CONTINUOUS_MARKET_DATA_FEEDS);
   return CONTINUOUS_MARKET_DATA_FEEDS.map((feed, index) => ({
     what: `${feed} of ${pair}`,
     since: rows[index] === undefined ? undefined : new Date(rows[index]),

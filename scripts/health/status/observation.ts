@@ -10,7 +10,7 @@ import { request } from "../../systems/http";
 import type { NomadClient } from "../../systems/nomad/client";
 import type { VaultClient } from "../../systems/vault";
 import { assessLease, type LeaseCommandHints } from "../../worker/assess";
-import { readLease, type UnleasedWorkerLister } from "../../worker/read-lease";
+import { readLease, type WorkersWithoutLeaseLister } from "../../worker/read-lease";
 import type { LeaseStateApi } from "../../worker/sources";
 import type { ObservedJob, ObservedPlatform, QueryResult } from "./report";
 
@@ -26,7 +26,7 @@ export interface PlatformStatusClients {
   readonly vault?: () => VaultClient;
   readonly lease: () => LeaseStateApi;
   /** Detects trading workers that run without holding the worker lease (a Consul lock). */
-  readonly unleased: UnleasedWorkerLister;
+  readonly unleased: WorkersWithoutLeaseLister;
   /** The API's address through each node's gateway, or why there is none. */
   readonly gateways: readonly ({ readonly node: string } & ({ readonly url: string } | { readonly problem: string }))[];
   readonly expected: ObservedPlatform["expected"];

@@ -4,7 +4,7 @@ import type { OpenPagesResponse } from "../../../runtime/guardian/paging/silence
 import type { RecoveryKitFreshness } from "../../keys/kit/status";
 import type { PositionsStatus } from "../../trading/positions";
 import type { TradingHaltState } from "../../trading/state";
-import type { ObservedProcedureClaims } from "./claims";
+import type { ObservedProceduresInProgress } from "./claims";
 import type { ContinuousBackupStatus } from "./continuous-backup";
 import type { MarketDataStatus } from "./market-data";
 import type { DataFreshness, ExpiringItem, JobStatus, ObservedPlatform, StatusProblem, QueryResult } from "./report";
@@ -18,7 +18,7 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly jobs: readonly JobStatus[];
   readonly ages: readonly DataFreshness[];
   readonly ends: readonly ExpiringItem[];
-  readonly claims: ObservedProcedureClaims["claims"];
+  readonly claims: ObservedProceduresInProgress["claims"];
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly storage: QueryResult<StorageStatus>;
   /** Whether the recovery kit (encrypted Terraform states and secrets) is up to date. If not, it is only a warning. */

@@ -16,7 +16,7 @@ import {
 import type { Connection } from "../../systems/connection";
 import { NomadApi } from "../../systems/nomad/api";
 import { readAppJobImages, type AppJobImages } from "../../systems/nomad/app-images";
-import type { ObservedProcedureClaims } from "./claims";
+import type { ObservedProceduresInProgress } from "./claims";
 import { tryQuery } from "./observation";
 import type { StatusProblem } from "./report";
 import { STATUS_REQUEST_OPTIONS } from "./sources";
@@ -116,7 +116,7 @@ export function assessRelease(
  */
 export function findReleaseProblems(
   release: ReleaseStatus | undefined,
-  claims: ObservedProcedureClaims["claims"],
+  claims: ObservedProceduresInProgress["claims"],
 ): StatusProblem[] {
   const inProgress =
     "value" in claims && claims.value.some(({ kind, state }) => kind === "deploy" && state === "running");

@@ -11,12 +11,12 @@ import { listAppNodeNomadUrls } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
-import { readMarketDataReport, readOpenAlertPagesAndSilences } from "../../systems/guardian";
+import { readMarketDataReport, readOpenAlertsAndSilences } from "../../systems/guardian";
 import { createTradingHaltClients } from "../../trading/access";
 import { readTradingStateIfHalted } from "../../trading/operations";
 import { listPositionReadErrors, readPositionsStatus, type PositionsStatus } from "../../trading/positions";
 import type { TradingHaltState } from "../../trading/state";
-import { findProcedureClaimProblems, readProcedureClaims, type ObservedProcedureClaims } from "./claims";
+import { findIncompleteProcedureProblems, readProceduresInProgress, type ObservedProceduresInProgress } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
 import { findMarketDataStatusProblems, deriveMarketDataStatus } from "./market-data";
 import { observePlatform, tryQuery } from "./observation";
@@ -27,7 +27,7 @@ import {
   findFutureTimestampProblems,
   readCertificateExpiries,
   nomadCertificateLabel,
-  measureFeedAges,
+  measureMarketDataFreshness,
 } from "./freshness-and-expiry";
 import {
   findStalenessProblems,
@@ -55,7 +55,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const sources = createPlatformStatusClients(connection);
   // Double the timeout, because reading the unresolved alerts takes two requests: to Nomad, then to the guardian job.
   const signal = AbortSignal.timeout(2 * STATUS_REQUEST_OPTIONS.responseTimeout.milliseconds);
-  const pages = tryQuery(() => readOpenAlertPagesAndSilences(connection, signal));
+  const pages = tryQuery(() => readOpenAlertsAndSilences(connection, signal));
   const marketData = tryQuery(() => readMarketDataReport(connection, signal));
   const positions = readPositionsStatus(connection, "skip");
   const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
@@ -64,7 +64,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     tryQuery(() => readBackupReports(sources.nomad())),
     tryQuery(() => readStorageStatus(env, sources.nomad(), new Date())),
     tryQuery(() => readCertificateExpiries(env, listAppNodeNomadUrls(connection), nomadCaCertificate(connection))),
-    readProcedureClaims(connection),
+    readProceduresInProgress(connection),
     readRecoveryKitStatus(connection),
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readTradingAgentStatus(connection),
@@ -115,7 +115,7 @@ function holdsLeaseOnNomad({ lease }: ObservedPlatform): boolean {
 
 async function readFeedAges(connection: Connection, help: SuggestedCommandLines): Promise<DataFreshness[]> {
   await requireAdminKey(connection);
-  return measureFeedAges(connection.env, createBackfillConnections(connection, "nomad").data, help);
+  return measureMarketDataFreshness(connection.env, createBackfillConnections(connection, "nomad").data, help);
 }
 
 /**
@@ -136,7 +136,7 @@ const nomadCaCertificate = (connection: Connection): string | undefined =>
   openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca ?? readCaFile(connection.env);
 
 interface StatusQueryResults
-  extends ObservedProcedureClaims, ObservedRelease, Pick<PlatformStatus, "silences" | "undeliveredAlerts"> {
+  extends ObservedProceduresInProgress, ObservedRelease, Pick<PlatformStatus, "silences" | "undeliveredAlerts"> {
   readonly backup: QueryResult<readonly DataFreshness[]>;
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly storage: QueryResult<StorageStatus>;
@@ -224,7 +224,7 @@ export function assembleStatus(
       ...findPositionProblems(positions),
       ...findTradingAgentProblems(agent).problems,
       ...market.problems,
-      ...findProcedureClaimProblems(claims, help),
+      ...findIncompleteProcedureProblems(claims, help),
       ...findReleaseProblems(release, claims),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),
       ...(nomadAnswers ? failed("continuous backup", continuousBackup, help.job(JOBS.backupStream)) : []),

@@ -101,7 +101,7 @@ export function saveRecoveryKitDigests({ environment, createdAt, files, secrets,
   replaceFile(recordFile(environment), `${JSON.stringify(record, null, 2)}\n`, { secret: true });
 }
 
-export const formatKitCreateCommand = ({ name }: Pick<Environment, "name">): string =>
+export const formatRecoveryKitCreateCommand = ({ name }: Pick<Environment, "name">): string =>
   `${gvfxInvocation(name)} kit create FILE`;
 
 /**
@@ -116,7 +116,7 @@ export async function readRecoveryKitStatus(connection: Connection): Promise<Rec
       (error: unknown) => void unchecked.push(`${what} (${errorMessage(error).split("\n")[0]})`),
     );
   const record = await attempt("its record", () => readRecord(env.name));
-  const fix = formatKitCreateCommand(env);
+  const fix = formatRecoveryKitCreateCommand(env);
   if (!record) return { state: "missing", changed: [], text: "none was created or restored on this machine", fix };
 
   const [files = record.files, secrets = record.secrets, ledger = record.ledger] = await Promise.all([

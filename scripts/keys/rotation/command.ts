@@ -8,7 +8,7 @@ import {
 } from "../../../contracts/rotation";
 import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
-import { formatKitCreateCommand } from "../kit/status";
+import { formatRecoveryKitCreateCommand } from "../kit/status";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { runProcedure } from "../../procedure/runner";
@@ -151,7 +151,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
           { trapInterrupt: say },
         );
         if (what.includes("management-token")) say(`commit ${rotations.path}`);
-        if (!writeOnly) say(`create a new recovery kit: ${formatKitCreateCommand(env)}`);
+        if (!writeOnly) say(`create a new recovery kit: ${formatRecoveryKitCreateCommand(env)}`);
 
         async function planKeys(): Promise<ProcedureStepSequence> {
           if (

@@ -1,6 +1,6 @@
 /** Reads and writes the files that a key rotation updates: the key versions in use, and Nomad's CA certificate. */
 import { existsSync } from "node:fs";
-import { FIRST_GENERATIONS, parseRotation, normalizePem } from "../../../contracts/rotation";
+import { INITIAL_KEY_ROTATION_STATE, parseRotation, normalizePem } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
@@ -11,7 +11,7 @@ import type { KeyRotationStateFile } from "./shared-keys";
 export function openKeyRotationStateFile({ nomad: { rotationFile: path } }: Environment): KeyRotationStateFile {
   return {
     path,
-    read: () => (existsSync(path) ? parseRotation(readText(path), path) : FIRST_GENERATIONS),
+    read: () => (existsSync(path) ? parseRotation(readText(path), path) : INITIAL_KEY_ROTATION_STATE),
     write: (rotation) => replaceFile(path, `${JSON.stringify(rotation, null, 2)}\n`),
   };
 }

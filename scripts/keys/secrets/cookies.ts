@@ -114,7 +114,7 @@ const exportedCookieSchema = z.object({
  * Returns a file's unexpired cookies as compact JSON. Drops local storage, because a Nomad variable holds only 64 KiB.
  * If the file has TradingView cookies, drops those of other sites, so that unrelated logins are not stored.
  */
-export function convertCookiesFile(file: string, nowMs: number = Date.now()): string {
+export function convertCookiesFileToJson(file: string, nowMs: number = Date.now()): string {
   const text = file.replace(/^\uFEFF+/, "");
   const entries = readExportedCookies(text);
   if (!entries)

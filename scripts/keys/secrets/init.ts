@@ -5,7 +5,7 @@ import { dotenvVariables, parseDotenv, type ParsedDotenvFile } from "../../syste
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../systems/legacy/settings/report";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
-import { formatKitCreateCommand } from "../kit/status";
+import { formatRecoveryKitCreateCommand } from "../kit/status";
 import { isImportableFromDotenv, requireSecretAbsentFromDotenv, extractSecrets } from "./dotenv";
 import { fillMissingSecrets, type MissingSecretSupplier } from "./fill";
 import { formatInputFileName, type SecretValueSource } from "./value-source";
@@ -88,7 +88,7 @@ export async function initSecrets(
   if (written.includes("BACKUP_KEY"))
     log(
       `BACKUP_KEY encrypts every backup, and is only in ${name}. Keep a copy elsewhere, or the backups are lost with it: ` +
-        formatKitCreateCommand(env),
+        formatRecoveryKitCreateCommand(env),
     );
   return computeSecretsState(env, await readSecretPaths(store, env));
 }

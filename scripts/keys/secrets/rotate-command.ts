@@ -7,7 +7,7 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import { takeClaimOrAskToContinueWithout, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
-import { formatKitCreateCommand } from "../kit/status";
+import { formatRecoveryKitCreateCommand } from "../kit/status";
 import { parseDotenv } from "../../systems/dotenv";
 import { isImportableFromDotenv, extractSecrets } from "./dotenv";
 import { formatInputFileName, type SecretValueSource } from "./value-source";
@@ -55,7 +55,7 @@ Exit status: 0 done, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`
           `done: ${restarted.length === 0 ? "no running job reads the new value" : `restarted ${restarted.join(", ")}`}` +
             `${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads the new value at its next run`}`,
         );
-        logError(`create a new recovery kit: ${formatKitCreateCommand(env)}`);
+        logError(`create a new recovery kit: ${formatRecoveryKitCreateCommand(env)}`);
         return EXIT_CODE.ok;
       }),
     );

@@ -6,9 +6,9 @@ import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
 import {
-  findProcedureClaimProblems,
-  readProcedureClaims,
-  type ObservedProcedureClaims,
+  findIncompleteProcedureProblems,
+  readProceduresInProgress,
+  type ObservedProceduresInProgress,
 } from "../../health/status/claims";
 import { connect, createCommandHints, requireLab } from "../../systems/connect";
 import { collectLabStatus } from "./collect";
@@ -24,15 +24,18 @@ export interface StatusDependencies extends CommandIo {
  * Returns the lab's status plus the Consul locks (claims) held by running operator commands. Failure drills call
  * `collectLabStatus` instead, so that those locks do not affect their wait for a healthy platform.
  */
-async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ObservedProcedureClaims>> {
+async function collectWithClaims(
+  env: Environment,
+  lab: Lab,
+): Promise<LabStatus & Partial<ObservedProceduresInProgress>> {
   const status = await collectLabStatus(env, lab);
   // Skip reading the command locks (claims) while Consul is unreachable. The status already reports that outage.
   if ("error" in status.consul) return status;
-  const { claims } = await readProcedureClaims(connect(env));
+  const { claims } = await readProceduresInProgress(connect(env));
   return {
     ...status,
     claims,
-    problems: [...status.problems, ...findProcedureClaimProblems(claims, createCommandHints(env))],
+    problems: [...status.problems, ...findIncompleteProcedureProblems(claims, createCommandHints(env))],
   };
 }
 

@@ -1,6 +1,6 @@
 /** Formats the lab's status for the terminal. */
 import { pluralize, formatTable } from "../../command/format";
-import { formatProcedureClaimsSection, type ObservedProcedureClaims } from "../../health/status/claims";
+import { formatProceduresInProgressSection, type ObservedProceduresInProgress } from "../../health/status/claims";
 import {
   formatWorkerCountAlarm,
   formatClusterSection,
@@ -9,7 +9,7 @@ import {
 } from "../../health/status/format-status";
 import type { LabStatus } from "./report";
 
-export function formatLabStatus(status: LabStatus & Partial<ObservedProcedureClaims>): string {
+export function formatLabStatus(status: LabStatus & Partial<ObservedProceduresInProgress>): string {
   const { machines, broken, jobs, problems } = status;
   return [
     ...formatWorkerCountAlarm(status),
@@ -28,7 +28,7 @@ export function formatLabStatus(status: LabStatus & Partial<ObservedProcedureCla
     ),
     "",
     ...formatClusterSection(status, "OpenBao"),
-    ...formatProcedureClaimsSection(status.claims),
+    ...formatProceduresInProgressSection(status.claims),
     ...formatJobsSection(jobs),
     "",
     ...formatHealthVerdict(problems),

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { UserError } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
-import type { LockedWorkContext } from "../../procedure/lock-lifetime";
+import type { WithLocksCallbackContext } from "../../procedure/lock-lifetime";
 import { createStepTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { RunnableProcedureStep as ProcedureStep, ProcedureStepSequence } from "../../procedure/step";
@@ -228,7 +228,7 @@ async function runUnderClaim<Result>(
  * Takes the move's lock (claim) in Consul, or verifies that it is still held.
  * @throws UserError if another procedure conflicts, or the claim was lost
  */
-async function requireClaim(scope: LockedWorkContext): Promise<void> {
+async function requireClaim(scope: WithLocksCallbackContext): Promise<void> {
   if ((await scope.takeClaim())?.lost.aborted)
     throw createDataMoveRefusalError([
       "this move's claim was removed from Consul, so another command may change who writes. Find out who removed it, and resume the move",

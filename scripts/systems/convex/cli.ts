@@ -21,7 +21,7 @@ const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
  * Marker file in a node_modules folder that was saved for a release. Such a folder contains only the dependencies of
  * that release's Convex functions.
  */
-export const SAVED_NODE_MODULES_MARKER_FILE = ".gvfx-kept";
+export const RELEASE_NODE_MODULES_MARKER_FILE = ".gvfx-kept";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
  * the CLI), and variables from which the CLI would detect that it runs under automation.
@@ -196,7 +196,7 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
   if (!existsSync(modules)) return;
   // Copy a node_modules folder that was saved for a release. If symlinked, its packages could not import `convex` from
   // the temporary project.
-  if (existsSync(join(modules, SAVED_NODE_MODULES_MARKER_FILE)))
+  if (existsSync(join(modules, RELEASE_NODE_MODULES_MARKER_FILE)))
     return cp(modules, join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
   // Resolve the functions' other imports from the app's node_modules.
   for (const name of await readdir(modules))

@@ -2,7 +2,7 @@
  * The lab machines from which network access is tested. Each test runs in the network namespace of a tailnet member.
  */
 import { containerName } from "../../../constructs/lab/names";
-import { EXIT_NODE_TAG, labMembers } from "../../../constructs/lab/members";
+import { EXIT_NODE_TAG, listLabTailnetDevices } from "../../../constructs/lab/members";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { requireTailnetEnvironment } from "../../../constructs/tailnet/policy";
 import type { Environment, Lab } from "../../../environments/schema";
@@ -14,7 +14,7 @@ export function listLabProbeHosts(given: Environment, lab: Lab, engine: DockerCl
   const { operators, operatorGroup, userGroup, userGroupMembers } = env.tailnet;
   const machines = tailnetMachines(env);
   // The Tailscale exit node always has an address, but its machine exists only if `egress` is configured.
-  const members = labMembers(env, lab).filter(({ owner }) => owner !== EXIT_NODE_TAG || env.egress);
+  const members = listLabTailnetDevices(env, lab).filter(({ owner }) => owner !== EXIT_NODE_TAG || env.egress);
   return members.map(({ name, address, owner }) => ({
     ...(machines.find((machine) => machine.address === address) ?? {
       name,

@@ -7,7 +7,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { readTlsAndAuthSettings, readCaFromVariables } from "../client-variables";
 import { MissingCredential, readCredentials, type OperatorCredentials } from "../credentials";
 import type { ProcessEnvVariables } from "../../command/io";
-import { NOMAD_TOKEN_OUTPUTS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
+import { NOMAD_TOKEN_OUTPUTS, type ConsulEndpoint, type Connection, type NomadTokenAccessLevel } from "../connection";
 import { request, requireJson } from "../http";
 import { findMachineSshTarget } from "../machines";
 import { listOperatorProbeHosts } from "./probe-hosts";
@@ -106,7 +106,7 @@ function output({ name }: Environment, stack: string, of: string): string {
   return `${terraformBinary()} -chdir=${outputFolder(name)}/stacks/${stack} output -raw ${of}`;
 }
 
-function nomadToken(env: Environment, role: NomadRole, variables: ProcessEnvVariables): string {
+function nomadToken(env: Environment, role: NomadTokenAccessLevel, variables: ProcessEnvVariables): string {
   const { stack, output: name } = NOMAD_TOKEN_OUTPUTS[role];
   const token = variables.NOMAD_TOKEN?.trim() || readLocalStackOutput(env, stack, name);
   if (token) return token;

@@ -1,5 +1,5 @@
 /** Doubles of Terraform over foundation and cutover, of Nomad's management tokens, and of the rotation file. */
-import { FIRST_GENERATIONS, type Rotation } from "../../../../contracts/rotation";
+import { INITIAL_KEY_ROTATION_STATE, type Rotation } from "../../../../contracts/rotation";
 import type { AclBootstrapClient } from "../../../../scripts/keys/rotation/management-token";
 import type { KeyRotationStateFile } from "../../../../scripts/keys/rotation/shared-keys";
 import type { ApplyOptions } from "../../../../scripts/systems/terraform/stack";
@@ -7,7 +7,7 @@ import type { TerraformDeployOperations, StackId } from "../../../../scripts/sys
 
 export class FileDouble implements KeyRotationStateFile {
   readonly path = "environments/example.rotation.json";
-  rotation: Rotation = FIRST_GENERATIONS;
+  rotation: Rotation = INITIAL_KEY_ROTATION_STATE;
   read(): Rotation {
     return this.rotation;
   }

@@ -4,7 +4,7 @@
  */
 import type { Feed } from "../../../../contracts/markets";
 import { writeFeedRows } from "../feeds";
-import { recordSourcesLastSeen } from "../source-status";
+import { recordMarketDataLastSeenTimes } from "../source-status";
 import type { StoredRow, BackendStore } from "../store";
 import { RowBuffer } from "./row-buffer";
 import { IngestionRunWindow, INGESTION_RUN_WINDOW_MS } from "./run-window";
@@ -124,7 +124,7 @@ export class IngestionWriter {
     const failed = results.find((result) => result.status === "rejected");
     if (failed) throw failed.reason;
     if (this.unwritten.length > 0 || !this.mayPoll) {
-      await recordSourcesLastSeen(this.store, this.seen, this.now());
+      await recordMarketDataLastSeenTimes(this.store, this.seen, this.now());
       this.seen.clear();
     }
     while (this.unwritten.length > 0) {

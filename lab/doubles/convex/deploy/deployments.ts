@@ -45,7 +45,7 @@ export interface PushRequest {
   readonly componentDefinitions: readonly unknown[];
 }
 
-export interface EvaluatedPush {
+export interface EvaluatedCodePush {
   readonly id: string;
   readonly next: ConvexCodeDeployment;
   readonly indexes: IndexChange;
@@ -70,7 +70,7 @@ export class DeploymentStore {
   private current: ConvexCodeDeployment | undefined;
   /** Convex creates an index when a push starts, and removes indexes only when one finishes. */
   private unfinishedIndexes: IndexChange["added"] = [];
-  private readonly pending = new Map<string, EvaluatedPush>();
+  private readonly pending = new Map<string, EvaluatedCodePush>();
 
   constructor(private readonly store: Pick<DocumentStore, "fact" | "setFact" | "make">) {}
 
@@ -98,7 +98,7 @@ export class DeploymentStore {
    * Computes the deployment and index changes that a push would produce, without applying them.
    * @throws InvalidPushError
    */
-  evaluate(request: PushRequest): EvaluatedPush {
+  evaluate(request: PushRequest): EvaluatedCodePush {
     const { appDefinition: app, componentDefinitions, functions } = request;
     if (componentDefinitions.length > 0)
       throw new InvalidPushError(
@@ -144,7 +144,7 @@ export class DeploymentStore {
   }
 
   /** Registers a pending push, which takes effect at `finish`. @throws InvalidPushError */
-  start(request: PushRequest): EvaluatedPush {
+  start(request: PushRequest): EvaluatedCodePush {
     const push = this.evaluate(request);
     this.pending.set(push.id, push);
     this.unfinishedIndexes = [...this.unfinishedIndexes, ...push.indexes.added];
@@ -165,7 +165,7 @@ export class DeploymentStore {
   async finish(
     id: string,
     message: string | null,
-  ): Promise<{ push: EvaluatedPush; before: ConvexCodeDeployment | undefined }> {
+  ): Promise<{ push: EvaluatedCodePush; before: ConvexCodeDeployment | undefined }> {
     const push = this.pending.get(id);
     if (!push)
       throw new InvalidPushError(

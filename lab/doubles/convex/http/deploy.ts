@@ -1,6 +1,11 @@
 /** Routes for `convex deploy` (the CLI's push protocol) and `convex env`. */
 import { brotliDecompressSync } from "node:zlib";
-import { InvalidPushError, type DeploymentStore, type EvaluatedPush, type PushRequest } from "../deploy/deployments";
+import {
+  InvalidPushError,
+  type DeploymentStore,
+  type EvaluatedCodePush,
+  type PushRequest,
+} from "../deploy/deployments";
 import type { EnvironmentVariableChange, EnvironmentVariables } from "../deploy/environment";
 import type { DeclaredIndex, IndexChange } from "../deploy/schema-parser";
 import { badAdminKeyResponse, errorResponse, jsonResponse, type HttpRouteHandler } from "./server";
@@ -24,7 +29,7 @@ function indexDiff({ added, removed }: IndexChange) {
   };
 }
 
-function schemaChange({ id, indexes }: EvaluatedPush) {
+function schemaChange({ id, indexes }: EvaluatedCodePush) {
   return { allocatedComponentIds: {}, schemaIds: { "": id }, indexDiffs: { "": indexDiff(indexes) } };
 }
 
@@ -32,7 +37,7 @@ function schemaChange({ id, indexes }: EvaluatedPush) {
  * Returns the module analysis of a push, from which the Convex CLI generates code. It lists no functions, because the
  * double does not analyze modules.
  */
-function pushAnalysisJson({ next }: EvaluatedPush) {
+function pushAnalysisJson({ next }: EvaluatedCodePush) {
   const definition = {
     path: "",
     definitionType: { type: "app" },

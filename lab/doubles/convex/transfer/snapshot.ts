@@ -1,7 +1,7 @@
 /** Reads the tables and stored files of a snapshot zip, for an import. */
 import { parseImportedDocument, type StoredDocument } from "../values/document";
 import { parseTableNumber } from "../values/id";
-import { parseCanonicalText, type SnapshotNotation } from "../values/snapshot-notation";
+import { parseCanonicalText, type SnapshotValueEncoding } from "../values/snapshot-notation";
 import type { ConvexObject } from "../values/value";
 import {
   fileIdFromPath,
@@ -74,7 +74,7 @@ export class SnapshotZipReader {
    * Returns the number notation that a table's generated_schema.jsonl declares. Without that file it is "legacy", in
    * which every number is a float, as in the real import.
    */
-  async notation(table: string): Promise<SnapshotNotation> {
+  async notation(table: string): Promise<SnapshotValueEncoding> {
     // Read to the end: under Bun, abandoning the stream of an uncompressed member ends the process.
     let first: string | undefined;
     for await (const line of this.lines(tableSchemaEntryPath(table))) first ??= line;
@@ -97,7 +97,7 @@ export class SnapshotZipReader {
 export async function* readSnapshotBatches(
   snapshot: SnapshotZipReader,
   path: string,
-  notation: SnapshotNotation,
+  notation: SnapshotValueEncoding,
   tableNumber?: number,
 ): AsyncGenerator<StoredDocument[]> {
   let batch: StoredDocument[] = [];

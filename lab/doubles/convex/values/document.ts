@@ -5,7 +5,12 @@
 import { scanCanonicalDocument } from "./canonical";
 import { FIRST_TABLE_NUMBER, generateDocumentId } from "./id";
 import { JsonScanner } from "./scanner";
-import { parseCanonicalText, parseSnapshotText, toCanonicalText, type SnapshotNotation } from "./snapshot-notation";
+import {
+  parseCanonicalText,
+  parseSnapshotText,
+  toCanonicalText,
+  type SnapshotValueEncoding,
+} from "./snapshot-notation";
 import { isConvexObject, type ConvexObject, type ConvexValue } from "./value";
 
 export interface StoredDocument {
@@ -56,7 +61,7 @@ export function newDocument(fields: ConvexObject, tableNumber: number): StoredDo
  */
 export function parseImportedDocument(
   line: string,
-  notation: SnapshotNotation = "uniform",
+  notation: SnapshotValueEncoding = "uniform",
   tableNumber = FIRST_TABLE_NUMBER,
 ): StoredDocument {
   const offsets = notation === "uniform" ? scanCanonicalDocument(line) : undefined;

@@ -54,10 +54,10 @@ export function validateFieldName(name: string): string | undefined {
  * behaviour unless generated_schema.jsonl contains "uniform": every number becomes a float, and a tag is rejected as an
  * invalid field name.
  */
-export type SnapshotNotation = "uniform" | "legacy";
+export type SnapshotValueEncoding = "uniform" | "legacy";
 
 /** Parses a number. In "uniform" notation, one without a decimal point or exponent is an int64 if it fits. */
-function parseNumber(text: string, notation: SnapshotNotation): number | bigint {
+function parseNumber(text: string, notation: SnapshotValueEncoding): number | bigint {
   if (notation === "legacy" || /[.eE]/.test(text) || text === "-0") return Number(text);
   const whole = BigInt(text);
   return whole >= INT64_MIN && whole <= INT64_MAX ? whole : Number(text);
@@ -71,7 +71,7 @@ function decodeTaggedValue(fields: ConvexObject): ConvexValue {
   return value;
 }
 
-function scanValue(scanner: JsonScanner, notation: SnapshotNotation): ConvexValue {
+function scanValue(scanner: JsonScanner, notation: SnapshotValueEncoding): ConvexValue {
   const scalar = scanner.readScalar();
   if (scalar) return "value" in scalar ? scalar.value : parseNumber(scalar.number, notation);
   if (scanner.isNext("[")) {
@@ -101,7 +101,7 @@ function scanValue(scanner: JsonScanner, notation: SnapshotNotation): ConvexValu
 const NEEDS_SCANNER = /(?:^|[:[,])\s*-?\d+\s*(?:$|[,}\]])|"(?:\$|__proto__)|\\u[dD]/;
 
 /** Parses and validates snapshot text, as an import does. @throws Error if the text is invalid */
-export function parseSnapshotText(text: string, notation: SnapshotNotation): ConvexValue {
+export function parseSnapshotText(text: string, notation: SnapshotValueEncoding): ConvexValue {
   const scanner = new JsonScanner(text);
   const value = scanValue(scanner, notation);
   scanner.expectEnd();

@@ -11,7 +11,7 @@ import {
   RESTORE_FOLDER_PREFIX,
   RESTORED_VOLUMES,
   type NodeFacts,
-  type RestoredFolder,
+  type RestoreFolderFacts,
   type VolumeFacts,
 } from "../types";
 
@@ -120,7 +120,7 @@ export function parseNodeFacts(name: string, volumesRoot: string, lines: readonl
       };
     }),
     // Ignore folders without a state file: no restore created them.
-    restored: values("restored").flatMap((line): RestoredFolder[] => {
+    restored: values("restored").flatMap((line): RestoreFolderFacts[] => {
       const [state, path] = line.split(" ");
       if (state !== "unfinished" && state !== "proven" && state !== "damaged") return [];
       const short = path.slice(path.lastIndexOf(RESTORE_FOLDER_PREFIX) + RESTORE_FOLDER_PREFIX.length);

@@ -201,7 +201,7 @@ export function parseObjectInventory(lines: readonly string[]): ObjectInventory 
 }
 
 /** Lists the buckets whose inventory does not match the counts and digest in the backup's manifest. */
-export function findInventoryProblems(
+export function findObjectInventoryProblems(
   { lines, digests }: ObjectInventory,
   buckets: BackupManifest["objects"],
 ): string[] {

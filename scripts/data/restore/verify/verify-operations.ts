@@ -14,7 +14,7 @@ import { buildVerifyDatabaseScript, parseDatabaseVerification } from "./database
 import { fetchedBackupStreamFolder } from "../fetch/fetch";
 import {
   buildHashFilesScript,
-  findInventoryProblems,
+  findObjectInventoryProblems,
   parseManifestHashAlgorithm,
   findRestoredObjectProblems,
   parseHashes,
@@ -75,7 +75,7 @@ export function createVerifyOperations(
       ]);
       const problems = [
         ...findPostgresFileProblems(backupManifest, postgres, manifest),
-        ...findInventoryProblems(inventory, manifest.objects),
+        ...findObjectInventoryProblems(inventory, manifest.objects),
         ...clusterSnapshotProblems(manifest, cluster.files),
         ...(manifest.environment === env.name
           ? []

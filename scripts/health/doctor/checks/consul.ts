@@ -9,7 +9,11 @@ import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } 
 import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
 import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
-import { MAX_CONSUL_MINOR_VERSION_LAG, MIN_CONSUL_VAULT_TOKEN_TTL, MAX_CONSUL_VAULT_CLOCK_SKEW } from "../thresholds";
+import {
+  MAX_CONSUL_MINOR_VERSION_LAG,
+  MIN_CONSUL_AND_VAULT_TOKEN_TTL,
+  MAX_CONSUL_AND_VAULT_CLOCK_SKEW,
+} from "../thresholds";
 import { compareVersions, majorMinorVersion } from "../versions";
 
 const TOKEN_VARIABLE = "CONSUL_HTTP_TOKEN";
@@ -48,7 +52,7 @@ export function consulChecks(env: Environment): DoctorCheck[] {
     check("clock", "clock", false, async (context) =>
       checkClockOffset(
         (await context.consul.leader()).clock,
-        MAX_CONSUL_VAULT_CLOCK_SKEW,
+        MAX_CONSUL_AND_VAULT_CLOCK_SKEW,
         "identities that Nomad signs would be refused",
         "On the Consul servers: timedatectl set-ntp true; on this machine too, if it is the one that is wrong",
       ),
@@ -184,9 +188,9 @@ async function checkDeployToken({ consul }: DoctorContext): Promise<CheckOutcome
   const own = await consul.ownToken();
   if (!own) return failedOutcome("Consul does not know the token", SET_TOKEN_FIX);
   const left = own.expires ? own.expires.getTime() - Date.now() : undefined;
-  if (left !== undefined && left < MIN_CONSUL_VAULT_TOKEN_TTL.milliseconds)
+  if (left !== undefined && left < MIN_CONSUL_AND_VAULT_TOKEN_TTL.milliseconds)
     return failedOutcome(
-      `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_CONSUL_VAULT_TOKEN_TTL})`,
+      `expires at ${own.expires?.toISOString()}, too soon for a first deploy (${MIN_CONSUL_AND_VAULT_TOKEN_TTL})`,
       SET_TOKEN_FIX,
     );
   const mayWrite =

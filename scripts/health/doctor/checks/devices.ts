@@ -4,7 +4,7 @@ import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-t
 import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
 import { failedOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
-import { MIN_PERSONAL_TAILNET_KEY_TTL } from "../thresholds";
+import { MIN_PERSONAL_DEVICE_KEY_TTL } from "../thresholds";
 
 export interface ExpectedDevice {
   readonly id: string;
@@ -100,7 +100,7 @@ export function checkTailnetDeviceKeyExpiry(expected: ExpectedDevice, devices: r
     const left = Date.parse(device.expires ?? "") - Date.now();
     if (expected.managed && left > 0 && missingTags(expected, device).length > 0)
       return passedOutcome(`expires at ${device.expires}; foundation disables that`);
-    if (expected.personal && left >= MIN_PERSONAL_TAILNET_KEY_TTL.milliseconds)
+    if (expected.personal && left >= MIN_PERSONAL_DEVICE_KEY_TTL.milliseconds)
       return passedOutcome(`expires at ${device.expires}`);
   }
   if (ending.length > 0)

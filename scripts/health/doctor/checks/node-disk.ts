@@ -1,5 +1,9 @@
 /** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
-import { forecastDisk, REFERENCE_WRITE_RATES, estimatePeakGrowthDays } from "../../../../contracts/disk-forecast";
+import {
+  forecastDisk,
+  REFERENCE_WRITE_RATES,
+  estimatePeakSizeToDailyGrowthRatio,
+} from "../../../../contracts/disk-forecast";
 import { Size, type Duration } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
@@ -61,7 +65,7 @@ function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap
     expectedDataSize(env).bytes,
     env.dataPlane.backup,
     REFERENCE_WRITE_RATES,
-    estimatePeakGrowthDays(env.marketDataRetention),
+    estimatePeakSizeToDailyGrowthRatio(env.marketDataRetention),
   );
   if (node.holdsData) return space.set(volumes, dataNode.total);
   // Backup runs and restore rehearsals write their temporary copies to Nomad's data directory, not to the volumes.

@@ -3,7 +3,7 @@
  * conflicting rules in the operator's tailnet policy.
  */
 import { z } from "zod";
-import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
+import { mergePlatformEntriesIntoPolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredScopes, requiredTags, type DeviceTagRequirement } from "../../../../constructs/tailnet/requirements";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
@@ -47,7 +47,9 @@ export async function checkOAuthClientCanTagNodes(
     );
   // Tailscale's API replaces all of a device's tags at once, so the OAuth client must also own the existing tags.
   const [devices, live] = await Promise.all([tailscale.devices(), tailscale.policy()]);
-  const owners = z.record(z.string(), z.array(z.string()).nullable()).parse(candidatePolicy(env, live).tagOwners);
+  const owners = z
+    .record(z.string(), z.array(z.string()).nullable())
+    .parse(mergePlatformEntriesIntoPolicy(env, live).tagOwners);
   const present = taggedByFoundation(env).flatMap((tagging) => currentDeviceTags(tagging, devices));
   const unowned = [...new Set(present)].filter((other) => other !== tag && !owners[other]?.includes(tag));
   return unowned.length === 0

@@ -1,5 +1,5 @@
 /** Checks the tailnet's devices, policy and split DNS through the control server's API. */
-import { allowsAllImplicitly, candidatePolicy } from "../../../../constructs/tailnet/candidate";
+import { allowsAllImplicitly, mergePlatformEntriesIntoPolicy } from "../../../../constructs/tailnet/candidate";
 import { hasTailnet } from "../../../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredScopes } from "../../../../constructs/tailnet/requirements";
@@ -174,7 +174,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
     );
   if (env.tailnet.controlServer)
     return passedOutcome("has no allow-all rule; headscale validates the rest at the deploy");
-  const faults = await tailscale.validatePolicy(candidatePolicy(env, live));
+  const faults = await tailscale.validatePolicy(mergePlatformEntriesIntoPolicy(env, live));
   return faults.length === 0
     ? passedOutcome("Tailscale accepts it, and all its tests pass")
     : failedOutcome(

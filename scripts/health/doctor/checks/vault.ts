@@ -9,7 +9,7 @@ import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } 
 import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
 import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
-import { MIN_CONSUL_VAULT_TOKEN_TTL, MIN_VAULT_VERSION, MAX_CONSUL_VAULT_CLOCK_SKEW } from "../thresholds";
+import { MIN_CONSUL_AND_VAULT_TOKEN_TTL, MIN_VAULT_VERSION, MAX_CONSUL_AND_VAULT_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
 
 const TOKEN_VARIABLE = "VAULT_TOKEN";
@@ -74,7 +74,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): DoctorChec
         async ({ vault }) =>
           checkClockOffset(
             (await vault(server).health()).clock,
-            MAX_CONSUL_VAULT_CLOCK_SKEW,
+            MAX_CONSUL_AND_VAULT_CLOCK_SKEW,
             "identities that Nomad signs would be refused",
             `On ${server}: timedatectl set-ntp true; on this machine too, if it is the one that is wrong`,
           ),
@@ -185,10 +185,10 @@ async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorCon
       "the token has expired, was revoked, or belongs to another Vault or namespace",
       `vault login, or ${SET_TOKEN_FIX}`,
     );
-  if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_CONSUL_VAULT_TOKEN_TTL.seconds)
+  if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_CONSUL_AND_VAULT_TOKEN_TTL.seconds)
     return failedOutcome(
-      `expires in ${own.ttlSeconds} s, too soon for a first deploy (${MIN_CONSUL_VAULT_TOKEN_TTL})`,
-      `vault token renew -increment=${MIN_CONSUL_VAULT_TOKEN_TTL}, or log in again`,
+      `expires in ${own.ttlSeconds} s, too soon for a first deploy (${MIN_CONSUL_AND_VAULT_TOKEN_TTL})`,
+      `vault token renew -increment=${MIN_CONSUL_AND_VAULT_TOKEN_TTL}, or log in again`,
     );
   const has = await vault().capabilities(Object.keys(needed));
   if (!has)

@@ -1,5 +1,5 @@
 /** Decides which nodes doctor probes, and what it collects from each. */
-import { ownershipSettings } from "../../../../constructs/cluster/apply/ownership";
+import { buildForeignAgentCheckSettings } from "../../../../constructs/cluster/apply/ownership";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type AppNode, type Environment } from "../../../../environments/schema";
@@ -205,7 +205,7 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
     ...(isApp && registry.credentials.delivery === "credential-helper"
       ? { credentialHelper: registry.credentials.helper }
       : {}),
-    ownership: ownershipSettings(env, "", node.name),
+    ownership: buildForeignAgentCheckSettings(env, "", node.name),
     tools: ROLLOUT_TOOLS,
     docker: isApp,
     endpoints: requiredEndpoints(env, node).map(({ endpoint }) => endpoint),

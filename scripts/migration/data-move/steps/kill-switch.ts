@@ -34,7 +34,7 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
         clients.host.inspect(),
       ]);
       if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === STORE_TRADING_IN_POSTGRES_ENV_FLAG))
-        throw createDataMoveRefusalError([CANNOT_TRADE_FLAG_CONFLICT_MESSAGE]);
+        throw createDataMoveRefusalError([APP_CANNOT_TRADE_FLAG_MISUSE_MESSAGE]);
       say(`there is no kill switch to enable: ${error.message}`);
       return { agents: [], killSwitch: null, impossible: error.message };
     }
@@ -42,7 +42,7 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
 };
 
 /** Error message for when `--app-cannot-trade` contradicts the legacy host's settings. */
-export const CANNOT_TRADE_FLAG_CONFLICT_MESSAGE =
+export const APP_CANNOT_TRADE_FLAG_MISUSE_MESSAGE =
   `--app-cannot-trade asserts that the app has no trading agents, but ${STORE_TRADING_IN_POSTGRES_ENV_FLAG} is on at the legacy host, ` +
   `in an env file or in the environment of a running process. ` +
   `With that setting, the app stores trading agents in Postgres, and would keep trading during the move. ` +

@@ -26,7 +26,7 @@ import {
   type DataMoveStepContext,
 } from "../step";
 import { CONVEX_NOT_ERASED_NOTICE, planTargetConvexErasure } from "./erase";
-import { CANNOT_TRADE_FLAG_CONFLICT_MESSAGE, describeUnreadableKillSwitch } from "./kill-switch";
+import { APP_CANNOT_TRADE_FLAG_MISUSE_MESSAGE, describeUnreadableKillSwitch } from "./kill-switch";
 import { findStuckOrderProblems } from "./open-orders";
 import {
   findEnvFileProblems,
@@ -188,7 +188,7 @@ export async function runPreflight({
   if (host && files)
     problems.push(...((await tryCheck("legacy's pending orders", () => findStuckOrderProblems(clients))) ?? []));
   if (options.appCannotTrade && timescale.some(({ key }) => key === STORE_TRADING_IN_POSTGRES_ENV_FLAG))
-    problems.push(CANNOT_TRADE_FLAG_CONFLICT_MESSAGE);
+    problems.push(APP_CANNOT_TRADE_FLAG_MISUSE_MESSAGE);
   if (source && totalRows(source.counts) === 0)
     problems.push(
       `legacy's Convex (${clients.source.address}) has no rows: it is the wrong instance, or was emptied. Fix: correct legacy.convexUrl`,

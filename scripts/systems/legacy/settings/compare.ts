@@ -5,7 +5,7 @@ import {
   ENV_CONTRACT,
   findUnsupportedReason,
   REFUSED_IN_PRODUCTION,
-  valueError,
+  findEnvValueError,
 } from "../../../../contracts/env";
 import type { EnvEntry } from "../../../../contracts/env-entry";
 import { ENV_RANGES } from "../../../../contracts/env-ranges";
@@ -142,7 +142,7 @@ function effectiveValue({ key, kind, default: fallback }: EnvEntry, written: str
 function findObstacle(entry: EnvEntry, service: AppService, value: string | null): UncopyableSettingReason | undefined {
   if (value === null) return "unset";
   if (AMBIGUOUS_VALUE_PATTERN.test(value)) return "ambiguous";
-  if (valueError(entry, value)) return "invalid";
+  if (findEnvValueError(entry, value)) return "invalid";
   if (REFUSED_IN_PRODUCTION.includes(entry.key) && value !== "false") return "fixed";
   if (findTuningError(service, entry.key, value, [entry])) return "fixed";
   if (findUnsupportedReason(entry.key, value)) return "unsupported";

@@ -2,7 +2,7 @@
 import { FEED_NAMES } from "../../../../../contracts/markets";
 import { summarizeMarketDataGaps } from "../../gaps";
 import { findPair, omitAliasPairs } from "../../pairs";
-import { loadSourceStatuses } from "../../source-status";
+import { loadMarketDataSourceStatuses } from "../../source-status";
 import { equalsFilter, queryRows, upsertRows, type StoredRow } from "../../store";
 import {
   readPositiveIntParam,
@@ -50,7 +50,7 @@ const listSourceStatuses: RouteHandler = async ({ api, query }) => {
     requestedPair === null
       ? omitAliasPairs(api.settings.pairs)
       : [findPair(requestedPair, api.settings.pairs) ?? requestedPair];
-  return { body: await loadSourceStatuses(api.store, pairs, api.now()) };
+  return { body: await loadMarketDataSourceStatuses(api.store, pairs, api.now()) };
 };
 
 const getGapHealth: RouteHandler = async ({ api, query }) => {
