@@ -93,6 +93,8 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     stop();
     inVolume(`rm -r pgdata; echo 9999999999 >${VOLUME_INIT_PERMIT_FILE}`);
     await start();
+    // The start script records this in the background, up to a second after the server accepts connections.
+    await until(() => inServer('cat "$PGDATA/gvfx-collation"') !== "", "the collation version is recorded");
     createRoles();
     expect(sql("SHOW data_checksums")).toBe("on");
     sql(`SET ROLE gvfx; CREATE TABLE trades (pair text PRIMARY KEY);
