@@ -98,7 +98,7 @@ describeUnless(dataTestsMissing(), "alerts", () => {
       deployVariant(metricsJob(environment, lock), (job) => loosenRules(environment, job)),
     ]);
     await expectAlert(since, 240, { alert: "DiskFull", severity: "critical", node: expect.stringMatching(/^server-/) });
-    await expectAlert(since, 240, { page: "measured:ConnectionsUsedUp", severity: "warning" });
+    await expectAlert(since, 240, { alert: "ConnectionsUsedUp", severity: "warning" });
     await expectAlert(since, 240, { page: "measured:CertificateEnds:witness", severity: "warning" });
     await expectAlert(since, 240, { page: "measured:FeedsSilent", severity: "critical" });
   });
