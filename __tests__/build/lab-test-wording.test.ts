@@ -2,13 +2,19 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { parse } from "@babel/parser";
 import { traverseFast, type Node } from "@babel/types";
+import { consulPolicyText, jobRules } from "../../constructs/consul/consul-rules";
 import { guardianJob } from "../../constructs/jobs/guardian";
 import { metricsJob } from "../../constructs/metrics/job";
 import { renderJob } from "../../constructs/nomad/render";
+import { JOBS } from "../../contracts/services";
 import { production } from "../../environments/example";
 import { readEnvironmentImageLock } from "../../environments/files";
 import { parseEnvironment } from "../../environments/parse";
-import { loosenRules, shortenResolution } from "../e2e/support/alert-variants";
+import { grantSwitches, loosenRules, shortenResolution } from "../e2e/support/alert-variants";
+import { findRepair } from "../e2e/support/runbook-reconcile";
+import { findFaultStatement } from "../market-data/support/fault-guide";
+import { findStep } from "./docs/support/checklist-page";
+import { readReadmeCommands } from "./docs/support/readme-commands";
 
 const PRODUCT_FOLDERS = ["constructs", "contracts", "environments", "lab", "runtime", "scripts", "stacks"];
 /** Transcripts hold the phrases that the product composes from several parts. */
@@ -112,4 +118,23 @@ test("the alerts test can rewrite the thresholds and waits of the metrics and gu
   expect(JSON.parse(loosenRules(env, metrics))).not.toEqual(JSON.parse(metrics));
   expect(JSON.parse(shortenResolution(guardian))).not.toEqual(JSON.parse(guardian));
   expect(() => loosenRules(env, guardian)).toThrow("nothing matches");
+});
+
+test("the alerts test's edit of the guardian's Consul policy equals the policy of the mode act", () => {
+  const env = parseEnvironment("production", production);
+  const [advising, acting] = (["advise", "act"] as const).map((guardianMode) =>
+    consulPolicyText(jobRules(env.nomad.namespace, JOBS.guardian, { leaseNodes: [], guardianMode })),
+  );
+  expect(grantSwitches(env, advising)).toBe(acting);
+});
+
+test.each<[string, RegExp, (first: string, second: string) => unknown]>([
+  ["existing-machines", /\b(?:follow|findStep)\("([^"]+)"/g, findStep],
+  ["existing-machines", /readReadmeCommands\("([^"]+)", "([^"]+)"/g, readReadmeCommands],
+  ["positions", /(?:repair\(|^ +\[)"([^"]+)", "([^"]+)"/gm, findRepair],
+  ["exchange", /"(AS \w+)"/g, findFaultStatement],
+])("the manual has each step or statement that the %s test looks up (%#)", (name, calls, find) => {
+  const found = [...readFileSync(`__tests__/e2e/${name}.e2e.test.ts`, "utf8").matchAll(calls)];
+  expect(found).not.toEqual([]);
+  for (const [, first, second] of found) expect(find(first, second)).toBeTruthy();
 });

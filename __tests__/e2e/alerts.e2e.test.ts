@@ -8,7 +8,7 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { readEnvironmentImageLock } from "../../environments/files";
 import { describeUnless } from "../systems/terraform/support/terraform";
-import { loosenRules, shortenResolution } from "./support/alert-variants";
+import { grantSwitches, loosenRules, shortenResolution } from "./support/alert-variants";
 import {
   requestApp,
   requestConsul,
@@ -165,9 +165,7 @@ describeUnless(dataTestsMissing(), "alerts", () => {
       const policy = JSON.parse((await requestConsul(`/v1/acl/policy/name/nomad-${namespace}-${JOBS.guardian}`)).text);
       const setRules = (Rules: string) =>
         requestConsul(`/v1/acl/policy/${policy.ID}`, { method: "PUT", body: JSON.stringify({ ...policy, Rules }) });
-      await setRules(
-        policy.Rules.replace(new RegExp(`("(?:${traffic}|${workerOwner})"[^"]*)"read"`, "g"), '$1"write"'),
-      );
+      await setRules(grantSwitches(environment, policy.Rules));
       try {
         await expectAlert(began, 360, { kind: "rollback", severity: "critical", key: workerOwner, to: "nobody" });
         await expectAlert(began, 360, { kind: "rollback", severity: "critical", key: traffic, to: "legacy" });

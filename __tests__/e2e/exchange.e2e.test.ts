@@ -47,7 +47,7 @@ const awaitHealthyStatus = () => eventually(420, async () => void (await pause(5
 
 /** Runs the queries of "Known faults of the app" that count shifted candles and single gaps. */
 function runFaultQueries(): Promise<string[][]> {
-  return Promise.all(["shifted", "single_gaps"].map((column) => requestApp(findFaultStatement(`AS ${column}`))));
+  return Promise.all(["AS shifted", "AS single_gaps"].map((column) => requestApp(findFaultStatement(column))));
 }
 
 /** Sets the variable that `marketDataCorrections` sets, without editing the lab's environment file. */

@@ -37,7 +37,8 @@ const API = "http://127.0.0.1:18787";
 const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;
 const HEALTH_ROUTE = "backend/src/api/routes/health.ts";
 const SERVER = "backend/src/api/server.ts";
-const WATCH = "Watch the error rate and the worker ...";
+const MEASURE = /Measure the running release/;
+const WATCH = /Watch the error rate and the worker \.\.\./;
 const FAILS_HALF = 'process.uptime() > 20 && Math.random() < 0.5 && !request.url.endsWith("/health")';
 const source = readAppCheckoutSettings(process.env);
 const missing = source && !source.only ? undefined : "GVFX_APP_SOURCE does not give all three images";
@@ -83,7 +84,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     edit(HEALTH_ROUTE, 'status: "ok"', 'status: "ok", edited: true');
     commit("Change one line");
     const stored = await measureRegistry();
-    const { status, failed, workers } = await runUnderLoad(release(), "Measure the running release");
+    const { status, failed, workers } = await runUnderLoad(release(), MEASURE);
     expect({ status, failed }).toEqual({ status: 0, failed: 0 });
     expect(workers).toHaveLength(2);
     const pushed = (await measureRegistry()) - stored;
@@ -103,8 +104,8 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     appendFileSync(join(app, "convex/data.ts"), "\nexport const addedByBadRelease = 1;\n");
     commit("Fail half of the requests");
     let modulesMeanwhile: Promise<unknown> | undefined;
-    const { status, output } = await runUnderLoad(release(), "Measure the running release", (line) => {
-      if (line.includes(WATCH)) modulesMeanwhile = readConvexModules();
+    const { status, output } = await runUnderLoad(release(), MEASURE, (line) => {
+      if (WATCH.test(line)) modulesMeanwhile = readConvexModules();
     });
     expect(status).toBe(1);
     expect(output).toMatch(/The release failed and was rolled back: \d+ of \d+ requests to api failed/);
@@ -189,7 +190,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
       failRequests(FAILS_HALF);
       commit("Fail half of the requests");
       const interrupt = new AbortController();
-      const onLine = (line: string) => void (line.includes(WATCH) && interrupt.abort());
+      const onLine = (line: string) => void (WATCH.test(line) && interrupt.abort());
       await runCli(release(), { signal: interrupt.signal, onLine, accept: [130] });
       appendFileSync(join(app, "README.md"), "No fix.\n");
       commit("Fix nothing");
@@ -249,7 +250,7 @@ async function observe() {
  * Runs a command under load, and asserts that no two workers overlap.
  * @param loadFrom the step at which the load starts. The build before it uses every core of the lab's host
  */
-async function runUnderLoad(command: string, loadFrom = "", onLine: (line: string) => void = () => undefined) {
+async function runUnderLoad(command: string, loadFrom?: RegExp, onLine: (line: string) => void = () => undefined) {
   const [token, stop, began] = [await apiToken(), new AbortController(), Date.now()];
   const start = () => ({
     workers: sampleWorkerProcesses(),
@@ -263,13 +264,13 @@ async function runUnderLoad(command: string, loadFrom = "", onLine: (line: strin
       signal: stop.signal,
     }),
   });
-  let started = loadFrom === "" ? start() : undefined;
+  let started = loadFrom ? undefined : start();
   const { status, output } = await runLogged(command, (line) => {
-    if (line.includes(loadFrom)) started ??= start();
+    if (loadFrom?.test(line)) started ??= start();
     onLine(line);
   }).finally(() => stop.abort());
   const seconds = secondsSince(began);
-  if (!started) throw new Error(`the command ended before "${loadFrom}"`);
+  if (!started) throw new Error(`the command ended before ${loadFrom}`);
   const [load, { workers, overlaps }] = [await started.load.done, await started.workers()];
   log(
     `exit ${status} after ${seconds} s; ${workers.length} workers, ${overlaps.length} overlaps\n${formatLoadTestResult(load)}`,

@@ -1,5 +1,6 @@
-/** Rewrites of the metrics and guardian jobs that make alerts fire and resolve within minutes. `npm test` checks them. */
+/** The alerts test's rewrites of the metrics job, the guardian job and its policy. `npm test` checks them. */
 import { alertRules } from "../../../constructs/metrics/rules";
+import { kvPaths } from "../../../contracts/kv";
 import type { Environment } from "../../../environments/schema";
 
 /** For each alert, the threshold in its expression, and one that a healthy lab exceeds. */
@@ -34,4 +35,10 @@ export function loosenRules(env: Environment, job: string): string {
 export function shortenResolution(job: string): string {
   const withoutWaits = rewrite(job, /(\\"forMs\\": ?)\d+/g, "$11000");
   return rewrite(withoutWaits, /(\\"forMs\\": ?\d+,(?:\\n| )*\\"resolveAfterMs\\": ?)\d+/g, "$11000");
+}
+
+/** Lets the guardian write the traffic and worker switches. @param rules the text of its Consul policy */
+export function grantSwitches(env: Environment, rules: string): string {
+  const { traffic, workerOwner } = kvPaths(env.nomad.namespace);
+  return rewrite(rules, new RegExp(`("(?:${traffic}|${workerOwner})"[^"]*)"read"`, "g"), '$1"write"');
 }

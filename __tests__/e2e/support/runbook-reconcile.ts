@@ -10,8 +10,8 @@ const PAGE = readRunbook("reconcile", environment);
 type Figures = Readonly<Record<string, string | number>>;
 
 /** Returns the statement to which the page's table leads for a cause. */
-function findRepair(appHas: string, cause: string): string {
-  const repair = PAGE.repairs.find(({ row }) => row.startsWith(`| ${appHas} |`) && row.includes(cause));
+export function findRepair(appHas: string, cause: string): string {
+  const repair = PAGE.repairs.find(({ row }) => row.startsWith(`| ${appHas}`) && row.includes(cause));
   if (!repair) throw new Error(`the runbook has no repair for ${appHas} after "${cause}"`);
   return repair.sql;
 }
