@@ -144,9 +144,9 @@ test("HCL job files reference scripts and assets as files instead of inlining th
 });
 
 test.each([
-  [{ Leader: true }, "gvfx-worker.TaskGroups.Tasks.Leader has no HCL form"],
-  [{ Consul: { Cluster: "a" } }, "Consul.Cluster has no HCL form"],
-  [{ Config: { logging: { type: "a" } } }, "has no HCL form"],
+  [{ Leader: true }, "gvfx-worker.TaskGroups.Tasks.Leader cannot be converted to HCL"],
+  [{ Consul: { Cluster: "a" } }, "Consul.Cluster cannot be converted to HCL"],
+  [{ Config: { logging: { type: "a" } } }, "cannot be converted to HCL"],
   [{ User: "e\u0301" }, "NFC"],
 ])(
   "rendering HCL throws for the task fields %j, which it cannot represent, instead of dropping or changing them",

@@ -101,6 +101,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const purger = new Operator(WITNESS_LEFT);
     await purger.open("node-loss");
     await operator.follow(page.start);
+    await purger.follow(page.stopMetrics);
     await purger.follow(page.purgeJobs);
     expect(await operator.follow(page.deploy)).not.toContain("changed outside Terraform");
     await operator.runAll(app.checkCommands);

@@ -137,7 +137,7 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
   test.each(["bun run start", "bun run script.ts"])(
     "a job whose command `%s` would start the trading worker fails with an error",
     async (script) => {
-      expect(await runJob(script)).toEqual([1, expect.stringContaining("may not start the worker")]);
+      expect(await runJob(script)).toEqual([1, expect.stringContaining("may not start the trading worker")]);
     },
   );
 

@@ -110,7 +110,8 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
 
     test("the readiness check reports each missing script or program that restarting the legacy worker needs", async () => {
       await host().start(["worker"]);
-      write(profile, "");
+      // The system's profile adds /usr/local/bin, which may have bun.
+      write(profile, "PATH=/usr/bin:/bin");
       expect(await host("./gone.sh && no-such-program 'a; b'").checkReadiness({})).toEqual([
         expect.stringContaining("needs ./gone.sh"),
         expect.stringContaining("needs no-such-program"),

@@ -5,14 +5,14 @@ import { buildSync } from "esbuild";
 
 const PROGRAM = `
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { createListReporter } from "./list-reporter";
+import { createLiveStepListReporter } from "./list-reporter";
 import { runProcedure } from "./runner";
 const turns = async () => { for (let n = 0; n < 20; n++) await nextTurn(); };
 const synth = { title: "synth", run: turns };
 const broken = { title: "broken", run: () => turns().then(() => Promise.reject(new Error("planted"))) };
 const slow = { title: "slow", run: ({ report }) => turns().then(turns).then(() => (report("working"), "finished")) };
 const steps = [synth, synth, { parallel: [[broken, synth], [slow]] }, synth];
-createListReporter(steps)
+createLiveStepListReporter(steps)
   .then((reporter) => runProcedure({ steps }, { reporter }))
   .catch((error) => console.log("error: " + error.message));
 `;

@@ -9,7 +9,7 @@ import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terra
 import { saveStandaloneTradingCli } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
-import { stopSystemJobsBeforeReplacement, waitForPurgedJobs } from "./replaced-jobs";
+import { stopSystemJobsBeforeReplacement } from "./replaced-jobs";
 import { listEnvironmentWarnings } from "../../environments/warnings";
 
 interface DeployOptions {
@@ -99,7 +99,6 @@ async function confirmAndApply(
         say,
         signal,
       });
-      await waitForPurgedJobs(nomad, operator, listPlannedJobs(stack, plan, ["create"]), { say, signal });
     }
     const following = nomad && followDeployments(nomad, connect(env), jobs, { say, warn });
     try {

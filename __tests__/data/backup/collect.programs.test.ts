@@ -154,7 +154,7 @@ test("the collect task times out if the Postgres dump never appears, and the err
   const { status, output } = await collect({ stepMs: 600 });
   expect([status, output]).toEqual([
     1,
-    expect.stringMatching(/no dump of Postgres after 0\.6 s.*see the log of the task database/),
+    expect.stringMatching(/no dump of Postgres after 0\.6 s.*see the log of .*"database" task/),
   ]);
   expect(services.requests.filter((path) => path.includes("convex-"))).toEqual([]);
   expect(folder.readStep("failed")).toContain("no dump of Postgres");
@@ -169,8 +169,8 @@ test("retries a failed download, and fails on a truncated object", async () => {
   });
   services.truncatedBytes.set("a", 1);
   const { status, output } = await collect();
-  expect([status, output]).toEqual([1, expect.stringContaining("MinIO listed 3 bytes and gave 2")]);
-  expect(folder.readStep("failed")).toContain("MinIO listed 3 bytes and gave 2");
+  expect([status, output]).toEqual([1, expect.stringContaining("size as 3 bytes, but sent 2 bytes")]);
+  expect(folder.readStep("failed")).toContain("size as 3 bytes, but sent 2 bytes");
 });
 
 test("an unversioned bucket causes a warning that names it", async () => {
@@ -194,7 +194,7 @@ test("an object key such as ../../escape, which would leave the backup folder, f
   services.buckets.set("convex-files", [{ key: "../../escape", id: "1", at: BEFORE_DUMP, body: "x" }]);
   expect(await collect()).toMatchObject({
     status: 1,
-    output: expect.stringContaining('the object "../../escape" of convex-files cannot be kept as a file'),
+    output: expect.stringContaining('the object "../../escape" of convex-files cannot be backed up as a file'),
   });
 });
 
@@ -233,17 +233,17 @@ describe("cluster snapshots", () => {
     [
       "one that is refused",
       () => (services.snapshot.status = 403),
-      /Consul gave no snapshot: it answered 403: its token lacks the permission; see docs\/guides\/backup\.md/,
+      /Consul gave no snapshot: the server answered 403: the token may not take snapshots; see docs\/guides\/backup\.md/,
     ],
     [
       "one that is cut off",
       () => (services.snapshot.vault = services.snapshot.vault.subarray(0, 12)),
-      /Vault gave no snapshot: it sent an incomplete archive/,
+      /Vault gave no snapshot: the server sent an incomplete snapshot archive/,
     ],
     [
       "one that arrives otherwise than it was sent",
       () => (services.snapshot.nomad = Buffer.from("another")),
-      /Nomad gave no snapshot: .*does not match the announced digest/,
+      /Nomad gave no snapshot: .*does not match the digest in the response header/,
     ],
   ])("a failed snapshot (%s) causes a warning, but does not fail the data backup", async (_what, arrange, expected) => {
     arrange();

@@ -50,7 +50,12 @@ export const RUNBOOK_PARTS = {
       ...steps,
       ...findShellSetup(steps.voter),
       ...pick(steps.replace.actions, { install: "deploy foundation", acceptRepository: "accept-repository" }),
-      ...pick(steps.app.actions, { start: "restore --start", purgeJobs: "-purge", deploy: "deploy app" }),
+      ...pick(steps.app.actions, {
+        start: "restore --start",
+        stopMetrics: "job allocs",
+        purgeJobs: "-purge",
+        deploy: "deploy app",
+      }),
     };
   },
   "certificates-expired"(env: Environment) {

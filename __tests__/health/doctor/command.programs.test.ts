@@ -266,7 +266,7 @@ describe("no secret is printed", () => {
     states.consul.datacenters = [SECRETS.consul];
     nodes(notLoggedIn);
     const { text } = await run();
-    expect(text).toMatch(/ \(secret\), .*dc1/);
+    expect(text).toMatch(/\(secret\).* dc1/);
   });
 
   test("ssh is given the operator's environment without the credentials", async () => {

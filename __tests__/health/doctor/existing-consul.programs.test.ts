@@ -123,7 +123,7 @@ describeUnless(missing, "an existing Consul server", () => {
       tokens: { verdict: "fail" },
       dns: { verdict: "fail" },
     });
-    expect(first.settings.detail.replace("needs ", "").split(", ").sort()).toEqual([
+    expect(first.settings.detail.replace(/.*: /, "").split(", ").sort()).toEqual([
       "acl.default_policy",
       "acl.enable_token_persistence",
       "acl.enabled",

@@ -16,7 +16,7 @@ import {
   verifyRecoveryStep,
 } from "./recovery";
 import type { Runbook } from "./runbook";
-import { inlineCode } from "./shell";
+import { inlineCode, stopAndWaitCommand } from "./shell";
 
 /**
  * Lists the service jobs that a restore does not redeploy: all except the data-plane, app and system jobs. The listed
@@ -73,9 +73,14 @@ export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
         title: "start the app without its worker",
         actions: [
           `Finish the restore, which halts trading: ${inlineCode(`${gvfx} data restore --start`)}.`,
+          ...(env.metrics
+            ? [
+                `In the second shell, stop Prometheus, and wait until it has released its port: ${inlineCode(stopAndWaitCommand(JOBS.metrics))}.`,
+              ]
+            : []),
           "Jobs that Nomad started on the blank machines can miss their healthy deadline during the image pulls, or wait for a lost node. " +
             `A deploy fixes neither, so remove them, in the second shell: ${inlineCode(`nomad job stop -purge -detach ${listUnrestoredJobs(env).join(" ")}`)}.`,
-          `Deploy them again, and reschedule the jobs pinned to the old machines: ${inlineCode(`${gvfx} deploy app cutover`)}. It waits for the removed jobs' tasks to exit.`,
+          `Deploy them again, and reschedule the jobs pinned to the old machines: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
         ],
         normal: "no failed deployment",
         checkCommands: [`${gvfx} why`],

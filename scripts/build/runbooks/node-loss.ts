@@ -1,7 +1,7 @@
 /** Runbook for the loss of one node: what recovers automatically, and what the operator must do. */
 import { getBackupNode, type Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
-import { inlineCode, credentialSetupParagraphs } from "./shell";
+import { inlineCode, credentialSetupParagraphs, stopAndWaitCommand } from "./shell";
 
 const PURGE_NODE_INSTRUCTION = `${inlineCode("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${inlineCode("nomad node status -verbose")} shows the ID.`;
 
@@ -99,7 +99,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
           ...(env.metrics
             ? [
                 `Metrics stay on the data node once they run there. To move them, discarding their history: ` +
-                  `${inlineCode("nomad job stop -purge gvfx-metrics")}, then ${inlineCode(`${gvfx} deploy app`)}.`,
+                  `${inlineCode(stopAndWaitCommand("gvfx-metrics"))}, ${inlineCode("nomad job stop -purge gvfx-metrics")}, then ${inlineCode(`${gvfx} deploy app`)}.`,
               ]
             : []),
         ],

@@ -47,3 +47,10 @@ export function sshCommandForServer(env: Environment, name: string): string {
   const host = ssh.host ?? tailnetAddress ?? `${name}.node.${env.consul.domain}`;
   return `ssh ${ssh.port === 22 ? "" : `-p ${ssh.port} `}${ssh.user}@${host}`;
 }
+
+/**
+ * Returns the command that stops a job and waits until its tasks have exited. A job with a fixed port needs this before
+ * it is purged and deployed again: Nomad forgets a purged job's allocations at once, while they still hold the port.
+ */
+export const stopAndWaitCommand = (job: string): string =>
+  `nomad job stop -detach ${job} && while nomad job allocs ${job} | grep -w running; do sleep 2; done`;
