@@ -53,4 +53,4 @@ export function sshCommandForServer(env: Environment, name: string): string {
  * it is purged and deployed again: Nomad forgets a purged job's allocations at once, while they still hold the port.
  */
 export const stopAndWaitCommand = (job: string): string =>
-  `nomad job stop -detach ${job} && while nomad job allocs ${job} | grep -w running; do sleep 2; done`;
+  `nomad job stop -detach ${job} && while nomad job allocs ${job} | grep -Ew 'pending|running'; do sleep 2; done`;
