@@ -153,7 +153,7 @@ describe("the data plane", () => {
     afterAll(() => rmSync(folder, { recursive: true }));
     // Replaces the official entrypoint with one that prints "reached".
     writeFileSync(join(folder, "docker-entrypoint.sh"), "#!/bin/sh\necho reached\n", { mode: 0o755 });
-    // A double of a server that answers at once: without one, the script would try for a minute to set the password.
+    // A double of a server that answers at once.
     writeFileSync(join(folder, "psql"), "#!/bin/sh\nexit 0\n", { mode: 0o755 });
     writeFileSync(join(folder, "postgres"), "#!/bin/sh\necho 'postgres (PostgreSQL) 17.6 (Debian 17.6-1.pgdg12+1)'\n", {
       mode: 0o755,

@@ -21,6 +21,8 @@ const NEW_IMAGE = process.env.GVFX_TEST_POSTGRES_IMAGE ?? IMAGE;
 const SERVER = `postgres-test-${process.pid}`;
 const GUIDE = "docs/guides/maintenance.md";
 const ROWS = "SELECT count(*), md5(string_agg(pair, '' ORDER BY pair)) FROM trades";
+/** Postgres takes the failure of any child process for a crash, and ends every session. */
+const CRASH = /terminating any other active server processes/;
 
 describeWithEngine("Postgres maintenance", [IMAGE], () => {
   const [task] = postgresJob(environment, pinned).group.tasks;
@@ -37,16 +39,25 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     docker("exec", SERVER, "psql", "-U", "postgres", "-qAtc", text, database);
   const awaitServer = () => until(() => inServer("pg_isready -h 127.0.0.1") !== "", "Postgres accepts connections");
 
-  async function start(image = IMAGE, GVFX_INITIALIZE = "no"): Promise<void> {
-    const variables = Object.entries({ ...task.env, GVFX_INITIALIZE, POSTGRES_PASSWORD: "secret" });
+  function launch(overrides: Record<string, string>, image = IMAGE): void {
+    const variables = Object.entries({ ...task.env, POSTGRES_PASSWORD: "secret", ...overrides });
     docker(
       ...["run", "--detach", "--network=none", "--name", SERVER, "--entrypoint", task.entrypoint![0]],
+      `--init=${task.init ?? false}`,
       ...["-v", `${volume}:${task.mount!.destination}`, "-v", `${root}/local:/local`],
       ...variables.map(([name, value]) => `--env=${name}=${value}`),
       ...[image, task.entrypoint![1], ...task.args!],
     );
+  }
+  async function start(image = IMAGE, GVFX_INITIALIZE = "no"): Promise<void> {
+    launch({ GVFX_INITIALIZE }, image);
     await awaitServer();
   }
+  const readLog = () => sh(`docker logs ${SERVER} 2>&1`);
+  const awaitCollationFile = () => until(() => inServer('cat "$PGDATA/gvfx-collation"') !== "", "it is recorded");
+  /** Waits until the start script's background work has ended, and Postgres has seen its exit status. */
+  const awaitStartScript = () =>
+    until(() => inServer("exec sh -c 'grep -sx bash /proc/*/comm; true'") === "", "it has ended");
   const stop = () => sh(`docker stop -t 60 ${SERVER} && docker rm ${SERVER}`);
   const createRoles = () =>
     inServer(
@@ -94,11 +105,39 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     inVolume(`rm -r pgdata; echo 9999999999 >${VOLUME_INIT_PERMIT_FILE}`);
     await start();
     // The start script records this in the background, up to a second after the server accepts connections.
-    await until(() => inServer('cat "$PGDATA/gvfx-collation"') !== "", "the collation version is recorded");
+    await awaitCollationFile();
     createRoles();
     expect(sql("SHOW data_checksums")).toBe("on");
     sql(`SET ROLE gvfx; CREATE TABLE trades (pair text PRIMARY KEY);
       INSERT INTO trades SELECT md5(n::text) FROM generate_series(1, 5000) n UNION SELECT 'CREATE ROLE postgres;'`);
+  });
+
+  test("the start script waits for a recovery of any length, and then records the collation version", async () => {
+    stop();
+    // Planted: a standby refuses connections as a recovery does, and each second of waiting takes no time.
+    inVolume(
+      "cd pgdata; rm gvfx-collation; gosu postgres touch standby.signal; echo hot_standby=off >>postgresql.conf",
+    );
+    launch({ "BASH_FUNC_sleep%%": "() { :; }" });
+    await until(() => CRASH.test(readLog()) || readLog().split("not accepting").length > 100, "100 were refused");
+    expect(readLog()).not.toMatch(CRASH);
+    inServer("gosu postgres pg_ctl promote");
+    await awaitCollationFile();
+  });
+
+  test("a query of the start script that fails, as during a shutdown, does not crash Postgres", async () => {
+    stop();
+    launch({ "BASH_FUNC_psql%%": '() { [[ $* != *datcollversion* ]] || return 2; command psql "$@"; }' });
+    await awaitServer();
+    await awaitStartScript();
+    expect(readLog()).not.toMatch(CRASH);
+  });
+
+  test("the death of a process that an exec session has left behind does not crash Postgres", async () => {
+    const orphan = inServer("sleep 60 >/dev/null 2>&1 & echo $!");
+    inServer(`kill -KILL ${orphan}`);
+    await until(() => inServer(`test ! -e /proc/${orphan} && echo reaped`) !== "", "the orphan is reaped");
+    expect(readLog()).not.toMatch(CRASH);
   });
 
   test("doctor warns if data checksums are off; the runbook's commands enable them, except on a server that was not shut down cleanly", async () => {

@@ -125,6 +125,8 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
     // for every client.
     killSignal: "SIGINT",
     killTimeout: env.dataPlane.killTimeout,
+    // As PID 1, Postgres would inherit the orphans of exec sessions, and take the death of one for a crash.
+    init: true,
     mount: { volume: "data", destination: "/var/lib/postgresql/data" },
     dnsServer: NODE_TAILNET_ADDRESS,
     // TCP keepalive ends the sessions of clients on a dead node, which would hold locks and connection slots.

@@ -113,6 +113,7 @@ job "gvfx-postgres" {
         dns_servers    = ["$${meta.tailnet_address}"]
         entrypoint     = ["/bin/bash", "/local/start.sh"]
         image          = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
         ports          = ["postgres"]
         ulimit         = [{ "nofile" = "16384" }]
 
@@ -222,7 +223,8 @@ job "gvfx-postgres" {
 
           sql() { psql -U postgres -d postgres -qAt -v ON_ERROR_STOP=1 "$@"; }
           (
-            for _ in $(seq 1 60); do sql -c 'select 1' >/dev/null 2>&1 && break; sleep 1; done
+            trap 'exit 0' EXIT
+            until sql -c 'select 1' >/dev/null 2>&1; do kill -0 $$ && sleep 1 || exit; done
             sql <<'SQL' || echo "postgres: the superuser keeps its former password; the roles task waits for the one in Nomad Variables" >&2
           \set superuser_password `printf %s "$POSTGRES_PASSWORD"`
           ALTER ROLE postgres PASSWORD :'superuser_password';

@@ -29,7 +29,10 @@ fi
 # In this container the socket is trusted.
 sql() { psql -U postgres -d postgres -qAt -v ON_ERROR_STOP=1 "$@"; }
 (
-  for _ in $(seq 1 60); do sql -c 'select 1' >/dev/null 2>&1 && break; sleep 1; done
+  # This shell becomes the server's child, and the server takes a child's failure for a crash: it ends every session.
+  trap 'exit 0' EXIT
+  # A recovery may take any time.
+  until sql -c 'select 1' >/dev/null 2>&1; do kill -0 $$ && sleep 1 || exit; done
   # The image sets the superuser's password only on a first boot, so a rotation would not take effect. The password is
   # passed as a psql variable, never as an argument.
   sql <<'SQL' || echo "postgres: the superuser keeps its former password; the roles task waits for the one in @@STORE@@" >&2
