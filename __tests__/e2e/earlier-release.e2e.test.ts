@@ -58,6 +58,14 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     expect(await readRows("e2e_upgrade")).toEqual([expect.objectContaining({ written: "before" })]);
     expect(await readVerifiedModels()).toEqual([model]);
   };
+  const readChanges = async () => (await readAlerts(pagedAt)).filter(isAboutKillSwitch).map(({ change }) => change);
+  const openPage = async () => {
+    pagedAt = new Date();
+    await setKillSwitch(true);
+    expect((await awaitAlert(pagedAt, 90, isAboutKillSwitch)).filter(isAboutKillSwitch)).toMatchObject([
+      { severity: "critical" },
+    ]);
+  };
   const awaitRun = async () => {
     const since = Date.now();
     await eventually(240, async () => {
@@ -92,9 +100,7 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     await awaitHealthy();
     await eventually(300, async () => void (backup = (await readJson("data backups")).points[0].id));
     lock = readFileSync(join(clone, LOCK_FILE), "utf8");
-    pagedAt = new Date();
-    await setKillSwitch(true);
-    expect((await awaitAlert(pagedAt, 90, isAboutKillSwitch)).filter(isAboutKillSwitch)).toHaveLength(1);
+    await openPage();
   });
 
   step("HEAD deploys every stack, and the data is still there", 30, async () => {
@@ -102,6 +108,14 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     await inClone("git checkout --quiet --force -");
     writeFileSync(join(clone, ENVIRONMENT_FILE), settings);
     await inClone("npm ci --no-audit --no-fund", true);
+    await gvfx("deploy foundation data-plane app --yes");
+    // The guardian of 1.2.0 can wrongly resolve the page when a planned downtime ends. So it opens the page again after
+    // the last downtime, before the cutover stack replaces it.
+    await setKillSwitch(false);
+    await eventually(90, async () => {
+      expect((await readAlerts(pagedAt)).findLast(isAboutKillSwitch)).toMatchObject({ severity: "info" });
+    });
+    await openPage();
     await gvfx("deploy --yes");
     await eventually(120, expectData);
     if (declares) await awaitRun();
@@ -111,11 +125,9 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     "after the upgrade, an alert that the earlier release opened is repeated as a reminder and then resolved",
     5,
     async () => {
+      await eventually(90, async () => expect(await readChanges()).toEqual([undefined, "reminder"]));
       await setKillSwitch(false);
-      await eventually(90, async () => {
-        const changes = (await readAlerts(pagedAt)).filter(isAboutKillSwitch).map(({ change }) => change);
-        expect(changes).toEqual([undefined, "reminder", "resolved"]);
-      });
+      await eventually(90, async () => expect(await readChanges()).toEqual([undefined, "reminder", "resolved"]));
     },
   );
 
