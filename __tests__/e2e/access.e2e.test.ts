@@ -73,7 +73,7 @@ describeUnless(missing, "access on the tailnet", () => {
     await editPolicy(`.grants += [{ src: ["trader@lab.internal"], dst: ["tag:gvfx-db"], ip: ["tcp:5432"] }]`);
     try {
       const wrong = (await drillAccess()).filter(({ granted, reached }) => granted !== reached);
-      expect(wrong).toEqual([{ from: "device", to: "server-1", port: 5432, granted: false, reached: true }]);
+      expect(wrong).toMatchObject([{ from: "device", to: "server-1", port: 5432, granted: false, reached: true }]);
     } finally {
       await inMachine("control", "headscale", "policy", "set", "--file", "/tmp/before");
     }

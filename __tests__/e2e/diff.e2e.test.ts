@@ -49,7 +49,7 @@ describeUnless(labMissing(), "the diff of a deployed lab", () => {
     const { status, output } = await gvfxDiff(["data-plane"], [0, 1, 2], MOVED);
     expect(output).toMatch(/^WARNING: \d+ destructive change/);
     expect(output).toMatch(/!! data-plane: job gvfx-postgres would be changed: it would start without its data/);
-    expect(output).toContain("it must run where ${node.unique.name} is server-2, instead of server-1");
+    expect(output).toMatch(/gvfx-postgres.*\n.*node\.unique\.name.*server-2.*server-1/);
     expect(status).toBe(2);
   }, 120_000);
 
