@@ -51,7 +51,6 @@ const TEMPLATES: Readonly<Record<string, string>> = {
   "alert NodeAway for": "`alert ${",
   "app apply": "`running for ${",
   "held by the platform itself": 'held by ${ours ? "the platform itself"',
-  "instead of server-": "}, instead of ${",
   "job gvfx-postgres would be changed": "${what} would be ${",
   "paused by the app": "` by the ${by}`",
   "paused by the operator": "` by the ${by}`",
