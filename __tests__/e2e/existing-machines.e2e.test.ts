@@ -21,7 +21,7 @@ import { PREEXISTING_CONSUL_KV_PATH, SAMPLE_NOMAD_JOB_OUTPUT_FOLDER } from "../.
 import { readLabEndpointsAndCredentials } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
-import { findStep, FIRST_DEPLOY_FILES, readChecklist } from "../build/docs/support/checklist-page";
+import { fillInBucket, findStep, FIRST_DEPLOY_FILES, readChecklist } from "../build/docs/support/checklist-page";
 import { readReadmeCommands } from "../build/docs/support/readme-commands";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import {
@@ -171,7 +171,7 @@ describeUnless(labMissing(), "existing machines", () => {
     began = Date.now();
     const bucket = `http://${lab.existing!.releases}:${LAB_S3.port}/${LAB_S3.bucket}/production`;
     await follow("init", {
-      fillIn: (line) => `${line.replace("S3_URL", bucket).replace("REGION", "us-east-1")} ${initFlags()}`,
+      fillIn: (line) => `${fillInBucket(line, bucket)} ${initFlags()}`,
     });
   });
 

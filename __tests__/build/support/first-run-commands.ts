@@ -12,7 +12,7 @@ import { writeCaFile } from "../../../scripts/keys/rotation/files";
 import type { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { existingMachines, sourcesFor, TOKEN, write } from "../../deploy/init/support/machines";
 import { withRealMachines } from "../../environments/support/real-machines";
-import { findStep } from "../docs/support/checklist-page";
+import { fillInBucket, findStep } from "../docs/support/checklist-page";
 
 const ANSWERS =
   "--nodes one,two --witness three --legacy laptop --ssh-user deploy --registry ghcr.io/gold --accept-host-keys --adopt-nomad";
@@ -40,7 +40,7 @@ async function main(): Promise<void> {
     .addCommand(
       imagesCommand(loadEnvironment, { engine, registry, build: async () => {}, tagOf: () => "1a".repeat(20) }),
     );
-  const init = findStep("init").commands[0].replace("S3_URL", "https://s3.gold.test/backups/production");
+  const init = fillInBucket(findStep("init").commands[0], "https://s3.gold.test/backups/production");
   const [build, push] = findStep("images build").commands;
   for (const line of [`${init} ${ANSWERS}`, build, push])
     await gvfx.parseAsync(line.replace("npm run gvfx -- ", "").split(" "), { from: "user" });

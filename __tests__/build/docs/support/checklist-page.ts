@@ -31,3 +31,7 @@ export function findStep(command: string): PageStep {
   if (!step) throw new Error(`${CHECKLIST_PAGE} has no step that runs ${command}`);
   return step;
 }
+
+/** Replaces the placeholders in the command of the init step. */
+export const fillInBucket = (command: string, url: string): string =>
+  command.replace("S3_URL", url).replace("REGION", "us-east-1");
