@@ -12,6 +12,7 @@ import type { TerraformJson } from "./support/synthesized";
 
 interface DockerContainer {
   readonly name: string;
+  readonly entrypoint: readonly string[];
   readonly privileged?: boolean;
   readonly ports?: readonly { readonly ip: string; readonly external: number }[];
   readonly networks_advanced: readonly { readonly ipv4_address: string }[];
@@ -159,9 +160,14 @@ test("no machine mounts a host folder, which Docker Desktop would have to share"
 });
 
 test("the lab's server containers are health-checked by a provisioner at deploy time, and have no recurring Docker healthcheck", () => {
-  const checked = ["consul-1", "consul-2", "consul-3", "openbao", ...NODES];
+  const checked = ["consul-1", "consul-2", "consul-3", "entrance", "openbao", ...NODES];
   expect(names(containers.filter((one) => "provisioner" in one && "labels" in one))).toEqual(checked);
   expect(names(containers.filter((one) => "healthcheck" in one))).toEqual([]);
+});
+
+test("published ports are forwarded only once the operator's device has its final tailnet address", () => {
+  const { entrypoint } = containers.find(({ name }) => name.endsWith("-entrance"))!;
+  expect(entrypoint.join(" ")).toMatch(new RegExp(`until .* ${environment.lab!.tailnet!.operator} .*done.* haproxy `));
 });
 
 test("Terraform ignores log options and ulimits on every lab container, so the Docker daemon's defaults cause no replacement", () => {

@@ -9,7 +9,7 @@ import { Duration } from "../../contracts/units";
 import type { Lab } from "../../environments/schema";
 import { isolatedResolver, isolationScript } from "./isolation";
 import { containerAddress, containerName, HEALTH_CHECK_LABEL } from "./names";
-import type { TailnetJoinConfig } from "./membership";
+import { hasAddressCheck, sidecarJoinScript, type TailnetJoinConfig } from "./membership";
 
 /** The fields of LabTailnet that a machine needs to join the tailnet. */
 interface LabTailnetAccess {
@@ -114,14 +114,13 @@ export class LabMachine extends Construct {
       props.tailnet && !props.shares && !props.joinsItself
         ? this.createTailnetSidecar(props, props.tailnet)
         : undefined;
+    const namespaceOwner = props.shares?.container ?? sidecar;
     this.container = new Container(this, "container", {
       name: containerName(name),
       image: props.image,
-      ...entrypointAndCommand(props, sidecar !== undefined),
+      ...entrypointAndCommand(props, Boolean(props.tailnet && namespaceOwner)),
       ...(env.length ? { env } : {}),
-      ...(props.shares || sidecar
-        ? { networkMode: `container:${(props.shares?.container ?? sidecar)!.id}` }
-        : this.networkSettings(props)),
+      ...(namespaceOwner ? { networkMode: `container:${namespaceOwner.id}` } : this.networkSettings(props)),
       upload: (props.files ?? []).map(({ path, content, mode }) => ({
         file: path,
         content,
@@ -168,11 +167,10 @@ export class LabMachine extends Construct {
       ...this.networkSettings(props),
       name: `${containerName(name)}-tailnet`,
       image: memberImage,
-      // Wait for the Tailscale auth key, which the headscale control server may still be creating.
       entrypoint: [
         "/bin/sh",
         "-c",
-        `${isolationScript(props.lab, props.address, publishedPorts(props))}until [ -s ${key} ]; do sleep 0.2; done; exec /usr/local/bin/containerboot`,
+        isolationScript(props.lab, props.address, publishedPorts(props)) + sidecarJoinScript(key),
       ],
       env: Object.entries(env).map(([variable, value]) => `${variable}=${value}`),
       upload: membership.files.map(({ path, content }) => ({ file: path, content })),
@@ -181,7 +179,8 @@ export class LabMachine extends Construct {
       devices: [TUN],
       restart: "unless-stopped",
       mustRun: true,
-      lifecycle: { ignoreChanges: [...IGNORED_CONTAINER_ATTRIBUTES] },
+      // Keep the entrypoint of an earlier release's sidecar, because replacing a sidecar also replaces its machine.
+      lifecycle: { ignoreChanges: [...IGNORED_CONTAINER_ATTRIBUTES, "entrypoint"] },
     });
   }
 }
@@ -214,14 +213,15 @@ export function publishedPorts({
 
 /**
  * Returns the container's entrypoint and command. If `waits` is set, the entrypoint first waits until the machine has
- * its tailnet address, because the machine's programs bind to that address.
+ * its tailnet address. Programs bind to that address, and a connection from the temporary address that headscale
+ * assigns first would hang once the address changes.
  */
 function entrypointAndCommand(
   { entrypoint, command, address }: LabMachineProps,
   waits: boolean,
 ): Partial<ContainerConfig> {
   if (!waits || !entrypoint) return { ...(entrypoint ? { entrypoint } : {}), ...(command ? { command } : {}) };
-  const wait = `until grep -qwF ${address} /proc/net/fib_trie; do sleep 0.2; done; exec "$0" "$@"`;
+  const wait = `until ${hasAddressCheck(address)}; do sleep 0.2; done; exec "$0" "$@"`;
   return { entrypoint: ["/bin/sh", "-c", wait, ...entrypoint], ...(command ? { command } : {}) };
 }
 

@@ -13,7 +13,7 @@ import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine"
 import { EXIT_NODE_TAG, listLabTailnetDevices, EXTERNAL_SERVICE_TAG } from "./members";
 import { containerAddress, containerName, HEADSCALE_DUMMY_ADDRESS } from "./names";
 import type { SystemdMachineFactory } from "./nodes";
-import type { TailnetJoinConfig } from "./membership";
+import { hasAddressCheck, type TailnetJoinConfig } from "./membership";
 
 /** @deprecated Import from membership.ts. */
 export type { TailnetJoinConfig as Membership } from "./membership";
@@ -232,8 +232,9 @@ export function operatorMachine(
   new LabMachine(scope, "entrance", {
     ...network,
     name: "entrance",
-    address: lab.tailnet!.operator,
+    address,
     shares: operator,
+    healthy: hasAddressCheck(address),
     image: lab.sources.haproxy,
     entrypoint: ["haproxy", "-W", "-db", "-f", FORWARDING_CONFIG_PATH],
     files: [
