@@ -115,10 +115,11 @@ describeUnless(
         (await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" })).status,
       ).toBe(200);
       pin(FROM);
-      await gvfx("deploy foundation --yes");
+      // Deploy every stack: the runbook ends with an empty diff, and earlier tests leave changes in the lab.
+      await gvfx("deploy --yes");
       expect(await running()).toEqual(NODES.map(() => `${FROM.nomad} ${FROM.consul}`));
       await awaitHealthy();
-    }, 480_000);
+    }, 720_000);
     afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
     test("nodes upgrade one at a time: no request fails, quorum holds, and only one worker runs", async () => {
