@@ -10,7 +10,12 @@ import { JOBS } from "../../contracts/services";
 import { production } from "../../environments/example";
 import { readEnvironmentImageLock } from "../../environments/files";
 import { parseEnvironment } from "../../environments/parse";
+import { extractSecrets, isImportableFromDotenv } from "../../scripts/keys/secrets/dotenv";
+import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";
+import { prepareSecretValue } from "../../scripts/keys/secrets/stored-value";
+import { parseDotenv } from "../../scripts/systems/dotenv";
 import { grantSwitches, loosenRules, shortenResolution } from "../e2e/support/alert-variants";
+import { createSecretValues, formatDotenv } from "../e2e/support/rotation-values";
 import { findRepair } from "../e2e/support/runbook-reconcile";
 import { findFaultStatement } from "../market-data/support/fault-guide";
 import { fillInBucket, findStep } from "./docs/support/checklist-page";
@@ -144,4 +149,11 @@ test("the lab tests fill in every placeholder of the checklist's init command", 
   const placeholder = /(?<!secret=)\b[A-Z][A-Z\d_]+\b/;
   expect(command).toMatch(placeholder);
   expect(fillInBucket(command, "https://s3.gold.test/backups")).not.toMatch(placeholder);
+});
+
+test("gvfx secrets accepts the .env text that the rotation test supplies", () => {
+  const values = createSecretValues(ROTATABLE_SECRETS.filter(isImportableFromDotenv).map(({ field }) => field));
+  const read = extractSecrets(parseDotenv(formatDotenv(values)), "standard input", () => undefined);
+  expect(Object.fromEntries(read)).toEqual(values);
+  for (const [field, value] of read) expect(() => prepareSecretValue(field, value)).not.toThrow();
 });

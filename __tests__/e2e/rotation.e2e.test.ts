@@ -1,5 +1,6 @@
 /** Certificates, keys, tokens and secrets are rotated for real, under 200 requests a second through both gateways. */
 import { existsSync, readFileSync } from "node:fs";
+import { COOKIES_PATH } from "../../constructs/jobs/app-environment";
 import { kvPaths } from "../../contracts/kv";
 import { INITIAL_KEY_ROTATION_STATE, parseRotation, type Rotation } from "../../contracts/rotation";
 import { NOMAD_ACL_ROLE_KINDS } from "../../contracts/identity";
@@ -29,6 +30,7 @@ import {
   inTask,
   namespace,
 } from "./support/lab-fixture";
+import { createSecretValues, formatDotenv } from "./support/rotation-values";
 import { underLoad, type Measured } from "./support/under-load";
 
 const NODES = [...environment.nodes.map(({ name }) => name), environment.witness.name];
@@ -81,14 +83,9 @@ const gvfxSecrets = (
   run(process.execPath, ["scripts/gvfx.mjs", "secrets", ...args, "--dotenv", "-"], {
     env: GVFX_LAB,
     accept,
-    input: Object.entries(values)
-      .map(([field, value]) => `${field}=${value}\n`)
-      .join(""),
+    input: formatDotenv(values),
   });
-/**
- * Returns values for the other secrets: digits, which suit a setting of any type. The cookies must be JSON, and Consul
- * itself must create the snapshot token.
- */
+/** Returns values for the other secrets. Consul itself must create the snapshot token. */
 async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
   const made = await requestConsul("/v1/acl/token", {
     method: "PUT",
@@ -98,11 +95,7 @@ async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
     }),
   });
   const snapshots = (JSON.parse(made.text) as { SecretID: string }).SecretID;
-  return {
-    ...Object.fromEntries(OTHERS.map(({ field }, n) => [field, String(Date.now() + n)])),
-    CONSUL_SNAPSHOT_TOKEN: snapshots,
-    TRADINGVIEW_COOKIES: JSON.stringify([{ name: "sessionid", value: String(Date.now()), url: "http://127.0.0.1/" }]),
-  };
+  return { ...createSecretValues(OTHERS.map(({ field }) => field)), CONSUL_SNAPSHOT_TOKEN: snapshots };
 }
 const holds = async (token: string): Promise<boolean> =>
   (await requestNomad("/v1/acl/token/self", { headers: { "x-nomad-token": token } })).status === 200;
@@ -231,6 +224,8 @@ describeUnderLoad("rotation, under load", () => {
     );
     expect(measured).toMatchObject({ ...NOTHING_LOST, smallestQuorum: 3 });
     expect(measured.longestGapMs).toBeLessThan(30_000);
+    const [cookie] = JSON.parse(values.TRADINGVIEW_COOKIES) as { value: string }[];
+    const expected: typeof values = { ...values, TRADINGVIEW_COOKIES: cookie.value };
     for (const [job, task] of [
       [JOBS.api, "api"],
       [JOBS.worker, "worker"],
@@ -238,16 +233,12 @@ describeUnderLoad("rotation, under load", () => {
     ] as const) {
       const fields = OTHERS.filter(({ readers }) => readers.includes(job)).map(({ field }) => field);
       expect(fields).not.toEqual([]);
-      const seen = (
-        await inTask(
-          job,
-          task,
-          "bun",
-          "-e",
-          `for (const field of ${JSON.stringify(fields)}) console.log(field + "=" + process.env[field])`,
-        )
-      ).output;
-      expect([job, seen.trim().split("\n")]).toEqual([job, fields.map((field) => `${field}=${values[field]}`)]);
+      // The cookies arrive as a file, in Playwright's format.
+      const script = `const env = { ...process.env }, cookies = Bun.file("/${COOKIES_PATH}");
+        if (await cookies.exists()) env.TRADINGVIEW_COOKIES = (await cookies.json())[0].value;
+        for (const field of ${JSON.stringify(fields)}) console.log(field + "=" + env[field])`;
+      const seen = (await inTask(job, task, "bun", "-e", script)).output;
+      expect([job, seen.trim().split("\n")]).toEqual([job, fields.map((field) => `${field}=${expected[field]}`)]);
     }
   }, 300_000);
 
