@@ -173,6 +173,7 @@ export async function browseSections(): Promise<void> {
       expect(response?.status()).toBe(200);
       const panel = page.locator(".chart-panel").first();
       const selector = panel.locator("label", { hasText: "Pair" }).locator("select");
+      await selector.waitFor();
       expect(await selector.locator("option").allTextContents()).toEqual(pairs);
       const counts = panel.getByText(/^[1-9]\d* candles/);
       await counts.waitFor();
