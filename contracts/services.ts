@@ -316,7 +316,7 @@ export function listAppDataWriterJobs(environment: OptionalSections): readonly s
 }
 
 /** Returns the Consul services that only this job may register. */
-export function listJobConsulServices(job: JobName): readonly string[] {
+export function listJobConsulServices(job: string): readonly string[] {
   return JOB_RECORDS.find((record) => record.job === job)?.registers ?? [];
 }
 /** Every Consul service that a job of the platform registers. */

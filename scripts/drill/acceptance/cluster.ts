@@ -1,8 +1,8 @@
 /** The interface through which acceptance drills observe and change a cluster. Tests implement it in memory. */
 import type { ProbeTarget } from "./availability-probes";
 
-/** A running allocation of a platform job whose health checks, if any, pass. */
-export interface HealthyAllocation {
+/** A running allocation of a platform job. */
+export interface RunningAllocation {
   readonly id: string;
   readonly job: string;
   readonly node: string;
@@ -24,7 +24,10 @@ export interface DrillCluster {
   readonly targets: readonly ProbeTarget[];
   /** Returns one load test target per gateway: an API request that succeeds only while Convex is up. */
   apiLoad(): Promise<readonly ProbeTarget[]>;
-  healthyAllocations(): Promise<readonly HealthyAllocation[]>;
+  /** Includes allocations that are still starting, or whose health checks fail. */
+  runningAllocations(): Promise<readonly RunningAllocation[]>;
+  /** Lists the running allocations whose health checks, if any, pass. */
+  healthyAllocations(): Promise<readonly RunningAllocation[]>;
   /** Returns the node of the worker that holds the lease, or undefined while the lease is free. */
   workerNode(): Promise<string | undefined>;
   /** Moves everything but system jobs off a node. */

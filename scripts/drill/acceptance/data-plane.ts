@@ -82,7 +82,7 @@ export async function runDataPlaneDrill(
     await clock.wait(STEADY_STATE_MS);
     for (const job of RESTARTED_JOBS) {
       signal.throwIfAborted();
-      const copy = (await cluster.healthyAllocations()).find((candidate) => candidate.job === job);
+      const copy = (await cluster.runningAllocations()).find((candidate) => candidate.job === job);
       if (!copy) {
         checks.push({
           id: job,
@@ -100,7 +100,7 @@ export async function runDataPlaneDrill(
         cluster,
         signal,
         async () => [
-          ...((await cluster.healthyAllocations()).some((candidate) => candidate.job === job)
+          ...((await cluster.runningAllocations()).some((candidate) => candidate.job === job)
             ? []
             : [`${job} does not run`]),
           ...describeUnsteadyTargets(watch.histories, restartedAt),

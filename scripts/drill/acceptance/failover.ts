@@ -15,7 +15,7 @@ import {
   measureLongestOutage,
   type ProbeHistory,
 } from "./availability-probes";
-import type { HealthyAllocation, DrillCluster } from "./cluster";
+import type { RunningAllocation, DrillCluster } from "./cluster";
 
 /** Jobs that can change nodes. The data plane is pinned to its node, and system jobs run on both. */
 const MOVABLE_JOBS: readonly string[] = listDeployedJobNames({}, ({ appImage }) => appImage !== null);
@@ -55,7 +55,7 @@ export async function runFailoverDrill(
 ): Promise<DrillOutcome> {
   const { clock, appNodes, dataNode } = cluster;
   const began = clock.now();
-  const before = await cluster.healthyAllocations();
+  const before = await cluster.runningAllocations();
   const missing = MOVABLE_JOBS.filter((job) => before.filter((copy) => copy.job === job).length === 0);
   const together = MOVABLE_JOBS.filter((job) => {
     const nodes = before.filter((copy) => copy.job === job).map((copy) => copy.node);
@@ -64,6 +64,7 @@ export async function runFailoverDrill(
   const unmetPreconditions = [
     ...(together.length > 0 ? [`all replicas share one node: ${together.join(", ")}`] : []),
     ...(missing.length > 0 ? [`no running allocation of ${missing.join(", ")}`] : []),
+    ...describeMissingReplicas(before, await cluster.healthyAllocations()),
     ...((await cluster.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
     ...(await findFailingTargets(cluster.targets, signal)),
   ];
@@ -93,17 +94,17 @@ export async function runFailoverDrill(
       checks.push({ id, title: `${node} is drained, and everything runs on the other node`, outcome });
       await cluster.open(node);
       faults.push({ from, to: clock.now() - began, kind: "fault", what: `${node} drained` });
-      checks.push({
-        id: `${id}-back`,
-        title: `after ${node} is eligible again, every job has as many replicas as before`,
-        outcome: await waitUntilNoProblems(
-          cluster,
-          signal,
-          async () => describeMissingReplicas(before, await cluster.healthyAllocations()),
-          CONVERGENCE_TIMEOUT_MS,
-          say,
-        ),
-      });
+      const recovery = await waitUntilNoProblems(
+        cluster,
+        signal,
+        async () => describeMissingReplicas(before, await cluster.healthyAllocations()),
+        CONVERGENCE_TIMEOUT_MS,
+        say,
+      );
+      const title = `after ${node} is eligible again, every job has as many replicas as before`;
+      checks.push({ id: `${id}-back`, title, outcome: recovery });
+      // Another round could stop a job's only healthy replica.
+      if (recovery.verdict !== "pass") break;
       // Let the gateways discover the replacement replicas first, because the next round may stop them immediately.
       await clock.wait(GATEWAY_DISCOVERY_MS);
       const gap = await cluster.longestIngestionGap(since);
@@ -194,11 +195,11 @@ async function evacuateNode(
     signal,
     async () => {
       const copies = await cluster.healthyAllocations();
-      const left = copies
+      const left = (await cluster.runningAllocations())
         .filter((copy) => copy.node === node && MOVABLE_JOBS.includes(copy.job))
         .map(({ job }) => `${job} is still on ${node}`);
       const absent = MOVABLE_JOBS.filter((job) => !copies.some((copy) => copy.job === job && copy.node !== node)).map(
-        (job) => `${job} runs nowhere else`,
+        (job) => `${job} has no healthy replica elsewhere`,
       );
       const worker = await cluster.workerNode();
       return [
@@ -230,7 +231,7 @@ async function migrateAllocations(
 ): Promise<CheckOutcome | undefined> {
   for (;;) {
     signal.throwIfAborted();
-    const before = await cluster.healthyAllocations();
+    const before = await cluster.runningAllocations();
     const left = MOVABLE_JOBS.flatMap((job) => before.find((copy) => copy.job === job && copy.node === node) ?? []);
     const worker = left.filter(({ job }) => job === JOBS.worker);
     const round = worker.length > 0 ? worker : left;
@@ -254,11 +255,11 @@ async function migrateAllocations(
 }
 
 /** Describes each movable job that has fewer replicas than before. */
-function describeMissingReplicas(before: readonly HealthyAllocation[], now: readonly HealthyAllocation[]): string[] {
-  const count = (copies: readonly HealthyAllocation[], job: string): number =>
+function describeMissingReplicas(before: readonly RunningAllocation[], now: readonly RunningAllocation[]): string[] {
+  const count = (copies: readonly RunningAllocation[], job: string): number =>
     copies.filter((copy) => copy.job === job).length;
   return MOVABLE_JOBS.filter((job) => count(now, job) < count(before, job)).map(
-    (job) => `${job}: ${count(now, job)} of ${count(before, job)} replicas`,
+    (job) => `${job}: ${count(now, job)} of ${count(before, job)} replicas are healthy`,
   );
 }
 

@@ -9,7 +9,7 @@ import { errorMessage } from "../../command/format";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import { Unreachable } from "../../systems/http";
 import { buildProbeTimelineLane, catchErrorMessage, startProbing, type ProbeHistory } from "./availability-probes";
-import type { DrillCluster, HealthyAllocation } from "./cluster";
+import type { DrillCluster, RunningAllocation } from "./cluster";
 import { preconditionFailureOutcome, type DrillOutcome } from "./failover";
 
 export interface InferenceDrillCluster extends DrillCluster {
@@ -134,7 +134,7 @@ export async function runInferenceDrill(
 }
 
 /** Returns how many steps a training run needs to last `TRAINING_MS` on this cluster, or why the drill cannot start. */
-async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): Promise<number | DrillOutcome> {
+async function prepareTraining(run: Run, before: readonly RunningAllocation[]): Promise<number | DrillOutcome> {
   const { cluster, signal, lost } = run;
   const { clock, dataNode } = cluster;
   if (![lost, dataNode].every((name) => before.some(({ node }) => node === name)))
@@ -326,8 +326,8 @@ function judgeInference(watched: readonly ProbeHistory[], gap: number): CheckOut
 
 async function waitForRecovery(
   run: Run,
-  before: readonly HealthyAllocation[],
-  listReplicas: () => Promise<readonly HealthyAllocation[]>,
+  before: readonly RunningAllocation[],
+  listReplicas: () => Promise<readonly RunningAllocation[]>,
 ): Promise<CheckOutcome> {
   const { cluster, lost } = run;
   const began = cluster.clock.now();
@@ -349,7 +349,7 @@ async function waitForRecovery(
  * Compares the RL service's replicas with those before the fault, and reports a node left without one or a missing
  * replica.
  */
-function findRecoveryProblems(before: readonly HealthyAllocation[], now: readonly HealthyAllocation[]): string[] {
+function findRecoveryProblems(before: readonly RunningAllocation[], now: readonly RunningAllocation[]): string[] {
   const emptyNodes = [...new Set(before.map(({ node }) => node))].filter(
     (name) => !now.some(({ node }) => node === name),
   );

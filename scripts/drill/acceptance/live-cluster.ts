@@ -14,9 +14,11 @@ import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
 import { requireLab } from "../../systems/connect";
+import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/options";
 import { createGatewayApiLoadTargets } from "./api-load";
+import { selectHealthyAllocations } from "./healthy-allocations";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
 import type { DrillFileStorageClient } from "./cluster";
@@ -43,6 +45,8 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
   const { env } = connection;
   // Draining a node requires the management token.
   const nomad = new NomadOperatorClient(connection.nomad("management"));
+  const { addresses, token, transport } = connection.consul();
+  const consul = new ConsulCluster(addresses, token, transport);
   const { data } = createBackfillConnections(connection, "nomad", signal);
   const lease = createWorkerLeaseClients(connection);
   const rl = new Map(rlServiceAddresses(connection, "nomad").map((url, index) => [env.nodes[index].name, url]));
@@ -69,7 +73,8 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
       })),
     ],
     apiLoad: () => createGatewayApiLoadTargets(connection),
-    healthyAllocations: () => nomad.running(),
+    runningAllocations: () => nomad.running(),
+    healthyAllocations: async () => selectHealthyAllocations(await nomad.running(), consul),
     async workerNode() {
       const { holder, verdict } = assessLease(await readLease(lease.sources), buildLeaseCommandHints(env));
       return verdict === "held" ? holder?.worker?.node : undefined;

@@ -66,6 +66,29 @@ describe("the failover drill", () => {
     });
   });
 
+  test("stops no replica of the RL service while the other one is still starting", async () => {
+    cluster.planted.rlStartMs = 24_000;
+    const { stopAllocation } = cluster;
+    const healthyAtStop: number[] = [];
+    cluster.stopAllocation = async (id) => {
+      if (id.startsWith(JOBS.rlService))
+        healthyAtStop.push((await cluster.healthyAllocations()).filter(({ job }) => job === JOBS.rlService).length);
+      await stopAllocation(id);
+    };
+    expect(wrong(await runFailoverDrill(cluster, silent, never))).toEqual({});
+    expect(healthyAtStop).toEqual([2, 2]);
+  });
+
+  test("fails if a replacement replica runs but never becomes healthy, and does not start again", async () => {
+    cluster.planted.rlStartMs = Infinity;
+    const problem = `${JOBS.rlService}: 1 of 2 replicas are healthy`;
+    expect(wrong(await runFailoverDrill(cluster, silent, never))).toEqual({
+      "drained-back": expect.stringContaining(problem),
+    });
+    expect(cluster.said).toEqual(["opened server-2", "opened server-1", "opened server-2"]);
+    expect(wrong(await runFailoverDrill(cluster, silent, never))).toEqual({ before: expect.stringContaining(problem) });
+  });
+
   test("does not start while something is unhealthy", async () => {
     cluster.worker = undefined;
     await scene("while nobody holds the lease", "failover");

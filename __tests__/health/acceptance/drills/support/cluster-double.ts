@@ -4,7 +4,7 @@
  */
 import { JOBS } from "../../../../../contracts/services";
 import type { InferenceDrillCluster } from "../../../../../scripts/drill/acceptance/inference";
-import type { HealthyAllocation, DrillFileStorageClient } from "../../../../../scripts/drill/acceptance/cluster";
+import type { RunningAllocation, DrillFileStorageClient } from "../../../../../scripts/drill/acceptance/cluster";
 import type { ProbeTarget } from "../../../../../scripts/drill/acceptance/availability-probes";
 
 const MOVING = [JOBS.api, JOBS.frontend, JOBS.rlService];
@@ -20,7 +20,7 @@ export class ClusterDouble implements InferenceDrillCluster {
   readonly said: string[] = [];
   worker: string | undefined = "server-2";
   private serial = 0;
-  private list: (HealthyAllocation & { from: number })[] = [];
+  private list: (RunningAllocation & { from: number })[] = [];
   private readonly later: { at: number; act: () => void }[] = [];
   readonly content = new Map<string, string>();
   /** Time until which Postgres, MinIO or Convex is down. */
@@ -38,6 +38,8 @@ export class ClusterDouble implements InferenceDrillCluster {
     trainingError?: Error;
     msPerStep?: number;
     rlStays?: boolean;
+    /** How long a new replica of the RL service runs before its health check passes. */
+    rlStartMs?: number;
     neverBack?: boolean;
   } = {};
   private trainings = 0;
@@ -68,8 +70,12 @@ export class ClusterDouble implements InferenceDrillCluster {
       send: () => (this.time < this.downUntil ? Promise.reject(new Error("answered 500")) : Promise.resolve()),
     }));
 
-  healthyAllocations = () =>
+  runningAllocations = () =>
     Promise.resolve(this.list.filter(({ from, node }) => from <= this.time && !this.dead.has(node)));
+  healthyAllocations = async () =>
+    (await this.runningAllocations()).filter(
+      ({ job, from }) => job !== JOBS.rlService || from === 0 || from + (this.planted.rlStartMs ?? 0) <= this.time,
+    );
   workerNode = () => Promise.resolve(this.worker);
   private move(id: string): void {
     const copy = this.list.find((it) => it.id === id)!;
