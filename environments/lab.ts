@@ -62,6 +62,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     address: "https://127.0.0.1:14646",
     rotationFile: ".gvfx/lab/rotation.json",
     caFile: ".gvfx/lab/nomad-ca.pem",
+    // All machines share the host's disk, and `gvfx doctor` times them at the same moment.
+    maxSyncLatency: "500ms",
   },
   // The lab writes this CA file as soon as it has generated its CA.
   lease: { ...production.lease, fallback: { enabled: true, ca: { file: ".gvfx/lab/ca/lab.pem" } } },
