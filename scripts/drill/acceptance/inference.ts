@@ -139,10 +139,10 @@ async function prepareTraining(run: Run, before: readonly RunningAllocation[]): 
   const { clock, dataNode } = cluster;
   if (![lost, dataNode].every((name) => before.some(({ node }) => node === name)))
     return preconditionFailureOutcome(
-      "a replica of the RL service on each app node",
+      "a healthy replica of the RL service on each app node",
       `they are on ${before.map(({ node }) => node).join(", ") || "no node"}`,
       before.length < 2
-        ? `see why one of its replicas is not running: gvfx why ${JOBS.rlService}`
+        ? `see why one of its replicas is not healthy: gvfx why ${JOBS.rlService}`
         : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
     );
   if (!(await cluster.answers(lost)))
@@ -353,7 +353,7 @@ function findRecoveryProblems(before: readonly RunningAllocation[], now: readonl
   const emptyNodes = [...new Set(before.map(({ node }) => node))].filter(
     (name) => !now.some(({ node }) => node === name),
   );
-  if (emptyNodes.length > 0) return emptyNodes.map((node) => `no replica runs on ${node}`);
+  if (emptyNodes.length > 0) return emptyNodes.map((node) => `no healthy replica runs on ${node}`);
   return now.length < before.length ? ["a replica is missing"] : [];
 }
 

@@ -154,7 +154,7 @@ describe("the inference drill, which kills a node during model training", () => 
       if (cluster.dead.delete(node)) await cluster.drain(node);
     };
     expect(wrong(await runInferenceDrill(cluster, silent, never))).toEqual({
-      back: expect.stringContaining("no replica runs on server-2"),
+      back: expect.stringContaining("no healthy replica runs on server-2"),
     });
   });
 
