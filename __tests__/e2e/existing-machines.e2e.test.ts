@@ -66,8 +66,7 @@ function initFlags(): string {
     "dataPlane.backup.maxSlotWal": dataPlane.backup.maxSlotWal,
     ...Object.fromEntries(input.nodes.map(({ reserved }, n) => [`nodes[${n}].reserved.disk`, reserved.disk])),
     "dataPlane.postgres": dataPlane.postgres,
-    // All machines share one disk, and are timed at the same moment.
-    "nomad.maxSyncLatency": "500ms",
+    "nomad.maxSyncLatency": input.nomad.maxSyncLatency,
     "legacy.commands": legacy.commands,
     "legacy.acceptedDifferences": legacy.acceptedDifferences,
     "tailnet.exitNodeTag": EXIT_NODE_TAG,
