@@ -40,8 +40,8 @@ export async function awaitStream({ seconds = A_BACKUP, other = "" } = {}): Prom
   });
 }
 
-/** Runs the backup job now, as an operator would. @returns the status that it wrote */
-export async function backup(): Promise<Readonly<Record<string, string>>> {
+/** Runs the backup job now, as an operator would; with `base`, for a base backup. @returns the status that it wrote */
+export async function backup({ base = false } = {}): Promise<Readonly<Record<string, string>>> {
   const children = async () =>
     (
       await nomadJson<readonly { readonly ID: string; readonly Status: string }[]>(
@@ -50,6 +50,10 @@ export async function backup(): Promise<Readonly<Record<string, string>>> {
     ).filter(({ Status }) => Status !== "dead");
   await eventually(A_BACKUP, async () => expect(await children()).toEqual([]));
   const before = await backupStatus();
+  // A scheduled run may take the base backup first. So request it only now, and wait for whichever run takes it.
+  const { name, volumesRoot } = getBackupNode(environment);
+  if (base) await inMachine(name, "touch", `${volumesRoot}/${JOBS.backup}/base-due`);
+  const awaited = base ? "base" : "lastSuccess";
   expect(
     (await requestNomad(`/v1/job/${JOBS.backup}/periodic/force?namespace=${namespace}`, { method: "PUT" })).status,
   ).toBe(200);
@@ -57,7 +61,7 @@ export async function backup(): Promise<Readonly<Record<string, string>>> {
   await eventually(A_BACKUP, async () => {
     after = await backupStatus();
     // An earlier failure stays in the status, so compare it with its previous value.
-    expect([after.lastSuccess !== before.lastSuccess, after.lastFailure]).toEqual([true, before.lastFailure]);
+    expect([after[awaited] !== before[awaited], after.lastFailure]).toEqual([true, before.lastFailure]);
   });
   return after;
 }
@@ -65,9 +69,7 @@ export async function backup(): Promise<Readonly<Record<string, string>>> {
 /** Runs the job now, and has it take a base backup. */
 export async function baseBackup(): Promise<Readonly<Record<string, string>>> {
   await awaitStream();
-  const { name, volumesRoot } = getBackupNode(environment);
-  await inMachine(name, "touch", `${volumesRoot}/${JOBS.backup}/base-due`);
-  return backup();
+  return backup({ base: true });
 }
 
 /** Requests the automatic rehearsals, and waits for a verdict on each of the repositories. */
