@@ -55,9 +55,12 @@ const shell = async (machine: string, script: string) => (await inMachine(machin
 const readCutoverState = async () =>
   JSON.parse((await onLaptop(`${GVFX} cutover status --json`, { accept: [0, 1] })).output).state;
 
-/** The answers to init's questions, and the settings of the doubles: small, and quick enough for a test. */
+/**
+ * The answers to init's questions, and the settings of the doubles: small, and quick enough for a test. `rollout` keeps
+ * its default, because the lab's shorter deadline leaves no time for the first deploy's image pulls.
+ */
 function initFlags(): string {
-  const { images, resources, rollout, tuning, coverage, alerts, dataMove, cutover, dataPlane, legacy, egress } = input;
+  const { images, resources, tuning, coverage, alerts, dataMove, cutover, dataPlane, legacy, egress } = input;
   const { app: _app, timescale: _timescale, ...moveSettings } = dataMove;
   const settings = {
     ...Object.fromEntries(IMAGE_ROLES.map((role) => [`images.${role}`, images[role]])),
@@ -72,7 +75,6 @@ function initFlags(): string {
     "tailnet.exitNodeTag": EXIT_NODE_TAG,
     egress,
     resources,
-    rollout,
     tuning,
     coverage,
     "alerts.deadManInterval": alerts.deadManInterval,
