@@ -20,7 +20,7 @@ import { MARKET_CATALOG_VARIABLE_PATH } from "../../contracts/variables";
 import type { JobKey } from "../../contracts/services";
 import { declareStacks, synthesizeGuarded } from "../../synth";
 import { environment, pinned } from "../jobs/support/example-environment";
-import { BATCH, planted } from "./support/defects";
+import { BATCH, planted } from "./support/job-edits";
 
 function synth(build: (stack: TerraformStack) => void, { pairsOverridden = false, protect = true } = {}): string {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-guardrails-"));

@@ -4,7 +4,7 @@ import { jobViolations } from "../../constructs/guardrails/rules";
 import { findHardcodedSecretKeys } from "../../constructs/guardrails/templates";
 import { EGRESS_NETWORK, type JobKey } from "../../contracts/services";
 import { MAX_KILL_TIMEOUT } from "../../contracts/singleton";
-import { BATCH, env, fromVault, GROUP, lease, planted, rendered, script, TASK, type Edits } from "./support/defects";
+import { BATCH, env, fromVault, GROUP, lease, planted, rendered, script, TASK, type Edits } from "./support/job-edits";
 
 const WORKER_GROUP = rendered("worker").TaskGroups![0];
 const KILL_TIMEOUT = WORKER_GROUP.Tasks![0].KillTimeout!;

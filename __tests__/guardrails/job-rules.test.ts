@@ -1,6 +1,7 @@
 import { JOB_RULES, jobViolations } from "../../constructs/guardrails/rules";
 import { JOB_KEYS } from "../../contracts/services";
-import { BATCH, DEFECTS, lease, planted, rendered, TASK, type Edits } from "./support/defects";
+import { DEFECTS } from "./support/defects";
+import { BATCH, lease, planted, rendered, TASK, type Edits } from "./support/job-edits";
 
 test.each(JOB_KEYS)("the job %s passes every guardrail rule", (key) => {
   expect(jobViolations(rendered(key))).toEqual([]);
