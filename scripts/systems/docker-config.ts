@@ -8,6 +8,7 @@ import { Duration } from "../../contracts/units";
 import type { ProcessEnvVariables } from "../command/io";
 import { DOCKER_HUB, OAUTH_REFRESH_TOKEN_USERNAME, canonicalRegistryName, type RegistryCredentials } from "./registry";
 import { run } from "./run";
+import { allowInDryRun } from "../command/write-guard";
 
 /** The key for Docker Hub's login, both in Docker's config file and in credential helpers. */
 export const DOCKER_HUB_AUTH_KEY = "https://index.docker.io/v1/";
@@ -75,12 +76,14 @@ async function queryCredentialHelper(
   registry: string,
   variables: ProcessEnvVariables,
 ): Promise<RegistryCredentials | undefined> {
-  const output = await run(helper, ["get"], {
-    input: registry === DOCKER_HUB ? DOCKER_HUB_AUTH_KEY : registry,
-    env: variables,
-    accept: [0, 1],
-    signal: AbortSignal.timeout(HELPER_TIMEOUT.milliseconds),
-  }).then(
+  const output = await allowInDryRun("read", () =>
+    run(helper, ["get"], {
+      input: registry === DOCKER_HUB ? DOCKER_HUB_AUTH_KEY : registry,
+      env: variables,
+      accept: [0, 1],
+      signal: AbortSignal.timeout(HELPER_TIMEOUT.milliseconds),
+    }),
+  ).then(
     (result) => result.output,
     () => "",
   );

@@ -3,6 +3,7 @@
  * all apply.
  */
 import { spawn } from "node:child_process";
+import { refuseInDryRun } from "../command/write-guard";
 
 /** Why a Docker command failed. */
 type DockerFailureReason = "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
@@ -96,6 +97,7 @@ export class DockerClient {
    * @throws DockerError when the CLI is missing or the daemon does not respond
    */
   async call(args: readonly string[], { signal, input }: DockerCallOptions = {}): Promise<DockerCommandResult> {
+    refuseInDryRun(`run docker ${args[0]}`);
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], {
       env: this.variables,
@@ -141,6 +143,7 @@ export class DockerClient {
    * command, not this process.
    */
   runInteractive(args: readonly string[]): Promise<number> {
+    refuseInDryRun(`run docker ${args[0]}`);
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], { env: this.variables, stdio: "inherit" });
     const wait = (): void => undefined;
@@ -157,6 +160,7 @@ export class DockerClient {
     onLine: (line: string) => void,
     { signal, input }: DockerCallOptions = {},
   ): Promise<number> {
+    refuseInDryRun(`run docker ${args[0]}`);
     const [program, ...before] = this.command;
     const child = spawn(program, [...before, ...args], {
       env: this.variables,

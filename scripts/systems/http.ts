@@ -121,9 +121,10 @@ export interface ClockOffset {
 
 /** Sends one HTTP request. @throws Unreachable when there is no HTTP response */
 export function request(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
-  return (options.method ?? "GET") === "GET"
-    ? sendRequest(url, options)
-    : runGuardedWrite(() => sendRequest(url, options));
+  const { method = "GET" } = options;
+  if (method === "GET" || method === "HEAD") return sendRequest(url, options);
+  // Name only the host: a webhook's path is a secret.
+  return runGuardedWrite(() => sendRequest(url, options), `send a ${method} request to ${new URL(url).host}`);
 }
 
 function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse> {

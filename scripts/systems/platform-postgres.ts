@@ -8,6 +8,7 @@ import type { Connection } from "./connection";
 import { omitCredentialVariables } from "./credentials";
 import type { SqlDatabase } from "./legacy/psql";
 import { runScript } from "./ssh";
+import { isDryRun } from "../command/write-guard";
 
 /** Returns the folder of Postgres' volume on the data node. */
 export function postgresVolumeFolder({ nodes, dataPlane }: Environment): string {
@@ -32,7 +33,7 @@ done
 [ -n "$container" ] || fail ${quoteShellWord(`no container uses ${volume}: Postgres is not running on this node`)}`;
 }
 
-/** Returns a SQL client for the app's database, on the node that runs Postgres (the data node). */
+/** Returns a SQL client for the app's database on the data node. In a dry run, its sessions are read-only. */
 export function connectToPlatformDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { env } = connection;
   const name = env.dataPlane.node;
@@ -46,7 +47,7 @@ export LC_ALL=C
 container=$(${buildPostgresContainerIdCommand(env)})
 [ -n "$container" ] || { echo ${quoteShellWord(`Postgres is not running on ${name}`)} >&2; exit 1; }
 docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
-${sql}
+${isDryRun() ? "SET default_transaction_read_only = on;\n" : ""}${sql}
 GVFX_END_OF_SQL
 exit`,
         { variables: omitCredentialVariables(connection.variables), signal },

@@ -14,6 +14,7 @@ import {
   type TransportOptions,
 } from "./http";
 import { isPrivateUrl } from "./proxy";
+import { allowInDryRun } from "../command/write-guard";
 
 export interface RegistryCredentials {
   readonly username: string;
@@ -298,7 +299,9 @@ export class RegistryClient {
       const headers = { "content-type": "application/x-www-form-urlencoded" };
       options = { method: "POST", headers, body: new URLSearchParams(form).toString() };
     } else for (const [name, value] of Object.entries(wanted)) realm.searchParams.set(name, value);
-    const response = await request(realm.href, { ...this.transportFor(realm), ...options });
+    const response = await allowInDryRun("temporary", () =>
+      request(realm.href, { ...this.transportFor(realm), ...options }),
+    );
     if (response.status === 401 || response.status === 403) return undefined;
     const { token, access_token: accessToken } = tokenSchema.parse(requireJson(response, realm.host));
     return `Bearer ${token ?? accessToken ?? ""}`;

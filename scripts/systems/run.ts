@@ -1,7 +1,7 @@
 /** Runs a program and keeps its output. When it fails, the error shows the last lines. */
 import { spawn } from "node:child_process";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { runGuardedWrite, combineWithClaimRevokedSignal } from "../command/write-guard";
 
@@ -51,8 +51,9 @@ export class RunFailed extends Error {
  * @throws Error when the program is not installed
  */
 export function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
-  return runGuardedWrite(() =>
-    runProgram(program, args, { ...options, signal: combineWithClaimRevokedSignal(options.signal) }),
+  return runGuardedWrite(
+    () => runProgram(program, args, { ...options, signal: combineWithClaimRevokedSignal(options.signal) }),
+    `run ${basename(program)}`,
   );
 }
 

@@ -15,7 +15,7 @@ import {
   type SshTarget,
 } from "./ssh";
 import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
-import { currentWriteGuard } from "../command/write-guard";
+import { refuseInDryRun, currentWriteGuard } from "../command/write-guard";
 
 /** Characters of stderr that are kept. */
 const MAX_ERROR_LENGTH = 4_000;
@@ -52,6 +52,7 @@ export async function streamBetweenNodes(
   { from, script, to, command }: StreamEndpoints,
   { variables, signal, onBytes, checkPrompt, program = "ssh" }: StreamOptions = {},
 ): Promise<number> {
+  refuseInDryRun(`stream from ${from.name} to ${to.name}`);
   await currentWriteGuard()?.check();
   if (signal?.aborted) throw new SshFailure("interrupted", `${from.name} was not contacted: interrupted`);
   const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));

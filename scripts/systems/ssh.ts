@@ -12,7 +12,7 @@ import { createInterface } from "node:readline";
 import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
-import { runGuardedWrite, combineWithClaimRevokedSignal } from "../command/write-guard";
+import { allowInDryRun, refuseInDryRun, runGuardedWrite, combineWithClaimRevokedSignal } from "../command/write-guard";
 
 /** SSH connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -137,8 +137,9 @@ export async function runScript(target: SshTarget, script: string, options: RunS
     const knownHosts = join(folder, "known_hosts");
     await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
     const signal = combineWithClaimRevokedSignal(options.signal);
-    return await runGuardedWrite(() =>
-      run(target, buildSshArguments(target, knownHosts), script, { ...options, signal }),
+    return await runGuardedWrite(
+      () => run(target, buildSshArguments(target, knownHosts), script, { ...options, signal }),
+      `run a script on ${target.name}`,
     );
   } finally {
     await rm(folder, { recursive: true, force: true });
@@ -219,7 +220,9 @@ export async function promptForTailscaleSshApproval(
   targets: readonly SshTarget[],
   options: RunScriptOptions = {},
 ): Promise<void> {
-  const results = await Promise.allSettled(targets.map((target) => runScript(target, "", options)));
+  const results = await Promise.allSettled(
+    targets.map((target) => allowInDryRun("read", () => runScript(target, "", options))),
+  );
   for (const result of results)
     if (result.status === "rejected" && result.reason instanceof SshFailure && result.reason.reason === "approval")
       throw result.reason;
@@ -235,6 +238,7 @@ export async function runInteractive(
   command: readonly string[],
   { terminal, program = "ssh" }: { readonly terminal: boolean; readonly program?: string },
 ): Promise<number> {
+  refuseInDryRun(`run a command on ${target.name}`);
   const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));
   try {
     const knownHosts = join(folder, "known_hosts");

@@ -8,6 +8,7 @@ import {
   type RequestOptions,
   type TransportOptions,
 } from "./http";
+import { allowInDryRun } from "../command/write-guard";
 
 export const TAILSCALE_API = "https://api.tailscale.com";
 
@@ -84,11 +85,13 @@ export class TailscaleClient {
    * Requires the policy_file:read scope.
    */
   async validatePolicy(policy: unknown): Promise<string[]> {
-    const response = await this.send("acl/validate", {
-      method: "POST",
-      body: JSON.stringify(policy),
-      headers: { "content-type": "application/json" },
-    });
+    const response = await allowInDryRun("read", () =>
+      this.send("acl/validate", {
+        method: "POST",
+        body: JSON.stringify(policy),
+        headers: { "content-type": "application/json" },
+      }),
+    );
     if (response.status === 401 || response.status === 403)
       throw new TailscaleAccessDenied(response.status, "to validate a policy");
     // Read validation errors from both 400 (the policy is unparsable) and 200 with a message (its tests fail).
@@ -160,12 +163,14 @@ export class TailscaleClient {
       grant_type: "client_credentials",
       ...narrowing,
     });
-    const response = await request(`${this.base}/api/v2/oauth/token`, {
-      ...this.transport,
-      method: "POST",
-      body: form.toString(),
-      headers: { "content-type": "application/x-www-form-urlencoded" },
-    });
+    const response = await allowInDryRun("temporary", () =>
+      request(`${this.base}/api/v2/oauth/token`, {
+        ...this.transport,
+        method: "POST",
+        body: form.toString(),
+        headers: { "content-type": "application/x-www-form-urlencoded" },
+      }),
+    );
     if (response.status === 400 || response.status === 401 || response.status === 403)
       throw new TailscaleAccessDenied(response.status, "the OAuth client");
     if (response.status !== 200) throw new UnexpectedResponse(response.status, "Tailscale's OAuth service");

@@ -26,6 +26,7 @@ import { runScript } from "../../systems/ssh";
 import { uploadFile, type LocalFileWithChecksum } from "../../systems/upload";
 import { wrapRemoteShellScript } from "../restore/node/shell";
 import { buildImportModeSql, BACKUP_LAG_ALERT_MUTE_DURATION, type PostgresImportModeControl } from "./import-mode";
+import { allowInDryRun } from "../../command/write-guard";
 
 export interface FolderFreeSpace {
   readonly node: string;
@@ -106,9 +107,10 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
       variables: omitCredentialVariables(connection.variables),
       signal,
     });
+  const read: typeof run = (node, script) => allowInDryRun("read", () => run(node, script));
   const query = async (node: AppNode, name: "disk" | "used", path: string): Promise<string> =>
     (
-      await run(
+      await read(
         node,
         loadShellScript("scripts/data/convex/inspect-disks.sh", { QUERY: `${name} ${quoteShellWord(path)}` }),
       )
@@ -149,8 +151,10 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
         readDisk(backupNode, backupVolume),
         readDisk(backupNode, env.nomad.dataDir),
         query(dataNode, "used", objectVolume),
-        connectToPlatformDatabase(connection, signal).query(
-          `SELECT sum(pg_database_size(oid)) FROM pg_database; SELECT pg_database_size('${database}');`,
+        allowInDryRun("read", () =>
+          connectToPlatformDatabase(connection, signal).query(
+            `SELECT sum(pg_database_size(oid)) FROM pg_database; SELECT pg_database_size('${database}');`,
+          ),
         ),
       ]);
       return {
@@ -169,7 +173,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
         ENDED_FILE: STREAM_FILES.ended,
         MARK_FILE: STREAM_FILES.mark,
       });
-      return backupStateSchema.parse(parseFields(await run(backupNode, script)));
+      return backupStateSchema.parse(parseFields(await read(backupNode, script)));
     },
     async requestBaseBackup() {
       await run(backupNode, `rm -f ${importUntil}; touch ${quoteShellWord(`${backupVolume}/base-due`)}`);

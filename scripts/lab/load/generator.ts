@@ -7,6 +7,7 @@ import http from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { RequestTally, type RequestFailureKind, type LoadTestResult } from "./tally";
+import { refuseInDryRun } from "../../command/write-guard";
 
 interface LoadTestOptions {
   /** Base URL of the service, such as "http://127.0.0.1:18787". */
@@ -150,6 +151,7 @@ function sendOnce({
   timeout,
   headers,
 }: LoadRequest): Promise<{ kind: RequestFailureKind; detail: string } | undefined> {
+  refuseInDryRun("generate load");
   return new Promise((settle) => {
     let timedOut = false;
     const request = http.request({

@@ -8,6 +8,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { isolateGit } from "../../../images/git.cjs";
 import type { ProcessEnvVariables } from "../../command/io";
 import { parseJson } from "../../command/json";
+import { allowInDryRun, refuseInDryRun } from "../../command/write-guard";
 
 export const CONVEX_CONFIG_FILE = "convex.json";
 /** Default folder of the Convex functions, used unless convex.json names another. */
@@ -21,6 +22,8 @@ export type GitRunner = (args: readonly string[]) => Promise<string>;
 
 export function createGitRunner(variables: ProcessEnvVariables, signal: AbortSignal | undefined): GitRunner {
   return async (args) => {
+    const subcommand = args.find((arg) => !arg.startsWith("-") && !arg.includes("/")) ?? "";
+    refuseInDryRun(`run git ${subcommand}`);
     try {
       const { stdout } = await promisify(execFile)("git", [...args], {
         signal,
@@ -36,9 +39,7 @@ export function createGitRunner(variables: ProcessEnvVariables, signal: AbortSig
       } = error as Error & { readonly code?: string | number; readonly stderr?: string };
       if (code === "ENOENT")
         throw new Error("git is not installed, and is needed to fetch the app's functions. Fix: install it");
-      throw new Error(
-        `git ${args.find((arg) => !arg.startsWith("-") && !arg.includes("/")) ?? ""}: ${stderr.trim().split("\n").at(-1) || message}`,
-      );
+      throw new Error(`git ${subcommand}: ${stderr.trim().split("\n").at(-1) || message}`);
     }
   };
 }
@@ -47,12 +48,12 @@ const convexConfigSchema = z.object({ functions: z.string().optional() });
 
 /** Returns the repository paths that a Convex deploy needs. */
 export async function listConvexDeployPaths(git: GitRunner, repository: string, revision: string): Promise<string[]> {
-  const at = (path: string): Promise<string> =>
-    git(["-C", repository, "ls-tree", "--name-only", revision, "--", path.replace(/\/$/, "")]);
+  const read = (...args: string[]): Promise<string> => allowInDryRun("read", () => git(["-C", repository, ...args]));
+  const at = (path: string): Promise<string> => read("ls-tree", "--name-only", revision, "--", path.replace(/\/$/, ""));
   const settings =
     (await at(CONVEX_CONFIG_FILE)) === ""
       ? undefined
-      : parseJson(await git(["-C", repository, "show", `${revision}:${CONVEX_CONFIG_FILE}`]));
+      : parseJson(await read("show", `${revision}:${CONVEX_CONFIG_FILE}`));
   const functions =
     settings === undefined
       ? DEFAULT_FUNCTIONS_FOLDER
@@ -73,6 +74,7 @@ export async function extractConvexFunctions(
   revision: string,
   to: string,
 ): Promise<void> {
+  refuseInDryRun(`write ${to}`);
   const paths = await listConvexDeployPaths(git, repository, revision);
   await rm(to, { recursive: true, force: true });
   await mkdir(to, { recursive: true, mode: 0o700 });

@@ -11,6 +11,7 @@ import {
   type HttpResponse,
   type TransportOptions,
 } from "../http";
+import { allowInDryRun } from "../../command/write-guard";
 
 export interface ConsulServer {
   readonly name: string;
@@ -129,9 +130,9 @@ export class ConsulClient {
    * not support it.
    */
   async isAuthorized(resource: string, access: string, segment = ""): Promise<boolean | undefined> {
-    const response = await this.send("POST", "/v1/internal/acl/authorize", [
-      { Resource: resource, Access: access, Segment: segment },
-    ]);
+    const response = await allowInDryRun("read", () =>
+      this.send("POST", "/v1/internal/acl/authorize", [{ Resource: resource, Access: access, Segment: segment }]),
+    );
     if (response.status !== 200) return undefined;
     return z
       .array(z.object({ Allow: z.boolean() }))

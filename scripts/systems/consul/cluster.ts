@@ -12,6 +12,7 @@ import {
   type HttpResponse,
   type TransportOptions,
 } from "../http";
+import { allowInDryRun } from "../../command/write-guard";
 
 export interface ConsulKvEntry {
   readonly value: string;
@@ -52,6 +53,7 @@ const entrySchema = z.object({
     ModifyIndex: z.number(),
   }),
 });
+const authorizationSchema = z.tuple([z.object({ Allow: z.boolean() })]);
 const readSchema = z.object({ Results: z.array(entrySchema).nullable() });
 const sessionSchema = z.array(z.object({ Name: z.string(), Node: z.string(), TTL: z.string(), LockDelay: z.number() }));
 const healthSchema = z.array(
@@ -94,6 +96,15 @@ export class ConsulCluster {
     const { Results } = readSchema.parse(requireJson(await this.send("PUT", "/v1/txn?consistent", reads, true), what));
     if (Results?.length !== keys.length) throw new KeysHiddenByAcl(`the token may not read ${what}`);
     return Results.map(({ KV }) => KV);
+  }
+
+  /** Whether the token may write a key; undefined if the server lacks this endpoint, which Consul's UI uses. */
+  async mayWrite(key: string): Promise<boolean | undefined> {
+    const question = JSON.stringify([{ Resource: "key", Access: "write", Segment: key }]);
+    const response = await this.send("POST", "/v1/internal/acl/authorize", question, true);
+    if (response.status === 403) return false;
+    if (response.status === 404 || response.status === 405) return undefined;
+    return authorizationSchema.parse(requireJson(response, "Consul's authorizer"))[0].Allow;
   }
 
   /** Writes keys below a prefix in one transaction; undefined deletes a key. */
@@ -176,7 +187,7 @@ export class ConsulCluster {
   }
 
   private async send(
-    method: "GET" | "PUT" | "DELETE",
+    method: "GET" | "POST" | "PUT" | "DELETE",
     path: string,
     body?: string,
     isRead = method === "GET",
@@ -193,7 +204,9 @@ export class ConsulCluster {
       skip: ({ status }: HttpResponse) => status >= 500,
     };
     if (!isRead) return requestWithFailover("Consul", this.addresses, path, options);
-    const response = await requestHedged("Consul", this.addresses, path, { ...options, hedgeAfter: HEDGE_AFTER });
+    const response = await allowInDryRun("read", () =>
+      requestHedged("Consul", this.addresses, path, { ...options, hedgeAfter: HEDGE_AFTER }),
+    );
     this.addresses = [...new Set([response.address, ...this.addresses])];
     return response;
   }

@@ -13,6 +13,7 @@ import { runScript } from "../ssh";
 import type { CutoverSide } from "../sides";
 import { parseAdminKeyInstanceName } from "./admin-key";
 import { openAdminKeyStore } from "./admin-key-store";
+import { allowInDryRun } from "../../command/write-guard";
 
 /** Environment variable that supplies the legacy admin key when no command on the legacy host can print it. */
 const LEGACY_ADMIN_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
@@ -128,9 +129,11 @@ async function runLegacyKeyCommand({ env, variables, machine }: Connection): Pro
         `so legacy's Convex cannot be read; export the variable, or add the command, ` +
         `for example: docker compose exec -T backend ./generate_admin_key.sh`,
     );
-  const lines = await runScript(machine(LEGACY_MACHINE_NAME), buildRunAsLoginUserScript(checkout, convexAdminKey), {
-    variables: omitCredentialVariables(variables),
-  });
+  const lines = await allowInDryRun("read", () =>
+    runScript(machine(LEGACY_MACHINE_NAME), buildRunAsLoginUserScript(checkout, convexAdminKey), {
+      variables: omitCredentialVariables(variables),
+    }),
+  );
   // Take the last line that is an admin key, because Convex's generate_admin_key.sh prints a heading first.
   const key = lines.map((line) => line.trim()).findLast((line) => parseAdminKeyInstanceName(line) !== undefined);
   if (!key)

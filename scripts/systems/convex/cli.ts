@@ -11,7 +11,7 @@ import { readText } from "../../../contracts/text-file";
 import type { ProcessEnvVariables } from "../../command/io";
 import { CONVEX_CONFIG_AND_PACKAGE_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
-import { currentWriteGuard, combineWithClaimRevokedSignal } from "../../command/write-guard";
+import { refuseInDryRun, currentWriteGuard, combineWithClaimRevokedSignal } from "../../command/write-guard";
 import { isPrivateUrl } from "../proxy";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
@@ -212,6 +212,7 @@ async function runCli(
   { variables, signal: interrupt, onLine = () => undefined, packageFolder = CONVEX_PACKAGE_FOLDER }: CliDependencies,
   input = "",
 ): Promise<void> {
+  refuseInDryRun(`run convex ${args[0]}`);
   const key = await access.adminKey();
   await currentWriteGuard()?.check();
   const signal = combineWithClaimRevokedSignal(interrupt);

@@ -1,5 +1,6 @@
 /** Calls a Convex function over HTTP. */
 import { request, type HttpResponse, type TransportOptions } from "../http";
+import { allowInDryRun } from "../../command/write-guard";
 
 export type FunctionKind = "query" | "mutation" | "action";
 
@@ -27,10 +28,13 @@ export function callFunction(
   args: object,
   { adminKey, format = "json", ...transport }: CallOptions,
 ): Promise<HttpResponse> {
-  return request(functionUrl(address, kind), {
-    ...transport,
-    method: "POST",
-    headers: { "content-type": "application/json", ...(adminKey ? { authorization: `Convex ${adminKey}` } : {}) },
-    body: JSON.stringify({ path, args, format }),
-  });
+  const send = (): Promise<HttpResponse> =>
+    request(functionUrl(address, kind), {
+      ...transport,
+      method: "POST",
+      headers: { "content-type": "application/json", ...(adminKey ? { authorization: `Convex ${adminKey}` } : {}) },
+      body: JSON.stringify({ path, args, format }),
+    });
+  // Convex runs a query without write access.
+  return kind === "query" ? allowInDryRun("read", send) : send();
 }

@@ -21,6 +21,7 @@ import { readStackOutputs } from "../terraform/state-outputs";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { listLabProbeHosts } from "./probe-hosts";
 import { writeLabIdentityFile } from "./ssh-login";
+import { allowInDryRun } from "../../command/write-guard";
 
 /**
  * Response timeout before trying the next server. The lab is local, so a server that takes longer is paused or
@@ -140,7 +141,8 @@ export function connectToLab(
       const device = machines.find(({ role }) => role === (lab.tailnet ? "operator" : "device"))!;
       const url = `http://${address}:${port}${path}`;
       const curl = ["curl", "--silent", "--show-error", "--fail", "--max-time", `${STATE_TIMEOUT.seconds}`, url];
-      return JSON.parse(await engine.text(["exec", device.container, ...curl], { signal })) as unknown;
+      const text = await allowInDryRun("read", () => engine.text(["exec", device.container, ...curl], { signal }));
+      return JSON.parse(text) as unknown;
     },
   };
   return connection;

@@ -5,6 +5,7 @@ import type { Environment, Lab } from "../../../environments/schema";
 import { replaceFile } from "../replace-file";
 import { readLabEndpointsAndCredentials, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
+import { allowInDryRun } from "../../command/write-guard";
 
 export const SSH_FOLDER = ".gvfx/lab/ssh";
 
@@ -39,8 +40,8 @@ export function writeSshLoginFiles(env: Environment, lab: Lab, access: LabEndpoi
   const folder = resolve(SSH_FOLDER);
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];
   // Replace the files atomically: a concurrent ssh process may be reading them.
-  replaceFile(key, access.sshPrivateKey, { secret: true });
-  replaceFile(hosts, formatKnownHosts(listSshEndpoints(env, lab), access.hostKeys));
+  allowInDryRun("cache", () => replaceFile(key, access.sshPrivateKey, { secret: true }));
+  allowInDryRun("cache", () => replaceFile(hosts, formatKnownHosts(listSshEndpoints(env, lab), access.hostKeys)));
   return ["-i", key, "-o", "IdentitiesOnly=yes", "-o", `UserKnownHostsFile=${hosts}`];
 }
 

@@ -1,7 +1,7 @@
 /** Finds out how the Convex backend on the legacy host stores its data, from its process or container. */
 import { loadShellScript } from "../../../constructs/shell-script";
 import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
-import { IMPORT_LOGIN_SHELL_PATH_SCRIPT, type ScriptRunner } from "./shell";
+import { IMPORT_LOGIN_SHELL_PATH_SCRIPT, markReadOnly, type ScriptRunner } from "./shell";
 
 /** Convex's environment variable for the number of rows that an export reads at a time. */
 export const EXPORT_PAGE_SIZE_VARIABLE = "EXPORT_WORKER_PAGE_SIZE";
@@ -39,7 +39,9 @@ export async function inspectLegacyConvexBackend(run: ScriptRunner, url: string)
     PORT: new URL(url).port || "80",
     PAGE_SIZE_VARIABLE: EXPORT_PAGE_SIZE_VARIABLE,
   });
-  const lines = await run([IMPORT_LOGIN_SHELL_PATH_SCRIPT, PROCESS_INSPECTION_SHELL_FUNCTIONS, script].join("\n"));
+  const lines = await markReadOnly(run)(
+    [IMPORT_LOGIN_SHELL_PATH_SCRIPT, PROCESS_INSPECTION_SHELL_FUNCTIONS, script].join("\n"),
+  );
   const field = (name: string): string | undefined =>
     lines.find((line) => line.startsWith(`${name} `))?.slice(name.length + 1);
   const store = field("store");

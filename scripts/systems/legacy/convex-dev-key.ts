@@ -3,7 +3,7 @@ import { z } from "zod";
 import { quoteShellWord } from "../../../contracts/shell";
 import { decodeTextBytes } from "../../../contracts/text-file";
 import { parseJson } from "../../command/json";
-import { BASE_SHELL_FUNCTIONS, type ScriptRunner } from "./shell";
+import { BASE_SHELL_FUNCTIONS, markReadOnly, type ScriptRunner } from "./shell";
 
 const deploymentConfigSchema = z.object({ adminKey: z.string(), deploymentName: z.string().optional() });
 
@@ -13,7 +13,7 @@ const deploymentConfigSchema = z.object({ adminKey: z.string(), deploymentName: 
  * @param run runs a script in the checkout, as the login user
  */
 export async function readConvexDevAdminKey(run: ScriptRunner, url: string): Promise<string | undefined> {
-  const lines = await run(`${BASE_SHELL_FUNCTIONS}
+  const lines = await markReadOnly(run)(`${BASE_SHELL_FUNCTIONS}
 name=$(curl -fs -m 30 ${quoteShellWord(`${url.replace(/\/+$/, "")}/instance_name`)} </dev/null) || exit 0
 case "$name" in ''|*[!A-Za-z0-9_-]*) exit 0 ;; esac
 for file in .convex/local/default/config.json "$HOME"/.convex/*convex-backend-state/"$name"/config.json; do

@@ -1,6 +1,7 @@
 /** Scripts that run psql on the legacy host. */
 import { quoteShellWord } from "../../../contracts/shell";
 import { IMPORT_LOGIN_SHELL_PATH_SCRIPT } from "./shell";
+import { isDryRun } from "../../command/write-guard";
 
 /** Session settings that fix the output format, so that row hashes are comparable between Postgres servers. */
 const SESSION_OPTIONS =
@@ -12,12 +13,15 @@ export const wrapInBash = (body: string): string =>
 
 export const PSQL_COMMAND = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 
+/** Returns libpq options. In a dry run they make Postgres itself refuse a write, even in SQL that is marked as a read. */
+const sessionOptions = (): string => `${SESSION_OPTIONS}${isDryRun() ? " -c default_transaction_read_only=on" : ""}`;
+
 /**
  * Returns an `export` command that points Postgres client programs at a database.
  * @param variables from `formatLibpqEnvAssignments`
  */
 export const libpqExportCommand = (variables: string): string =>
-  `export ${variables} PGOPTIONS=${quoteShellWord(SESSION_OPTIONS)} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
+  `export ${variables} PGOPTIONS=${quoteShellWord(sessionOptions())} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
 
 export const buildPsqlScript = (variables: string, sql: string): string =>
   `${libpqExportCommand(variables)}\n${PSQL_COMMAND} <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;

@@ -1,7 +1,7 @@
 /** Read-only checks that the legacy host supports every operation that the migration to Nomad will run on it. */
 import { quoteShellWord } from "../../../contracts/shell";
 import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
-import { LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";
+import { LOGIN_ENVIRONMENT_SCRIPT, markReadOnly, type ScriptRunner } from "./shell";
 import { DATABASE_WRITER_PROCESSES, type HostStatus } from "./types";
 
 interface HostRequirements {
@@ -31,7 +31,7 @@ export async function findReadinessProblems(
     some
       .map((probe) => `if (${probe.test}) </dev/null >/dev/null 2>&1; then echo ok ${probes.indexOf(probe)}; fi`)
       .join("\n");
-  const lines = await run(
+  const lines = await markReadOnly(run)(
     `(\n${PROCESS_INSPECTION_SHELL_FUNCTIONS}\n${tests(inSession)}\n)\n${LOGIN_ENVIRONMENT_SCRIPT}\nload_login_environment\n${tests(inLogin)}`,
   );
   return probes.filter((_, index) => !lines.includes(`ok ${index}`)).map(({ problem }) => problem);

@@ -4,6 +4,7 @@
  */
 import { loadShellScript } from "../../../constructs/shell-script";
 import { quoteShellWord } from "../../../contracts/shell";
+import { allowInDryRun } from "../../command/write-guard";
 
 /** Here-document delimiter, chosen not to match any line of an env file. */
 const HEREDOC_DELIMITER = "GVFX_END_OF_SCRIPT";
@@ -24,6 +25,12 @@ export const createCheckoutScriptRunner =
   (run: ScriptRunner, checkout: string): ScriptRunner =>
   (body) =>
     run(wrapToRunInCheckout(checkout, body));
+
+/** Returns a runner that also works in a dry run. Pass it only scripts that change nothing. */
+export const markReadOnly =
+  (run: ScriptRunner): ScriptRunner =>
+  (script) =>
+    allowInDryRun("read", () => run(script));
 
 export function wrapToRunInCheckout(checkout: string, body: string): string {
   return [

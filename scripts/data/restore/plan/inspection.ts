@@ -7,6 +7,7 @@ import { retry } from "../../../../runtime/shared/retry";
 import type { RestoreClients } from "../restore-access";
 import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
 import type { NodeFacts, RestoreFacts, UnreachableNode } from "../types";
+import { allowInDryRun } from "../../../command/write-guard";
 
 /** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
 const LEADER_UNREACHABLE = /^rpc error(?!.*(?:permission denied|acl token))/is;
@@ -29,10 +30,12 @@ export function inspectNodes(
         return parseNodeFacts(
           name,
           volumesRoot,
-          await runScript(access.machine(name), buildInspectNodeScript(volumesRoot, access.references), {
-            variables: access.sshVariables,
-            signal,
-          }),
+          await allowInDryRun("read", () =>
+            runScript(access.machine(name), buildInspectNodeScript(volumesRoot, access.references), {
+              variables: access.sshVariables,
+              signal,
+            }),
+          ),
         );
       } catch (error) {
         if (signal?.aborted) throw error;

@@ -11,6 +11,7 @@ import { runScript } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
 import { buildPullImageCommand, wrapRemoteShellScript } from "../node/shell";
 import type { RestoreFacts, RestorePlan, RestoreProblem } from "../types";
+import { allowInDryRun } from "../../../command/write-guard";
 
 type ImageContext = Pick<RestoreCommandContext, "env" | "access" | "signal">;
 
@@ -76,9 +77,11 @@ async function readImageVersions(
   const print = quoteShellWord(`postgres --version && { ${COLLATION_VERSION_COMMAND}; }`);
   const script = `docker image inspect ${quoteShellWord(image)} >/dev/null 2>&1 || ${mayPull ? buildPullImageCommand(image) : "{ echo absent; return; }"}
 docker run --rm --log-driver none --network none --entrypoint /bin/sh ${quoteShellWord(image)} -c ${print}`;
-  const [version, collation] = await runScript(access.machine(node), wrapRemoteShellScript(script), {
-    variables: access.sshVariables,
-    signal,
-  });
+  const inspect = (): Promise<string[]> =>
+    runScript(access.machine(node), wrapRemoteShellScript(script), {
+      variables: access.sshVariables,
+      signal,
+    });
+  const [version, collation] = await (mayPull ? inspect() : allowInDryRun("temporary", inspect));
   return version === "absent" ? undefined : { major: Number(/\d+/.exec(version)), collation };
 }

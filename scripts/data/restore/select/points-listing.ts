@@ -22,6 +22,7 @@ import {
   type ResticRepository,
 } from "../node/repository";
 import { wrapRemoteShellScript } from "../node/shell";
+import { isDryRun } from "../../../command/write-guard";
 
 /**
  * Folder in the backup volume that caches manifests as `<snapshot id>.json`. The cache avoids starting restic, which
@@ -74,7 +75,7 @@ awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); pr
 
 /**
  * Returns a script that prints each backup's manifest after a line "point ID", or "none ID" if it has none. It caches
- * the manifests if the disk is writable.
+ * the manifests if the disk is writable, except in a dry run.
  */
 export function buildPrintManifestsScript(
   repository: ResticRepository,
@@ -85,15 +86,16 @@ export function buildPrintManifestsScript(
 printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
 for id in *; do printf '%s %s\\n' "$id" "$(tr -d '\\n' <"$id")"; done
 rm -r "$PWD"`;
+  const store = `mkdir "$cache" 2>/dev/null || true
+  { printf '%s\\n' "$manifest" >"$cache/$id.$$" && mv "$cache/$id.$$" "$cache/$id.json" || rm -f "$cache/$id.$$"; } 2>/dev/null || true`;
   return wrapRemoteShellScript(
     `${scriptPreamble(volumesRoot)}
 cache=$volume/${MANIFEST_CACHE_FOLDER}
-mkdir "$cache" 2>/dev/null || true
 ${resticDockerCommand(repository, "sh")} -ec ${quoteShellWord(dump)} >"$secrets/manifests"
 while read -r id manifest; do
   [ -n "$manifest" ] || { echo "none $id"; continue; }
   printf 'point %s\\n%s\\n' "$id" "$manifest"
-  { printf '%s\\n' "$manifest" >"$cache/$id.$$" && mv "$cache/$id.$$" "$cache/$id.json" || rm -f "$cache/$id.$$"; } 2>/dev/null || true
+  ${isDryRun() ? "" : store}
 done <"$secrets/manifests"`,
     buildResticSecretFiles(repository),
   );

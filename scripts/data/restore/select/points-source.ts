@@ -20,6 +20,7 @@ import {
   type BackupRepositoryLocation,
   type UnreachableNode,
 } from "../types";
+import { allowInDryRun } from "../../../command/write-guard";
 
 /** How long to wait for the other nodes to connect once one node has listed its backups. SSH's own timeout is 5 s. */
 const CONNECT_GRACE = Duration.ms(1_500);
@@ -179,7 +180,10 @@ async function runListingScript(
   onLine?: () => void,
 ): Promise<string[]> {
   try {
-    return await runScript(access.machine(node), text, { variables: access.sshVariables, signal, onLine });
+    // restic reads without a lock, in a container that is removed. Docker pulls its image if the node lacks it.
+    return await allowInDryRun("temporary", () =>
+      runScript(access.machine(node), text, { variables: access.sshVariables, signal, onLine }),
+    );
   } catch (error) {
     if (error instanceof SshFailure && error.reason === "other")
       throw new Error(`the backups cannot be read on ${node}: ${error.message}`);

@@ -18,6 +18,7 @@ import {
   type GitRunner,
 } from "../../../systems/app/repository";
 import { refuseExampleHost } from "../../../systems/example-hosts";
+import { allowInDryRun } from "../../../command/write-guard";
 
 type PinnedApp = NonNullable<Environment["dataMove"]["app"]>;
 
@@ -72,10 +73,13 @@ async function checkoutAppSource(
   folder: string,
   git: GitRunner,
 ): Promise<ConvexFunctionsSourceCode> {
+  // Without --no-optional-locks, `git status` rewrites the checkout's index.
+  const read = (...args: string[]): Promise<string> =>
+    allowInDryRun("read", () => git(["--no-optional-locks", "-C", folder, ...args]));
   const revision =
     pinned?.from === "repository"
       ? pinned.revision
-      : await git(["-C", folder, "rev-parse", "HEAD"]).catch((error: Error) => {
+      : await read("rev-parse", "HEAD").catch((error: Error) => {
           throw new ProblemError(
             "no-checkout",
             { folder },
@@ -85,21 +89,13 @@ async function checkoutAppSource(
   return {
     name: `${revision} of ${folder}`,
     async check() {
-      await git(["-C", folder, "cat-file", "-e", `${revision}^{commit}`]).catch((error: Error) => {
+      await read("cat-file", "-e", `${revision}^{commit}`).catch((error: Error) => {
         throw new Error(
           `${folder} does not have the commit ${revision} that the environment pins (dataMove.app.revision; ` +
             `${error.message}); fetch it there: git -C ${folder} fetch origin ${revision}`,
         );
       });
-      const changed = await git([
-        "-C",
-        folder,
-        "status",
-        "--porcelain",
-        "--",
-        DEFAULT_FUNCTIONS_FOLDER,
-        CONVEX_CONFIG_FILE,
-      ]);
+      const changed = await read("status", "--porcelain", "--", DEFAULT_FUNCTIONS_FOLDER, CONVEX_CONFIG_FILE);
       if (changed !== "")
         throw new Error(
           `${folder} has changes in ${DEFAULT_FUNCTIONS_FOLDER} or ${CONVEX_CONFIG_FILE} that are not committed, ` +
@@ -140,7 +136,7 @@ function repositoryAppSource(
   return {
     name: `${revision} of ${repository}`,
     async check() {
-      await ensureFetched().catch((error: Error) => {
+      await allowInDryRun("cache", ensureFetched).catch((error: Error) => {
         throw new Error(`${error.message}. A local checkout also works: --app-source FOLDER`);
       });
       await listConvexDeployPaths(git, cache, revision);

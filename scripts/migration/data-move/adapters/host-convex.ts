@@ -4,7 +4,7 @@
 import { z } from "zod";
 import { parseJson } from "../../../command/json";
 import type { DataMoveClients } from "../clients";
-import { BASE_SHELL_FUNCTIONS, createCheckoutScriptRunner } from "../../../systems/legacy/shell";
+import { BASE_SHELL_FUNCTIONS, createCheckoutScriptRunner, markReadOnly } from "../../../systems/legacy/shell";
 import { functionUrl } from "../../../systems/convex/functions";
 
 /** Request body that lists Convex's imports: the same query as in `ConvexInstance.imports`. */
@@ -41,7 +41,10 @@ export function createConvexImportListerOnLegacyHost({
   run,
 }: HostConvexOptions): DataMoveClients["importsFromHost"] {
   return async (url) => {
-    const lines = await createCheckoutScriptRunner(run, checkout)(listImportsScript(url, await adminKey()));
+    const lines = await createCheckoutScriptRunner(
+      markReadOnly(run),
+      checkout,
+    )(listImportsScript(url, await adminKey()));
     const encoded = lines.find((line) => line.startsWith("answer "))?.slice("answer ".length) ?? "";
     const text = Buffer.from(encoded, "base64").toString("utf8");
     const [body, status] = [text.slice(0, text.lastIndexOf("\n")), text.slice(text.lastIndexOf("\n") + 1)];

@@ -4,6 +4,7 @@ import { createSqlKillSwitchClient, TradingAgentConfigMissing } from "../../../s
 import { buildSqlQueryScript } from "../../../systems/legacy/psql";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
 import type { LegacyTradeStore } from "../clients";
+import { allowInDryRun } from "../../../command/write-guard";
 
 /**
  * SQL that maps the id of each trade with unfinished executions to whether all of those executions have an exchange
@@ -38,8 +39,8 @@ export function createLegacyTradeStore({
   return {
     async pendingOrders() {
       if (!(await isUsed())) return [];
-      const [books, ids] = await query(
-        `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;${APP_TRADING_STATE_SQL};${ORDER_IDS_SQL};`,
+      const [books, ids] = await allowInDryRun("read", () =>
+        query(`BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;${APP_TRADING_STATE_SQL};${ORDER_IDS_SQL};`),
       );
       const hasOrderId = JSON.parse(ids) as Readonly<Record<string, boolean>>;
       return (JSON.parse(books) as AppTradingState).orders.map((order) => ({
