@@ -15,6 +15,7 @@ import { createCommandActionFactory } from "../systems/command-context";
 import { imageLockPath } from "../systems/image-lock";
 import type { CommandIo } from "../command/io";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
+import { declareModes } from "../command/modes";
 import { collectFileReferences } from "./hcl/file-references";
 import { renderJobHcl } from "./hcl/job";
 import { insertLockFileDigestLookups, withDigestPlaceholders } from "./hcl/lock-references";
@@ -31,7 +32,7 @@ function renderJobs(environment: Environment, lock: ImageLock): ApiJob[] {
 }
 
 export function renderCommand(environment: () => Environment, io: CommandIo = {}): Command {
-  return declareExitCodes(new Command("render"), { onError: EXIT_CODE.failed })
+  return declareModes(declareExitCodes(new Command("render"), { onError: EXIT_CODE.failed }), "reads")
     .description("write each Nomad job as deploy/nomad/<job>.nomad.json")
     .option("--out <folder>", `output folder (default: "${JOB_FOLDER}")`)
     .option("--hcl", `also write <job>.nomad.hcl; except for production, by default to ${JOB_FOLDER}.<environment>`)

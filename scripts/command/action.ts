@@ -5,6 +5,7 @@ import { ExitError, CommandInterrupted, UserError } from "./errors";
 import { EXIT_CODE, readExitCodes } from "./exit-codes";
 import { withInterruptSignal } from "./interrupt";
 import type { ResolvedCommandIo } from "./io";
+import { runInMode } from "./modes";
 
 /** A handler's result: the command's exit code. @default EXIT_CODE.ok */
 export type HandlerResult = number | undefined | void | Promise<number | undefined | void>;
@@ -25,7 +26,7 @@ export interface ActionOptions<Context> {
 }
 
 /**
- * Runs a command's handler, and sets the process's exit code from its result.
+ * Runs a command's handler, as a dry run if its mode is one, and sets the process's exit code from its result.
  * @throws ExitError if the handler throws
  */
 export async function runAction<Context extends ResolvedCommandIo>(
@@ -38,7 +39,7 @@ export async function runAction<Context extends ResolvedCommandIo>(
     const context = createContext(signal);
     signal.addEventListener("abort", () => interrupt?.notice && context.logError(interrupt.notice(context)));
     try {
-      process.exitCode = (await handler(context)) ?? EXIT_CODE.ok;
+      process.exitCode = (await runInMode(command, () => handler(context))) ?? EXIT_CODE.ok;
     } catch (error) {
       const interrupted = signal.aborted || error instanceof CommandInterrupted;
       throw new ExitError(

@@ -11,10 +11,11 @@ import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { GVFX_BASE_COMMAND, gvfxInvocation } from "../command/invocation";
 import { EXIT_CODE, declareExitCodes } from "../command/exit-codes";
-import { promptLine } from "../command/terminal";
+import { findPrompt, requireAnswerable, type Ask } from "../command/confirm";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { errorMessage } from "../command/format";
+import { declareModes } from "../command/modes";
 import { SecretValueSource, type SecretValueSourceDependencies } from "../keys/secrets/value-source";
 import { readSecretInput } from "../keys/secrets/init";
 import { connect } from "../systems/connect";
@@ -54,9 +55,9 @@ export interface DeployCommandDependencies
   readonly checkHealth: PlatformHealthCheck;
   /**
    * Prompts the operator. Set it to undefined to disable prompts.
-   * @default a terminal prompt if standard input is a TTY
+   * @default a terminal prompt, if there is a terminal
    */
-  readonly ask?: DeployStacksOptions["ask"];
+  readonly ask?: Ask;
   /** Creates the Terraform client. @default `new Terraform(env)` */
   readonly terraform?: (env: Environment) => Terraform;
 }
@@ -78,8 +79,12 @@ Exit status: 0 all stacks are up to date, 1 a stack was not deployed, 130 interr
 
 export function deployCommand(environment: () => Environment, io: DeployCommandDependencies): Command {
   const { terraform = (env) => new Terraform(env) } = io;
-  const ask = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
-  return declareExitCodes(new Command("deploy"), { onError: EXIT_CODE.failed })
+  const ask = findPrompt(io);
+  return declareModes(declareExitCodes(new Command("deploy"), { onError: EXIT_CODE.failed }), {
+    "--plan [<stack> --yes --alone]": "writes",
+    "<stack> [--yes --alone]": "writes",
+    "[--yes --dotenv]": "writes",
+  })
     .description("plan, confirm and apply all stacks, or the named ones")
     .argument("[stack...]", `${STACK_IDS.join(", ")} (default: all, in this order)`)
     .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
@@ -104,16 +109,11 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             throw new Error(
               `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX_BASE_COMMAND} deploy STACK --plan ${reviewed}`,
             );
-          if (dotenv !== undefined && names.length > 0)
-            throw new Error(
-              "--dotenv applies only to a first deploy of all stacks, so nothing was deployed.\n" +
-                `Fix: name no stack, or run ${gvfxInvocation(env.name)} secrets init --dotenv ${dotenv}`,
-            );
-          const silent = yes || reviewed !== undefined;
-          if (!silent && !ask)
-            throw new Error(
-              "there is no terminal to ask for confirmation, so nothing was deployed.\nFix: add --yes, or --plan FILE with a reviewed plan",
-            );
+          const consent = { ask, accepted: yes || reviewed !== undefined };
+          requireAnswerable(consent, {
+            refusal: "Nothing was deployed",
+            flag: "--yes, or --plan FILE with a reviewed plan",
+          });
           const deployer = terraform(env);
           const { volumes = (to: Connection) => createVolumeInitializationClients(to, deployer) } = io;
           const options: DeployStacksOptions = {
@@ -128,7 +128,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
                 openRegistry: (host) => createOperatorRegistryClient(connection, host),
               }),
             terraform: deployer,
-            ask: silent ? undefined : ask,
+            consent,
             underClaim: createLockedApplyRunner({ connection, logError, signal, yes, ask }),
             reviewed,
             alone,

@@ -6,6 +6,7 @@ import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { parseList, parsePositiveInteger } from "../command/options";
 import { EXIT_CODE, declareExitCodes } from "../command/exit-codes";
+import { declareModes } from "../command/modes";
 import type { Connection, NetworkProbeHost } from "../systems/connection";
 import { requireLab } from "../systems/connect";
 import { registerAccessDrill } from "./access/command";
@@ -44,7 +45,11 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   const command = new Command("drill").description("inject faults and measure their effects");
   const run = createCommandActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
 
-  declareExitCodes(command.command("singleton"), { onError: EXIT_CODE.failed })
+  declareModes(declareExitCodes(command.command("singleton"), { onError: EXIT_CODE.failed }), {
+    "--continue --cases [--repeat --skip-long --again]": "writes",
+    "--continue [--again]": "writes",
+    "[--cases --repeat --skip-long]": "writes",
+  })
     .description("run the same faults against the worker with and without its lease")
     .addOption(new Option("--cases <ids>", "only these cases, comma-separated").argParser(parseList))
     .addOption(new Option("--repeat <n>", "runs of each case").argParser(parsePositiveInteger).default(3))
@@ -69,8 +74,6 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       run(async ({ env, write, signal }, flags: SingletonFlags) => {
         const requestedCases = flags.cases ? findCasesById(flags.cases) : DRILL_CASES;
         const cases = flags.skipLong ? requestedCases.filter(({ long }) => !long) : requestedCases;
-        if (flags.again && !flags.continue)
-          throw new Error("--again reruns cases of the most recent drill, so it requires --continue");
         if (cases.length === 0)
           throw new Error(
             "--skip-long skips all the selected drill cases, because they are long-running; remove --skip-long",
@@ -110,7 +113,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   registerAccessDrill(command, run, io.probeHosts);
   registerRecoveryDrill(command, run, io.recovery);
 
-  declareExitCodes(command.command("report"), { onError: EXIT_CODE.failed })
+  declareModes(declareExitCodes(command.command("report"), { onError: EXIT_CODE.failed }), "reads")
     .description("regenerate a drill's report.html and report.json")
     .argument("[folder]", "the drill's results folder", undefined)
     .option("--record", `also write ${DRILL_SUMMARY_PATH}, from which the docs are generated`, false)
@@ -125,7 +128,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       }),
     );
 
-  declareExitCodes(command.command("clean"), { onError: EXIT_CODE.failed })
+  declareModes(declareExitCodes(command.command("clean"), { onError: EXIT_CODE.failed }), "writes")
     .description("heal the lab and clean up after a killed drill")
     .action(
       run(async ({ env, write }) => {

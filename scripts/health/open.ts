@@ -3,12 +3,16 @@ import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
+import { declareModes, refuseFlags } from "../command/modes";
 import type { EndpointListingOptions } from "../systems/connection";
 import { formatEndpoints } from "../systems/connect";
 
 export function createPrintUrlsCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(environment, io);
-  return new Command("open")
+  return declareModes(new Command("open"), {
+    "--env": "reads",
+    "[--tokens]": "reads",
+  })
     .description("print the URLs of the frontend, the APIs and the cluster UIs, and where to find each token")
     .option("--tokens", "also print the tokens (lab only)", false)
     .option(
@@ -17,8 +21,9 @@ export function createPrintUrlsCommand(environment: () => Environment, io: Comma
       false,
     )
     .action(
-      run(({ env, variables, write }, options: EndpointListingOptions) =>
-        write(formatEndpoints(env, options, variables)),
-      ),
+      run(({ env, variables, write }, options: EndpointListingOptions, command: Command) => {
+        if (!env.lab) refuseFlags(command, ["--tokens"], "an environment that is not a lab");
+        write(formatEndpoints(env, options, variables));
+      }),
     );
 }

@@ -17,6 +17,7 @@ import { registerLabStatusCommand } from "./status/command";
 import type { StepTiming } from "../procedure/runner";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
+import { declareModes, refuseFlags } from "../command/modes";
 
 interface LabCommandDependencies extends CommandIo {
   /** Whether to show progress as a live task list. @default whether standard output is a terminal */
@@ -32,8 +33,7 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
     "run the four stacks in local containers, with doubles for the app, Convex and the exchange",
   );
 
-  command
-    .command("up")
+  declareModes(command.command("up"), "writes")
     .description("build and deploy the lab, and wait until it is healthy; resumes an earlier run")
     .option("--timings", "print how long each step took", false)
     .addOption(
@@ -50,11 +50,13 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
         "an empty GVFX_APP_IMAGES then keeps the app's doubles.",
     )
     .action(
-      run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: CutoverSide }) => {
+      run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: CutoverSide }, up: Command) => {
         const lab = requireLab(env);
         const appSource = readAppCheckoutSettings(variables);
         if (lab.existing) {
-          await deployLab(env, lab, { appSource, terminal, write });
+          refuseFlags(up, ["--owner"], "a lab of existing machines");
+          const timed = await deployLab(env, lab, { appSource, terminal, write });
+          if (timings) write(`\n${formatStepTimingsTable(timed)}`);
           return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");
         }
         write(
@@ -67,8 +69,7 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
       }),
     );
 
-  command
-    .command("down")
+  declareModes(command.command("down"), "writes")
     .description("permanently delete the lab's containers, volumes, network and Terraform state")
     .option("--stacks", "first destroy the stacks in reverse order, as on real machines", false)
     .action(

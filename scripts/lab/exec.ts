@@ -11,6 +11,7 @@ import { createLabClients } from "../systems/lab/clients";
 import type { NomadAllocation } from "../systems/nomad/client";
 import { selectTask, resolveJobName, runningTasks } from "../health/logs-and-exec/tasks";
 import { declareExitCodes } from "../command/exit-codes";
+import { declareModes, refuseFlags } from "../command/modes";
 
 interface ExecOptions {
   /**
@@ -67,7 +68,7 @@ export function registerExecCommand(lab: Command, environment: () => Environment
     terminal = process.stdin.isTTY && process.stdout.isTTY,
   } = io;
   const run = createCommandActionFactory(environment, io);
-  declareExitCodes(lab.command("exec"), { meanings: "the command's own" })
+  declareModes(declareExitCodes(lab.command("exec"), { meanings: "the command's own" }), "writes")
     .description("run a command on a machine or in a job's container")
     .argument("<machine|job>", "for example device, server-1, gvfx-api")
     .argument("<command...>", "after --, for example: -- sh")
@@ -81,10 +82,12 @@ export function registerExecCommand(lab: Command, environment: () => Environment
           name: string,
           command: string[],
           choice: { readonly node?: string; readonly task?: string },
+          exec: Command,
         ) => {
           const section = requireLab(env);
           const machines = listLabMachines(env, section);
           const isMachine = machines.some((machine) => machine.name === name);
+          if (isMachine) refuseFlags(exec, ["--node", "--task"], "a machine");
           const running = isMachine || !resolveJobName(name) ? [] : await allocations(env, section);
           return engine.runInteractive(
             buildDockerExecArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running),

@@ -3,6 +3,7 @@ import { Option, type Command } from "commander";
 import type { Environment, Lab } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
+import { declareModes } from "../command/modes";
 import { requireLab } from "../systems/connect";
 import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import { DockerClient } from "../systems/docker";
@@ -97,8 +98,7 @@ interface LogsDependencies extends CommandIo {
 }
 
 export function registerLogsCommand(lab: Command, environment: () => Environment, io: LogsDependencies = {}): void {
-  lab
-    .command("logs")
+  declareModes(lab.command("logs"), "reads")
     .description("show the logs of a machine or a job, including its last failed allocation")
     .argument("<machine|job>", "for example server-1, consul-2, gvfx-api")
     .option("-f, --follow", "follow new output", false)

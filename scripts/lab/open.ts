@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
+import { declareModes } from "../command/modes";
 import type { EndpointListingOptions } from "../systems/connection";
 import { requireLab } from "../systems/connect";
 import { formatLabEndpoints, type LabEndpointDependencies } from "../systems/lab/endpoints";
@@ -18,8 +19,10 @@ export function registerOpenCommand(
   io: OpenCommandDependencies = {},
 ): void {
   const run = createCommandActionFactory(environment, io);
-  lab
-    .command("open")
+  declareModes(lab.command("open"), {
+    "--env": "reads",
+    "[--tokens]": "reads",
+  })
     .description("print the URLs of the UIs and APIs, and how to log in")
     .option("--tokens", "show the tokens too", false)
     .option("--env", "print shell exports instead, tokens included, for nomad, consul, vault and bao", false)

@@ -5,6 +5,7 @@
 import type { Command } from "commander";
 import { requireNoClusterPlaceholders } from "../../environments/placeholders";
 import type { Environment } from "../../environments/schema";
+import { addPostActionHook } from "../command/modes";
 import { setInferredCutoverClaimReader } from "../procedure/open-claims";
 import { isDisposableEnvironment } from "../systems/connect";
 
@@ -18,7 +19,7 @@ export function enableCutoverClaimInference(): void {
 
 export function addMigrationHooks(program: Command, environment: () => Environment): void {
   enableCutoverClaimInference();
-  program.hook("postAction", async (_, command) => {
+  addPostActionHook(program, async (command) => {
     const env = loadEnvironmentIfMigrating(environment);
     if (env) await (await import("./checklist/next-step")).printNextStep(command, env);
   });

@@ -6,7 +6,7 @@ import { Duration } from "../../contracts/units";
 import type { CommandContext } from "../systems/command-context";
 import { UserError } from "../command/errors";
 import { gvfxInvocation } from "../command/invocation";
-import { promptLine, isYes } from "../command/terminal";
+import { confirm, findPrompt, type Ask } from "../command/confirm";
 import { ConsulCluster } from "../systems/consul/cluster";
 import type { Connection } from "../systems/connection";
 import {
@@ -85,7 +85,9 @@ export interface ClaimAcquisitionContext extends Pick<CommandContext, "connectio
    * Prompts the operator for confirmation. Set it to undefined if no operator can respond.
    * @default the terminal, if there is one
    */
-  readonly ask?: (question: string) => Promise<string>;
+  readonly ask?: Ask;
+  /** Whether the output is JSON, which no question may interrupt. @default false */
+  readonly json?: boolean;
 }
 
 export function createContinueWithoutClaimOption(): Option {
@@ -133,6 +135,15 @@ export async function withClaim<T>(
   return withLocks(locks, run, task.signal);
 }
 
+const WITHOUT_CLAIM = {
+  question: "Continue without a claim?",
+  refusal:
+    "stopped, because Consul cannot confirm that no data move, cutover, restore or deploy is running. " +
+    "Two such procedures at once can start two workers or lose data",
+  advice: "restore access to Consul; or make sure that no other procedure is in progress, and",
+  flag: "--yes",
+};
+
 async function takeOrConfirm(
   task: ClaimAcquisitionContext,
   take: () => Promise<HeldClaim>,
@@ -150,18 +161,10 @@ async function takeOrConfirm(
     task.logError(
       `the claims cannot be read or written (${firstLine(error)}). A data move, cutover, restore or deploy may be in progress`,
     );
-    if (task.yes || (await confirm(task))) return undefined;
-    throw new UserError(
-      "stopped, because Consul cannot confirm that no data move, cutover, restore or deploy is running. " +
-        "Two such procedures at once can start two workers or lose data.\n" +
-        "Fix: restore access to Consul; or make sure that no other procedure is in progress, and add --yes",
-    );
+    const consent = { ask: findPrompt(task, task.json), accepted: task.yes };
+    if (await confirm(consent, WITHOUT_CLAIM)) return undefined;
+    throw new UserError(`${WITHOUT_CLAIM.refusal}.\nFix: ${WITHOUT_CLAIM.advice} add ${WITHOUT_CLAIM.flag}`);
   }
-}
-
-async function confirm(task: ClaimAcquisitionContext): Promise<boolean> {
-  const ask = "ask" in task ? task.ask : process.stdin.isTTY && process.stdout.isTTY ? promptLine : undefined;
-  return isYes(await ask?.("Continue without a claim? [y/N] "));
 }
 
 const firstLine = (error: unknown): string => (error as Error).message.split("\n")[0];

@@ -5,21 +5,22 @@ import type { Environment } from "../../environments/schema";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { gvfxInvocation } from "../command/invocation";
 import type { CommandIo } from "../command/io";
-import { promptLine } from "../command/terminal";
+import { findPrompt, requireAnswerable, type Ask } from "../command/confirm";
+import { declareModes } from "../command/modes";
 import { addBuildOptions, type ImageBuildCliFlags } from "../deploy/images/build";
 import { createLogReporter } from "../procedure/reporter";
 import { createGitRunner } from "../systems/app/repository";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import { imageLockPath } from "../systems/image-lock";
 import { AppSourceCodeReader } from "./app-source";
-import { createReleaseOperations, releasesFolder, type PlatformReleaseOptions } from "./platform";
+import { createReleaseOperations, releasesFolder, UNCONFIRMED_RELEASE, type PlatformReleaseOptions } from "./platform";
 import { ReleaseProcedure, type ReleaseResult } from "./procedure";
 import { formatReleaseHistory, formatReleaseResult } from "./format-release";
 import type { ReleaseOperations } from "./operations";
 
 export interface ReleaseCommandDependencies extends CommandIo {
   /** Prompts the operator. Set it to undefined to disable prompts. @default a terminal prompt, if there is a terminal */
-  readonly ask?: PlatformReleaseOptions["ask"];
+  readonly ask?: Ask;
   /** Creates the operations that a release performs. Tests replace it. @default the environment's real systems */
   readonly createOperations?: (context: CommandContext, options: PlatformReleaseOptions) => ReleaseOperations;
 }
@@ -49,7 +50,6 @@ const INTERRUPT_NOTICE = "interrupted: stopping at the next safe point. Nothing 
 
 export function createReleaseCommand(environment: () => Environment, io: ReleaseCommandDependencies = {}): Command {
   const { createOperations = createReleaseOperations } = io;
-  const terminal = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
   const run = createCommandActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } });
 
   const open = (context: CommandContext, flags: Flags): OpenedRelease => {
@@ -62,9 +62,9 @@ export function createReleaseCommand(environment: () => Environment, io: Release
       declared: env,
       git: createGitRunner(variables, signal),
     });
-    if (!flags.yes && !terminal)
-      throw new Error("there is no terminal to ask for confirmation, so nothing was changed.\nFix: add --yes");
-    const operations = createOperations(context, { ...flags, source, ask: flags.yes ? undefined : terminal });
+    const consent = { ask: findPrompt(io), accepted: flags.yes };
+    requireAnswerable(consent, UNCONFIRMED_RELEASE);
+    const operations = createOperations(context, { ...flags, source, consent });
     const author = { at: now().toISOString(), by: `${userInfo().username}@${hostname()}` };
     const reporter = createLogReporter(write);
     const procedure = new ReleaseProcedure(operations, {
@@ -77,16 +77,20 @@ export function createReleaseCommand(environment: () => Environment, io: Release
     return { procedure, operations, source };
   };
 
-  const command = declareExitCodes(new Command("release"), { meanings: EXIT_CODES })
+  const command = declareModes(declareExitCodes(new Command("release"), { meanings: EXIT_CODES }), {
+    "--image-tag [<commit> --source --yes]": "writes",
+    "[<commit> --source --ca-file --build-arg --yes]": "writes",
+  })
     .description("release a commit of the app, and roll it back if it fails")
     .argument("[commit]", "a commit, branch or tag of the app (default: the checkout's HEAD)")
     .option("--source <checkout>", "the app's checkout (default: GVFX_APP_SOURCE)")
     .addOption(
-      new Option("--image-tag <tag>", "release the images that were built elsewhere and pushed under this tag")
-        .argParser(parseImageTag)
-        .conflicts(["buildArg", "caFile"]),
+      new Option(
+        "--image-tag <tag>",
+        "release the images that were built elsewhere and pushed under this tag",
+      ).argParser(parseImageTag),
     )
-    .option("-y, --yes", "do not ask for confirmation", false)
+    .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
     .addHelpText("after", HELP);
   addBuildOptions(command).action(
     run(async (context, revision: string | undefined, flags: Flags) => {
@@ -104,8 +108,7 @@ export function createReleaseCommand(environment: () => Environment, io: Release
     }),
   );
 
-  command
-    .command("list")
+  declareModes(command.command("list"), "reads")
     .description("list the releases, newest first")
     .option("--json", "print the result as JSON", false)
     .action(
@@ -118,7 +121,9 @@ export function createReleaseCommand(environment: () => Environment, io: Release
       }),
     );
 
-  declareExitCodes(command.command("roll-back"), { meanings: EXIT_CODES })
+  declareModes(declareExitCodes(command.command("roll-back"), { meanings: EXIT_CODES }), {
+    "[<id> --source --yes]": "writes",
+  })
     .description("restore a release's images and Convex functions, without a build")
     .argument("[id]", "a release from `release list` (default: the previous one)", parseReleaseId)
     .configureHelp({ showGlobalOptions: true })

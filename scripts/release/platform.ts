@@ -35,7 +35,7 @@ import type { AllocationListEntry } from "../systems/nomad/schemas";
 import { replaceFile } from "../systems/replace-file";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
-import { isYes } from "../command/terminal";
+import { confirm as confirmWithOperator, type Consent } from "../command/confirm";
 import type { AppSourceCodeReader } from "./app-source";
 import {
   createGatewayErrorRateSources,
@@ -62,9 +62,10 @@ export interface PlatformReleaseOptions extends ImageBuildCliFlags {
   readonly source: AppSourceCodeReader;
   /** The tag of images that were built elsewhere. @default they are built here */
   readonly imageTag?: string;
-  /** Prompts the operator. @default plans are applied without confirmation */
-  readonly ask?: (question: string) => Promise<string>;
+  readonly consent: Consent;
 }
+
+export const UNCONFIRMED_RELEASE = { refusal: "Nothing was changed", flag: "--yes" };
 
 /** Folder for the files that releases keep on this machine. */
 export const releasesFolder = (environment: string): string => join(".gvfx", environment, "releases");
@@ -74,7 +75,8 @@ const toLockEntries = (images: AppImages): Map<ImageRole, LockedImage> =>
 
 export function createReleaseOperations(context: CommandContext, options: PlatformReleaseOptions): ReleaseOperations {
   const { env, connection, write, logError, signal } = context;
-  const { source, ask } = options;
+  const { source } = options;
+  const { ask, accepted } = options.consent;
   const gvfx = gvfxInvocation(env.name);
   const terraform = new Terraform(env);
   const convex = createConvexAccess(connection, "nomad");
@@ -116,7 +118,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     history: openReleaseHistory(connection),
     async underClaim<T>(work: () => Promise<T>): Promise<T> {
       let result!: T;
-      await createLockedApplyRunner({ connection, logError, signal, yes: !ask, ask })("app", async (track) => {
+      await createLockedApplyRunner({ connection, logError, signal, yes: accepted, ask })("app", async (track) => {
         trackDowntime = track;
         await refuseUnfinishedDataWork();
         result = await work();
@@ -172,18 +174,20 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
         [applied, deployBegan] = [true, Date.now()];
         return beforeApply();
       };
-      const promptWithWarnings =
-        confirm && ask
-          ? (question: string): Promise<string> => {
-              for (const warning of warnings) write(`Warning: ${warning}`);
-              return ask(question);
-            }
-          : undefined;
+      const consent: Consent = {
+        accepted: accepted || !confirm,
+        ask:
+          ask &&
+          ((question) => {
+            for (const warning of warnings) write(`Warning: ${warning}`);
+            return ask(question);
+          }),
+      };
       const approved = await deployOneStack({ ...env, images: { ...env.images, lockFile } }, "app", {
         terraform,
         synthesize: synthesizeCached,
         lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
-        ask: promptWithWarnings,
+        consent,
         async underClaim(_, apply) {
           await begin();
           await apply(trackDowntime);
@@ -196,7 +200,8 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       });
       if (!approved || applied) return approved;
       // The plan has no changes, so Terraform did not prompt. Prompt here, because the Convex functions may change.
-      if (promptWithWarnings && !isYes(await promptWithWarnings("Deploy the Convex functions? [y/N] "))) return false;
+      if (!(await confirmWithOperator(consent, { ...UNCONFIRMED_RELEASE, question: "Deploy the Convex functions?" })))
+        return false;
       await begin();
       return true;
     },

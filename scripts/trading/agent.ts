@@ -16,6 +16,7 @@ import { connect } from "../systems/connect";
 import type { Connection } from "../systems/connection";
 import { createWorkerLeaseClients } from "../worker/lease-access";
 import { fullSubcommandName } from "../command/invocation";
+import { addPostActionHook, isDryRunRequested } from "../command/modes";
 import { refuseExampleEnvironment } from "../systems/example-guard";
 
 /** The trading agent's runs that are not stopped, and how to resume each paused one. */
@@ -74,8 +75,8 @@ export function addHookToListPausedTradingRuns(
   environment: () => Environment,
   { read = readTradingAgentStatus, write = writeStderr } = {},
 ): void {
-  program.hook("postAction", async (_, command) => {
-    if (!REPORTING_COMMANDS.includes(fullSubcommandName(command)) || command.opts().dryRun) return;
+  addPostActionHook(program, async (command) => {
+    if (!REPORTING_COMMANDS.includes(fullSubcommandName(command)) || isDryRunRequested(command)) return;
     const agent = await read(connect(refuseExampleEnvironment(command, environment())));
     if ("error" in agent || agent.runs.some(({ pause }) => pause)) write(formatTradingAgentStatus(agent).join("\n"));
   });

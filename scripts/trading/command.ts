@@ -6,7 +6,8 @@ import type { Environment } from "../../environments/schema";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { UserError } from "../command/errors";
 import type { CommandIo } from "../command/io";
-import { isYes, promptLine } from "../command/terminal";
+import { confirm, findPrompt, type Ask, type Consent } from "../command/confirm";
+import { declareModes, type Effect } from "../command/modes";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import type { Connection } from "../systems/connection";
 import { createTradingHaltClients, type TradingHaltClients } from "./access";
@@ -27,7 +28,7 @@ interface TradingDependencies extends CommandIo {
   readonly access?: (connection: Connection) => TradingHaltClients;
   readonly timeouts?: HaltTimeouts;
   /** Prompts the operator. @default a terminal prompt, if there is a terminal */
-  readonly ask?: (question: string) => Promise<string>;
+  readonly ask?: Ask;
 }
 
 /** Default time to wait for orders in flight. Longer than the 45 s after which the frontend's proxy ends a request. */
@@ -54,30 +55,36 @@ function parseWait(text: string, warn: (text: string) => void): Duration {
   }
 }
 
+const UNMATCHED_POSITIONS = {
+  question: "Resume trading anyway?",
+  refusal: "Trading was not resumed, because the app's positions could not be matched with the exchange's",
+  advice: `follow ${RECONCILE_RUNBOOK_PATH}, and repeat this command; or, to resume anyway,`,
+  flag: "--accept-unmatched-positions",
+};
+
 /**
  * Shows the positions, and prompts for confirmation if they differ from the exchange's or could not be read.
- * @throws UserError if the operator declines
+ * @throws UserError unless the operator accepts that
  */
 async function confirmPositions(
   positions: PositionsStatus,
-  { json, say, logError, now }: CommandContext,
-  ask: TradingDependencies["ask"],
+  { say, logError, now }: CommandContext,
+  consent: Consent,
 ): Promise<void> {
   const isConfirmed =
     findPositionReconciliationProblems(positions).length + listPositionReadErrors(positions).length === 0;
   (isConfirmed ? say : logError)(formatPositions(positions, now()).join("\n"));
   if (isConfirmed) return;
-  if (!ask || json)
-    logError("Warning: trading resumes, although the app's positions could not be matched with the exchange's.");
-  else if (!isYes(await ask("Resume trading anyway? [y/N] ")))
+  if (!(await confirm(consent, UNMATCHED_POSITIONS)))
     throw new UserError(
-      `Trading was not resumed, because the app's positions could not be matched with the exchange's.\nFix: follow ${RECONCILE_RUNBOOK_PATH}, and repeat this command`,
+      `${UNMATCHED_POSITIONS.refusal}.\nFix: follow ${RECONCILE_RUNBOOK_PATH}, and repeat this command`,
     );
+  if (consent.accepted)
+    logError("Warning: trading resumes, although the app's positions could not be matched with the exchange's.");
 }
 
 export function createTradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
   const { access = createTradingHaltClients, timeouts } = io;
-  const { ask = process.stdin.isTTY && process.stdout.isTTY ? promptLine : undefined } = io;
   const run = createCommandActionFactory(environment, io);
   const print = (
     { env, printResult }: CommandContext,
@@ -87,14 +94,15 @@ export function createTradingCommand(environment: () => Environment, io: Trading
   ): void =>
     printResult({ environment: env.name, verdict: judgeTradingHalt(state), ...state, ...details }, lines.join("\n"));
   const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS_HELP);
-  const add = (name: string, description: string, meanings: string): Command =>
-    declareExitCodes(command.command(name), { meanings })
+  const add = (name: string, effect: Effect, description: string, meanings: string): Command =>
+    declareModes(declareExitCodes(command.command(name), { meanings }), effect)
       .description(description)
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", `${CREDENTIALS_HELP}\nExit status: ${meanings}.`);
 
   add(
     "halt",
+    "writes",
     "stop all orders that could open a position, at the gateways and by the app's kill switch",
     "0 both layers were observed and no order is in flight, 4 a layer is missing, 3 orders are still in flight, 1 neither layer was set",
   )
@@ -114,23 +122,32 @@ export function createTradingCommand(environment: () => Environment, io: Trading
 
   add(
     "resume",
+    "writes",
     "end the halt, after showing any difference from the exchange; a kill switch that was set for another reason stays on",
     "0 both layers pass orders, 4 one still stops them, 3 one could not be checked, 1 refused",
-  ).action(
-    run(async (context) => {
-      const clients = access(context.connection);
-      let positions: PositionsStatus | undefined;
-      const state = await resumeTrading(clients, context.now(), timeouts, async () =>
-        confirmPositions((positions = await clients.readPositions()), context, ask),
-      );
-      const agent = await clients.readAgent();
-      print(context, state, [formatResumeResult(state), ...formatTradingAgentStatus(agent)], { agent, positions });
-      return resumeExitCode(state);
-    }),
-  );
+  )
+    .option(
+      UNMATCHED_POSITIONS.flag,
+      "resume without asking, although the app's positions differ from the exchange's or cannot be read",
+      false,
+    )
+    .action(
+      run(async (context, flags: { readonly acceptUnmatchedPositions: boolean }) => {
+        const consent = { ask: findPrompt(io, context.json), accepted: flags.acceptUnmatchedPositions };
+        const clients = access(context.connection);
+        let positions: PositionsStatus | undefined;
+        const state = await resumeTrading(clients, context.now(), timeouts, async () =>
+          confirmPositions((positions = await clients.readPositions()), context, consent),
+        );
+        const agent = await clients.readAgent();
+        print(context, state, [formatResumeResult(state), ...formatTradingAgentStatus(agent)], { agent, positions });
+        return resumeExitCode(state);
+      }),
+    );
 
   add(
     "status",
+    "reads",
     "show whether trading is halted, since when and why, the agent's runs, and the app's and the exchange's positions",
     "0 both layers agree, halted or not, 4 only a part stops orders, 3 a part could not be checked",
   ).action(

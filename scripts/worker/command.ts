@@ -7,6 +7,7 @@ import type { CommandIo } from "../command/io";
 import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
 import { EXIT_CODE } from "../command/exit-codes";
+import { declareModes } from "../command/modes";
 import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import { requireNoAppJobsInOtherNamespaces } from "../systems/existing-app-jobs";
 import { findWorkersWithoutLease } from "../systems/legacy/connect";
@@ -36,8 +37,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
     .description("inspect the worker lease, or hand the worker over between legacy and Nomad")
     .addHelpText("after", CREDENTIALS_HELP);
 
-  command
-    .command("status")
+  declareModes(command.command("status"), "reads")
     .description("show which side owns the worker and which runs it; if none does, the cause and the fix")
     .option("--json", "print the result as JSON", false)
     .addHelpText(
@@ -63,8 +63,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
       }),
     );
 
-  command
-    .command("give")
+  declareModes(command.command("give"), "writes")
     .description(
       "hand the worker over: change the owner by check-and-set, and wait until the new owner holds the lease",
     )

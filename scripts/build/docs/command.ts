@@ -8,6 +8,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
+import { declareModes, DryRunOption } from "../../command/modes";
 import { DRILL_PAGE_PATH, copyPreviousDrillMeasurements, readLastDrillResults, renderDrillPage } from "./drill";
 import { renderFoundationPage, type TerraformStackJson } from "./foundation";
 import { renderGuardrailsPage } from "./guardrails";
@@ -68,9 +69,9 @@ export async function generateDocsPages(
 
 export function docsCommand(pages: () => Promise<GeneratedDocsPage[]>, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(productionExample, io);
-  return declareExitCodes(new Command("docs"), { onError: EXIT_CODE.failed })
+  return declareModes(declareExitCodes(new Command("docs"), { onError: EXIT_CODE.failed }), "reads")
     .description("regenerate the generated pages of docs/")
-    .option("--check", "write nothing; fail if a page is out of date")
+    .addOption(new DryRunOption("--check", "write nothing; fail if a page is out of date"))
     .action(
       run(async ({ write, logError }, { check }: { readonly check?: boolean }) => {
         const stale = (await pages()).filter(

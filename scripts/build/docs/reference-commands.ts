@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { EXIT_CODE, readExitCodes } from "../../command/exit-codes";
 import { fullSubcommandName } from "../../command/invocation";
+import { DryRunOption, formatUsage, listModes } from "../../command/modes";
 
 export const COMMANDS_PAGE_PATH = "docs/reference/commands.md";
 
@@ -26,6 +27,20 @@ A near miss such as \`release rollback\` is refused too; release a branch of tha
 | command | purpose |
 |---|---|
 ${commands.map(formatCommandRow).join("\n")}
+
+## Modes
+
+A flag that the selected mode would ignore is refused before anything runs. Only \`trading halt\` refuses none: it takes them as its reason.
+
+| command | modes |
+|---|---|
+${commands.flatMap(formatModesRow).join("\n")}
+
+A dry run's clients refuse to write, except for caches and the output files that you ask for. The dry runs: ${commands.flatMap(listDryRuns).join(", ")}.
+
+## Confirmation
+
+A command asks only if standard input and output are a terminal, and never with \`--json\`. Otherwise the answer is no, and the refusal names the flag that accepts the question.
 `;
 }
 
@@ -44,6 +59,18 @@ function listRunnableCommands(command: Command): Command[] {
 /** Returns whether a command has an action handler, which lets a command group run without a subcommand. */
 export function hasActionHandler(command: Command): boolean {
   return Boolean((command as unknown as { _actionHandler: unknown })._actionHandler);
+}
+
+function formatModesRow(command: Command): string[] {
+  const usages = listModes(command).map((mode) => formatUsage(command, mode));
+  const modes = usages.map((usage) => (usage ? `\`${usage}\`` : "no argument"));
+  return modes.length > 1 ? [`| \`${fullSubcommandName(command)}\` | ${modes.join("<br>")} |`] : [];
+}
+
+function listDryRuns(command: Command): string[] {
+  const name = fullSubcommandName(command);
+  if (listModes(command).some(({ effect }) => effect === "dry-run")) return [`\`${name}\``];
+  return command.options.flatMap((option) => (option instanceof DryRunOption ? `\`${name} ${option.long}\`` : []));
 }
 
 function formatCommandRow(command: Command): string {

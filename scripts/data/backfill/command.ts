@@ -14,6 +14,7 @@ import type { Connection } from "../../systems/connection";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { explainConvexError } from "../convex/error-hints";
 import { pluralize } from "../../command/format";
+import { declareModes } from "../../command/modes";
 import { backfillMarketData, type BackfillOptions } from "./backfill";
 import { createBackfillConnections, resolveIngestionRunTimeout, type BackfillConnections } from "./backfill-access";
 import { openJournal, type PairBackfillResult } from "./journal";
@@ -105,7 +106,9 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
   };
 
   const backfillCommand = addCoverageOptions(
-    new Command("backfill").description("load market history through the app's ingestion, then verify coverage"),
+    declareModes(new Command("backfill"), "writes").description(
+      "load market history through the app's ingestion, then verify coverage",
+    ),
   )
     .addOption(
       new Option("--max-batches <n>", "batches of 500 candles per interval and call")
@@ -171,7 +174,9 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     );
 
   const coverageCommand = addCoverageOptions(
-    new Command("coverage").description("report stored market data by pair and feed: counts, time range and gaps"),
+    declareModes(new Command("coverage"), "reads").description(
+      "report stored market data by pair and feed: counts, time range and gaps",
+    ),
   )
     .addHelpText("after", COVERAGE_HELP)
     .action(

@@ -6,6 +6,7 @@ import { createCommandActionFactory, type CommandContext } from "../../systems/c
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import { withClaim, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
@@ -79,7 +80,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
   const side = (flags: string, description: string): Option =>
     new Option(flags, description).choices(CUTOVER_SIDES).makeOptionMandatory();
 
-  const exportCommand = new Command("export")
+  const exportCommand = declareModes(new Command("export"), "writes")
     .description("export Convex and its stored files to a snapshot, and validate it")
     .addOption(side("--from <side>", "which side's Convex"))
     .option(
@@ -115,7 +116,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       }),
     );
 
-  const importCommand = new Command("import")
+  const importCommand = declareModes(new Command("import"), "writes")
     .description("validate a snapshot, permanently replace all data in Convex with it, and verify the result")
     .argument("<file>", "the snapshot")
     .addOption(side("--to <side>", "which side's Convex"))
@@ -203,7 +204,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       }),
     );
 
-  const closeRuns = new Command("close-runs")
+  const closeRuns = declareModes(new Command("close-runs"), "writes")
     .description("mark running ingestion runs as abandoned; stop the worker first, or its current run is marked too")
     .addOption(side("--on <side>", "which side's Convex"))
     .addOption(createContinueWithoutClaimOption())
@@ -218,7 +219,10 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       }),
     );
 
-  const adminKey = new Command("admin-key")
+  const adminKey = declareModes(new Command("admin-key"), {
+    "--store [--side --show]": "writes",
+    "[--side --show]": "reads",
+  })
     .description("derive the Convex admin key from the instance secret, check it, and optionally store it")
     .addOption(
       new Option("--side <side>", "which side's Convex; legacy's key is read from its host and never stored")

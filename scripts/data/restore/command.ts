@@ -10,6 +10,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
+import { declareModes, DryRunOption } from "../../command/modes";
 import type { Connection } from "../../systems/connection";
 import { RESTORED_DATA_DEFECT_KINDS } from "./verify/damage";
 import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./actions/follow-up-actions";
@@ -26,6 +27,17 @@ interface RestoreDependencies extends CommandIo {
   /** Root folder for reports, with one subfolder per environment. @default ".gvfx" */
   readonly reports?: string;
 }
+
+const BACKUP_FLAGS = "--node --to --from --take-over --plan --json";
+const RECOVERY_POINT_FLAGS = "--at --snapshot --time --accept-damage";
+const RESTORE_MODES = {
+  "--undo [--confirm --take-over --yes --plan]": "writes",
+  "--start [--confirm --yes --plan]": "writes",
+  "--discard-old [--beside --node --to --confirm --take-over --plan]": "writes",
+  [`--in-place [${RECOVERY_POINT_FLAGS} --confirm --yes ${BACKUP_FLAGS}]`]: "writes",
+  [`--rehearse [${BACKUP_FLAGS}]`]: "writes",
+  [`[--beside ${RECOVERY_POINT_FLAGS} ${BACKUP_FLAGS}]`]: "writes",
+} as const;
 
 export function restoreCommands(environment: () => Environment, io: RestoreDependencies = {}): Command[] {
   const { access = createRestoreClients, reports = ".gvfx" } = io;
@@ -49,14 +61,14 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
     });
 
   return [
-    new Command("backups")
+    declareModes(new Command("backups"), "reads")
       .description("show the recoverable ranges, the current lag, and the base backups")
       .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
       .option("--all", "list every base backup, not only the newest", false)
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", `${CREDENTIALS_HELP}\nExit status: 0 a recovery point exists, 1 none exists, 2 error.`)
       .action(act(printBackupList)),
-    new Command("restore")
+    declareModes(new Command("restore"), RESTORE_MODES)
       .description("restore and verify a backup, alongside the live data or in place")
       .option(
         "--at <time>",
@@ -78,59 +90,32 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
           .hideHelp(),
       )
       .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
-      .addOption(
-        new Option("--beside", "restore into a folder alongside the volumes (default)").conflicts([
-          "inPlace",
-          "rehearse",
-        ]),
+      .option("--beside", "restore into a folder alongside the volumes (default)")
+      .option(
+        "--in-place",
+        "also stop the app and the data plane, replace the live data (keeping it for --undo), and start the data plane; the app stays stopped until --start",
       )
-      .addOption(
-        new Option(
-          "--in-place",
-          "also stop the app and the data plane, replace the live data (keeping it for --undo), and start the data plane; the app stays stopped until --start",
-        ).conflicts(["beside", "rehearse"]),
-      )
-      .addOption(
-        new Option("--rehearse", "restore, measure RPO and RTO, and remove the result").conflicts([
-          "beside",
-          "inPlace",
-          "at",
-          "snapshot",
-        ]),
-      )
+      .option("--rehearse", "restore, measure RPO and RTO, and remove the result")
       .addOption(
         new Option(
           "--accept-damage <kinds>",
           `restore despite these kinds of damage, and list the damage found: ${RESTORED_DATA_DEFECT_KINDS.join(",")}`,
-        )
-          .argParser((value: string, earlier: readonly string[] = []) => [...earlier, value])
-          .conflicts(["rehearse", "undo", "start", "discardOld"]),
+        ).argParser((value: string, earlier: readonly string[] = []) => [...earlier, value]),
       )
       .option("--confirm <environment>", "environment name; required by --in-place, --undo and --discard-old")
-      .option("--plan", "show the plan and change nothing", false)
-      .addOption(
-        new Option(
-          "--undo",
-          "revert the last in-place restore, finished or interrupted; the replaced data is kept, and the app stays stopped",
-        ).conflicts(["beside", "inPlace", "rehearse"]),
+      .addOption(new DryRunOption("--plan", "show the plan and change nothing"))
+      .option(
+        "--undo",
+        "revert the last in-place restore, finished or interrupted; the replaced data is kept, and the app stays stopped",
       )
-      .addOption(
-        new Option(
-          "--start",
-          "start the registered data-plane jobs, halt trading, then start the stopped app jobs",
-        ).conflicts(["beside", "inPlace", "rehearse", "undo"]),
+      .option("--start", "start the registered data-plane jobs, halt trading, then start the stopped app jobs")
+      .option(
+        "--discard-old",
+        "permanently delete the volumes that --in-place and --undo replaced, and all restore folders on the node; with --beside, only the restore folders",
       )
-      .addOption(
-        new Option(
-          "--discard-old",
-          "permanently delete the volumes that --in-place and --undo replaced, and all restore folders on the node; with --beside, only the restore folders",
-        ).conflicts(["inPlace", "rehearse", "undo", "start"]),
-      )
-      .addOption(
-        new Option(
-          "--take-over <run>",
-          "take over the node's restore lock from a run that has exited; the lock error shows its id",
-        ).conflicts("start"),
+      .option(
+        "--take-over <run>",
+        "take over the node's restore lock from a run that has exited; the lock error shows its id",
       )
       .option(
         "-y, --yes",
@@ -148,12 +133,12 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
           const options = parseRestoreFlags(flags, given.env);
           const context = { ...given, yes: options.yes || options.confirm === given.env.name };
           if (options.undo) return undoInPlaceRestore(context, options);
-          if (options.start) return startJobsAfterRestore(context);
+          if (options.start) return startJobsAfterRestore(context, options);
           if (options.discardOld) return discardRestoreFolders(context, options);
           return runRestoreCommand(context, options);
         }),
       ),
-    new Command("fingerprint")
+    declareModes(new Command("fingerprint"), "reads")
       .description("count and hash every live Postgres table, to compare with a restore report")
       .option("--node <node>", "the node that runs Postgres (default: the data node)")
       .option("--json", "print the result as JSON", false)

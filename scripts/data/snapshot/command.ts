@@ -7,6 +7,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { diffSnapshotWithConvex, compareSnapshotWithConvex } from "../convex/file-comparison";
 import { explainConvexError } from "../convex/error-hints";
@@ -47,7 +48,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
   };
   const against = (what: string): Option => new Option("--against <side>", what).choices(CUTOVER_SIDES);
 
-  const validate = new Command("validate")
+  const validate = declareModes(new Command("validate"), "reads")
     .description("validate a snapshot offline; with --against, also compare it with a running Convex")
     .argument("<file>", "the zip file that gvfx data export or convex export wrote")
     .addOption(
@@ -82,7 +83,10 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
       ),
     );
 
-  const diff = new Command("diff")
+  const diff = declareModes(new Command("diff"), {
+    "--against [--json]": "writes",
+    "[<other> --json]": "reads",
+  })
     .description("compare a snapshot byte for byte with another, or with a new export of Convex")
     .argument("<file>", "the first snapshot")
     .argument("[other]", "the second snapshot")

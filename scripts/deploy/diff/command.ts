@@ -13,6 +13,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseStackNames } from "../stack-names";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 
 export interface DiffCommandDependencies extends CommandIo {
   /** Synthesizes the stacks. @default cached synthesis into the environment's output folder */
@@ -31,10 +32,18 @@ interface Flags {
 export function diffCommand(environment: () => Environment, io: DiffCommandDependencies = {}): Command {
   const { synthesize = synthesizeCached, planner = terraformPlanner } = io;
   const run = createCommandActionFactory(environment, io);
-  return declareExitCodes(new Command("diff"), {
+  const command = declareExitCodes(new Command("diff"), {
     onError: EXIT_CODE.failed,
     meanings: "0 no changes, 2 changes, 1 guardrail violation or failed plan",
-  })
+  });
+  return declareModes(
+    command,
+    {
+      "--from [<stack> --comment --revision --json]": "dry-run",
+      "[<stack> --save --comment --revision --json]": "dry-run",
+    },
+    { "--revision": "--comment" },
+  )
     .description("summarize what a deploy would change, destructive changes first")
     .argument("[stack...]", `${STACK_IDS.join(", ")} (default: all)`)
     .option("--comment <file>", "also write the summary as a pull request comment, in Markdown")

@@ -9,6 +9,7 @@ import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { gvfxInvocation } from "../../command/invocation";
 import { pluralize } from "../../command/format";
+import { declareModes, DryRunOption } from "../../command/modes";
 import { HcpClient, HcpError } from "../../systems/hcp";
 import { findUnmigratedLocalStates, findLeftoverStateFiles } from "../../../constructs/state/former-states";
 import { reconcileHcpWorkspaces, type WorkspaceVariableProblem } from "./init";
@@ -48,14 +49,17 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
       );
     return { backend, token };
   };
-  declareExitCodes(command.command("init"), {
-    meanings: "0 complete, 1 variables are missing, 2 --plan found changes",
-  })
+  declareModes(
+    declareExitCodes(command.command("init"), {
+      meanings: "0 complete, 1 variables are missing, 2 --plan found changes",
+    }),
+    "writes",
+  )
     .description(
       "create the project, workspaces, state sharing, run triggers and variables, and print the remaining steps",
     )
     .requiredOption("--agent-pool <name>", "an agent pool on the tailnet")
-    .option("--plan", "show the plan and change nothing", false)
+    .addOption(new DryRunOption("--plan", "show the plan and change nothing"))
     .addHelpText(
       "after",
       "\nReads TFE_TOKEN: a token that may manage workspaces. " +
@@ -99,8 +103,7 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
         return plan && changes > 0 ? 2 : incomplete ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
     );
-  command
-    .command("move-state")
+  declareModes(command.command("move-state"), "writes")
     .description("migrate local state files to their workspaces; safe to repeat, and overwrites no other state")
     .option(
       "--from <folder>",

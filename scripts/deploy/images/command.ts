@@ -31,6 +31,7 @@ import { parseImageLocation } from "./reference";
 import { deriveImageTagFromCommit, findBuiltImage } from "./revision";
 import { keepDigestsOfUnchangedImages } from "./unchanged";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 
 export interface ImagesCommandDependencies extends CommandIo {
   /** The Docker client. @default the local Docker daemon */
@@ -98,7 +99,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
       );
   };
 
-  addBuildOptions(addSourceOptions(command.command("build")))
+  addBuildOptions(addSourceOptions(declareModes(command.command("build"), "writes")))
     .description("build the app's images from a checkout, tagged by its commit")
     .action(
       run(async ({ env, write, logError, now }, given: SourceFlags & ImageBuildCliFlags) => {
@@ -118,7 +119,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
       }),
     );
 
-  addSourceOptions(command.command("push"))
+  addSourceOptions(declareModes(command.command("push"), "writes"))
     .description("push the built images, verify them in the registry, and pin their digests")
     .addHelpText(
       "after",
@@ -140,8 +141,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
       }),
     );
 
-  command
-    .command("resolve")
+  declareModes(command.command("resolve"), "reads")
     .description("pin a tag's current digest")
     .argument("<role=tag...>", `for example postgres=17-bookworm; roles: ${IMAGE_ROLES.join(", ")}`)
     .action(
@@ -172,8 +172,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
       }),
     );
 
-  command
-    .command("mirror")
+  declareModes(command.command("mirror"), "writes")
     .description("copy a third-party image to your registry by digest, and pin it")
     .addOption(new Option("--role <role>", "the image's role").choices(IMAGE_ROLES).makeOptionMandatory())
     .requiredOption("--from <image@digest>", "for example ghcr.io/get-convex/convex-backend@sha256:…")

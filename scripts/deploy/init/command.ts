@@ -15,7 +15,8 @@ import { dnsLabel } from "../../../environments/schema/fields";
 import { runAction } from "../../command/action";
 import { UserError } from "../../command/errors";
 import { applyCommandIoDefaults, type CommandIo, type ResolvedCommandIo } from "../../command/io";
-import { promptLine } from "../../command/terminal";
+import { findPrompt } from "../../command/confirm";
+import { declareModes } from "../../command/modes";
 import { readCredentials, omitCredentialVariables } from "../../systems/credentials";
 import { runScript } from "../../systems/ssh";
 import { checkPrerequisites, type RunProgram } from "../preview/prerequisites";
@@ -33,7 +34,7 @@ import { createTailscaleCli } from "./tailnet";
 const SCRIPT_TIMEOUT_MS = 90_000;
 
 export interface InitCommandDependencies extends CommandIo, Partial<DiscoverySources> {
-  /** Asks the operator a question. @default a terminal prompt if standard input is a TTY */
+  /** Asks the operator a question. @default a terminal prompt, if there is a terminal */
   readonly prompt?: TerminalPrompt;
   /** Runs a program, to check which prerequisites are installed. @default starts a real process */
   readonly run?: RunProgram;
@@ -47,7 +48,7 @@ interface InitOptions extends InitAnswers {
 }
 
 export function initCommand(dependencies: InitCommandDependencies = {}): Command {
-  const command = new Command("init")
+  const command = declareModes(new Command("init"), "reads")
     .description("discover your machines and write the environment file; changes no machine")
     .option("--name <name>", "the environment's name; the file is gvfx.<name>.ts", parseName, DEFAULT_ENVIRONMENT);
   for (const [flag, subject] of Object.values(INIT_QUESTIONS)) command.option(flag, subject);
@@ -82,10 +83,7 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     );
   requireUnusedEnvironmentName(name);
 
-  const interview = new InitQuestionnaire(
-    options,
-    dependencies.prompt ?? (process.stdin.isTTY ? promptLine : undefined),
-  );
+  const interview = new InitQuestionnaire(options, dependencies.prompt ?? findPrompt({}));
   const example = `environments/${name}.ts`;
   const notes =
     RUNS_IN_SOURCE_CHECKOUT && existsSync(example)

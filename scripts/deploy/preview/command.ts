@@ -18,6 +18,7 @@ import {
   type TerminalTextOptions,
 } from "./format-preview";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 
 const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
 
@@ -34,7 +35,7 @@ interface PreviewCommandDependencies extends CommandIo {
 
 export function previewCommand(environment: () => Environment, io: PreviewCommandDependencies = {}): Command {
   const { terminal = detectTerminalOptions(), write = (text) => void process.stdout.write(text) } = io;
-  return declareExitCodes(new Command("preview"), { onError: EXIT_CODE.failed })
+  return declareModes(declareExitCodes(new Command("preview"), { onError: EXIT_CODE.failed }), "dry-run")
     .description("summarize what would be deployed, and write the details as an HTML page")
     .option("--all", "also print the details, and missing prerequisites", false)
     .action(

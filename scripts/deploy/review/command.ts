@@ -26,6 +26,7 @@ import {
   type EnvironmentDiffWithoutPlan,
 } from "./offline-report";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 
 const DEFAULT_GITHUB_API_URL = "https://api.github.com";
 
@@ -47,8 +48,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
     "for CI: compare two revisions and comment on a pull request",
   );
 
-  command
-    .command("touched")
+  declareModes(command.command("touched"), "reads")
     .description("print the stacks whose synthesized output differs, as a JSON list")
     .argument("<before>", "synth output before the change")
     .argument("[after]", "synth output after the change (default: the environment's)")
@@ -61,8 +61,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
       }),
     );
 
-  command
-    .command("diff")
+  declareModes(command.command("diff"), "reads", { "--revision": "--comment" })
     .description("summarize the changes between two synth outputs, dangerous ones first; not a live plan")
     .argument("<before>", "synth output before the change")
     .argument("[after]", "synth output after the change (default: the environment's)")
@@ -86,8 +85,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
       }),
     );
 
-  command
-    .command("comment")
+  declareModes(command.command("comment"), "writes")
     .description("create or update the plan comment on a pull request")
     .argument(
       "[diffs...]",

@@ -5,6 +5,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import { createCommandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
 import { NomadClient } from "../../systems/nomad/client";
@@ -15,7 +16,7 @@ import { findJobProblems } from "./job-problems";
 
 export function explainFailedDeploymentCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(environment, io);
-  return declareExitCodes(new Command("why"), { onError: EXIT_CODE.failed })
+  return declareModes(declareExitCodes(new Command("why"), { onError: EXIT_CODE.failed }), "reads")
     .description(
       "show why jobs fail: crash loops, failed pulls and placements, failed deployments, system jobs that are down on a node, and tasks that ran out of memory",
     )

@@ -13,6 +13,7 @@ import { connectDrillCluster } from "./live-cluster";
 import { runDataPlaneDrill } from "./data-plane";
 import { runFailoverDrill, type DrillOutcome } from "./failover";
 import { runInferenceDrill, type InferenceDrillCluster } from "./inference";
+import { declareModes } from "../../command/modes";
 
 /** Size of the test file that the data plane drill stores: like a small trained model, and quick to read back. */
 const ARTEFACT_BYTES = 256 * 1_024;
@@ -69,7 +70,7 @@ export function acceptanceDrillCommands(
   const { cluster = connectDrillCluster } = io;
   const perform = createAcceptanceTestActionFactory(environment, io);
   return DRILLS.map(({ name, description, run }) =>
-    new Command(name)
+    declareModes(new Command(name), "writes")
       .description(description)
       .option("--confirm <environment>", "environment name; required outside a lab, because users are affected")
       .addOption(createContinueWithoutClaimOption())

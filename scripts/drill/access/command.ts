@@ -8,6 +8,7 @@ import { formatTable } from "../../command/format";
 import { EXIT_CODE } from "../../command/exit-codes";
 import type { Connection, NetworkProbeHost } from "../../systems/connection";
 import { groupBy } from "../../command/collections";
+import { declareModes } from "../../command/modes";
 import { planConnectionAttempts, identifyLocalHost, type ConnectionAttempt } from "./attempts";
 import { findReachableTargets } from "./connections";
 
@@ -32,8 +33,7 @@ export function registerAccessDrill(
   run: CommandActionFactory,
   listProbeHosts: (connection: Connection) => readonly NetworkProbeHost[] = (connection) => connection.probeHosts(),
 ): void {
-  drill
-    .command("access")
+  declareModes(drill.command("access"), "reads")
     .description("test tailnet access against the policy, with real connections")
     .option("--json", "print the result as JSON")
     .addHelpText(

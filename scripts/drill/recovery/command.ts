@@ -12,6 +12,7 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 import { formatJson } from "../../command/json";
 import { CommandInterrupted } from "../../command/errors";
+import { declareModes } from "../../command/modes";
 import {
   OUTAGE_ALERT_TIME_LIMIT,
   hasRecoveredInTime,
@@ -53,14 +54,17 @@ export function registerRecoveryDrill(
   run: CommandActionFactory,
   open: typeof openRecoveryLab = openRecoveryLab,
 ): void {
-  drill
-    .command("recovery")
+  declareModes(drill.command("recovery"), {
+    "--quick [--json]": "writes",
+    "--seed [--faults --json]": "writes",
+    "[--faults --moments --lasts --json]": "writes",
+  })
     .description("break each component, measure the time to page, and check automatic recovery")
     .option("--quick", "only twelve runs, each fault at its worst moment", false)
     .addOption(
-      new Option("--seed <number>", "a sample with every fault once and every moment at least once")
-        .argParser(parsePositiveInteger)
-        .conflicts(["quick", "moments", "lasts"]),
+      new Option("--seed <number>", "a sample with every fault once and every moment at least once").argParser(
+        parsePositiveInteger,
+      ),
     )
     .addOption(
       new Option("--faults <ids>", "only these faults")

@@ -8,6 +8,7 @@ import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
+import { declareModes } from "../../command/modes";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import type { Connection } from "../../systems/connection";
 import { resolveGoldAndCryptoCheckOptions, resolveSmokeOptions } from "./options";
@@ -46,7 +47,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
   const { workloads = perfWorkloads, baseline: baselineFile = perfBaselinePath } = io;
   const perform = createAcceptanceTestActionFactory(environment, io);
   return [
-    new Command("smoke")
+    declareModes(new Command("smoke"), "reads")
       .description("check a side's API and frontend responses, and that new rows arrive")
       .addOption(
         new Option(
@@ -63,7 +64,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
           checks: await runAcceptanceChecks(await smoke(connection, side, signal), signal),
         })),
       ),
-    new Command("sections")
+    declareModes(new Command("sections"), "reads")
       .description("check that the Gold and Crypto sections match the switch and the market catalog")
       .addOption(new Option("--expect <state>", "expected state").choices(["open", "closed"]).default("open"))
       .option("--json", "print the result as JSON", false)
@@ -76,7 +77,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
           }),
         ),
       ),
-    new Command("perf")
+    declareModes(new Command("perf"), "reads")
       .description("measure a side's latency against a recorded baseline, such as legacy's")
       .addOption(new Option("--side <side>", "side to measure").choices(CUTOVER_SIDES).default("nomad"))
       .option("--record", "save the result as the baseline", false)

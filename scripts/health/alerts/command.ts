@@ -12,6 +12,7 @@ import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
@@ -41,8 +42,7 @@ export function alertsCommand(environment: () => Environment, io: AlertsDependen
   const { nomad = (connection) => new NomadClient(connection.nomad("reader")), script = runScript } = io;
   const alerts = new Command("alerts").description("check that alerts reach you, or silence a page");
   const run = createCommandActionFactory(environment, io);
-  alerts
-    .command("test")
+  declareModes(alerts.command("test"), "writes")
     .description("have the guardian send a critical test alert and a heartbeat")
     .option("--json", "print the result as JSON", false)
     .addHelpText(

@@ -13,6 +13,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import type { CommandIo } from "../../command/io";
 import { parseDuration } from "../../command/options";
 import { pollUntil } from "../../command/poll";
+import { declareModes } from "../../command/modes";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
 import { formatAlertSilenceExpiry } from "../status/pages";
@@ -37,13 +38,17 @@ interface SilenceOptions {
 }
 
 export function silenceCommand(environment: () => Environment, io: SilenceDependencies = {}): Command {
-  return new Command("silence")
+  return declareModes(new Command("silence"), {
+    "<id> --end [--json]": "writes",
+    "<id> [--for --json]": "writes",
+    "[--json]": "reads",
+  })
     .description("silence a page for a time, end a silence, or list the silences")
     .argument("[id]", "a page's id, as status shows it, or node:NAME; omit it to list the silences")
     .addOption(
       new Option("--for <duration>", `how long, up to ${LONGEST_SILENCE}; for example 4h`).argParser(parseDuration),
     )
-    .addOption(new Option("--end", "end the silence now").default(false).conflicts("for"))
+    .addOption(new Option("--end", "end the silence now").default(false))
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
@@ -58,10 +63,6 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
         io,
       )(async (context, id: string | undefined, options: SilenceOptions) => {
         if (id !== undefined) return changeSilence(context, io, id, options);
-        if (options.for || options.end)
-          throw new UserError(
-            `No alert was specified.\nFix: add the id that ${gvfxInvocation(context.env.name)} status shows`,
-          );
         const silences = (await readSilences(io.store ?? context.connection)).filter((it) =>
           isSilenceActive(it, Date.now()),
         );

@@ -10,6 +10,7 @@ import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { overallVerdict } from "../acceptance/result";
 import type { DoctorCheck, DoctorCheckSelection } from "./check";
 import { failedOutcome } from "../../command/outcome";
+import { declareModes } from "../../command/modes";
 import { nomadClusterAdoptionChecks } from "./checks/adoption";
 import { createBackupBucketCheckOrSkip } from "./checks/backup-bucket";
 import { consulChecks } from "./checks/consul";
@@ -98,7 +99,7 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
     terminal = process.stdout.isTTY,
     limit = RUN_TIMEOUT,
   } = io;
-  return declareExitCodes(new Command("doctor"), { onError: EXIT_CODE.failed })
+  return declareModes(declareExitCodes(new Command("doctor"), { onError: EXIT_CODE.failed }), "writes")
     .description("check nodes, Consul, Vault, registry and tailnet before a deploy, and print fixes")
     .option("--json", "print the results as JSON", false)
     .addHelpText("after", HELP)

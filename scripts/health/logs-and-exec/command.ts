@@ -7,6 +7,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
+import { declareModes, refuseFlags } from "../../command/modes";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { NomadTaskLogs } from "../../systems/nomad/task-logs";
@@ -72,7 +73,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
   const nomad = (connection: Connection, role: "reader" | "operator"): Pick<NomadClient, "allocations" | "taskLog"> =>
     io.nomad?.(connection) ?? new NomadClient(connection.nomad(role));
   const run = createCommandActionFactory(environment, io);
-  const logs = new Command("logs")
+  const logs: Command = declareModes(new Command("logs"), "reads")
     .description("print or search the logs of a job or a node")
     .argument("<job|node>", "for example gvfx-api, server-1")
     .option("-f, --follow", "keep printing new lines", false)
@@ -99,6 +100,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
           const gvfx = gvfxInvocation(env.name);
           const status = `${gvfx} status`;
           const place = resolveNodeOrJob(env, name);
+          if ("job" in place) refuseFlags(logs, ["--unit"], "a job");
           const runOnNode: RunOnNode = async (node, command, onLine) =>
             script(connection.machine(node), buildKillOnSshDisconnectScript(command), onLine, signal);
           if ("job" in place && searching) {
@@ -148,7 +150,10 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
       ),
     );
 
-  const exec = declareExitCodes(new Command("exec"), { meanings: "the exit status of the command" })
+  const exec: Command = declareModes(
+    declareExitCodes(new Command("exec"), { meanings: "the exit status of the command" }),
+    "writes",
+  )
     .description("run a command in a job's container or on a node, and exit with its status")
     .argument("<job|node>", "for example gvfx-api, server-1")
     .argument("<command...>", "after --, for example: -- sh")
@@ -164,7 +169,10 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
           choice: { readonly node?: string; readonly task?: string },
         ) => {
           const place = resolveNodeOrJob(env, name);
-          if ("node" in place) return attach(connection.machine(place.node), command, terminal);
+          if ("node" in place) {
+            refuseFlags(exec, ["--node", "--task"], "a node");
+            return attach(connection.machine(place.node), command, terminal);
+          }
           const tasks = runningTasks(await nomad(connection, "reader").allocations(), env.nodes, place.job);
           const { node, container } = selectTask(tasks, choice, place.job, `${gvfxInvocation(env.name)} status`);
           const inside = ["docker", "exec", terminal ? "-it" : "-i", container, ...command];

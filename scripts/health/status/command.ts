@@ -8,6 +8,7 @@ import type { CommandIo } from "../../command/io";
 import { formatJson } from "../../command/json";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { parseDuration } from "../../command/options";
+import { declareModes } from "../../command/modes";
 import type { Connection } from "../../systems/connection";
 import { NomadApi } from "../../systems/nomad/api";
 import { readNomadHistory, type NomadHistory } from "../../systems/nomad/history";
@@ -54,15 +55,19 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { readHistory: past = (connection: Connection) => readNomadHistory(new NomadApi(connection.nomad("reader"))) } =
     io;
   const { readAlerts = readAlertHistory } = io;
-  return new Command("status")
+  return declareModes(new Command("status"), {
+    "--since [--json]": "reads",
+    "[--watch --json]": "reads",
+  })
     .description(
       "check the platform's health (quorum, running commit, jobs, worker, agent, positions, trading halt, claims, open pages, feeds, market data, backups, disks, recovery kit, certificates) and print a fix for each problem",
     )
     .option("--watch", "refresh until Ctrl-C", false)
     .addOption(
-      new Option("--since <time>", "list the events of this period instead, for example 6h; Nomad keeps three days")
-        .argParser(parseDuration)
-        .conflicts("watch"),
+      new Option(
+        "--since <time>",
+        "list the events of this period instead, for example 6h; Nomad keeps three days",
+      ).argParser(parseDuration),
     )
     .option("--json", "print the result as JSON", false)
     .addHelpText(

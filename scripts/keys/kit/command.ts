@@ -11,6 +11,7 @@ import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted, UserError } from "../../command/errors";
 import { errorMessage } from "../../command/format";
 import type { CommandIo } from "../../command/io";
+import { declareModes } from "../../command/modes";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { openConsulOnlyClaimClient } from "../../procedure/open-claims";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
@@ -106,8 +107,7 @@ export function recoveryKitCommand(environment: () => Environment, io: RecoveryK
       `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE_VARIABLE}. See docs/guides/restore.md#the-recovery-kit.`,
     );
 
-  command
-    .command("create")
+  declareModes(command.command("create"), "writes")
     .description("write a new kit, encrypted with age")
     .argument("<file>", "output file; must not exist")
     .option(
@@ -136,8 +136,7 @@ export function recoveryKitCommand(environment: () => Environment, io: RecoveryK
       }),
     );
 
-  command
-    .command("restore")
+  declareModes(command.command("restore"), "writes")
     .description("restore the kit's files to this folder, or its secrets to the secret store")
     .argument("<file>", "the kit")
     .option(
@@ -168,8 +167,7 @@ export function recoveryKitCommand(environment: () => Environment, io: RecoveryK
       }),
     );
 
-  command
-    .command("keys")
+  declareModes(command.command("keys"), "reads")
     .description("print shell exports of the keys that `data restore` needs while the secret store is lost")
     .argument("<file>", "the kit")
     .addOption(identityOption())

@@ -28,6 +28,7 @@ import { formatCaOrGossipKeyCliName, planCaOrGossipKeyRotation, type KeyRotation
 import { ACL_TOKEN_HOLDER_NAMES, planTokenRotation, type AclTokenHolderName } from "./tokens";
 import { approveNodeSshLogins } from "../../systems/machines";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 
 const SHARED_KEYS_BY_NAME = Object.fromEntries(
   CLUSTER_WIDE_KEY_NAMES.map((key) => [formatCaOrGossipKeyCliName(key), key]),
@@ -82,7 +83,11 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
   const parseTarget = targets.parseArg!;
   targets.argParser((name, earlier) => parseTarget(name === DEPRECATED_CA_COMMAND_NAME ? "ca" : name, earlier));
 
-  return declareExitCodes(new Command("rotate"), { onError: EXIT_CODE.failed })
+  return declareModes(declareExitCodes(new Command("rotate"), { onError: EXIT_CODE.failed }), {
+    "<what> --write-only": "writes",
+    "<what> [--confirm --yes]": "writes",
+    "": "reads",
+  })
     .description("rotate cluster keys, certificates or tokens; without an argument, show their generations")
     .addArgument(targets)
     .option(
@@ -190,7 +195,7 @@ async function isLeaseHeldByLegacy(connection: Connection): Promise<boolean> {
  */
 export function caCertificateCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const { deployer = (env) => new Terraform(env) } = io;
-  return declareExitCodes(new Command("ca"), { onError: EXIT_CODE.failed })
+  return declareModes(declareExitCodes(new Command("ca"), { onError: EXIT_CODE.failed }), "reads")
     .description("write Nomad's CA certificate to a file, so later stacks need no access to foundation's state")
     .addHelpText(
       "after",

@@ -5,6 +5,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import type { Connection } from "../../systems/connection";
 import { secretDisplayPath, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
@@ -59,8 +60,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
         "With Vault: VAULT_TOKEN or ~/.vault-token, VAULT_NAMESPACE, and VAULT_CACERT or VAULT_CAPATH for a private CA.",
     );
 
-  command
-    .command("check")
+  declareModes(command.command("check"), "reads")
     .description("list each job's missing secrets, and stored secrets that nothing declares")
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", "\nExit status: 0 all required secrets exist, 1 some are missing, 2 error.")
@@ -73,8 +73,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       }),
     );
 
-  command
-    .command("init")
+  declareModes(command.command("init"), "writes")
     .description("generate or prompt for missing secrets; existing ones are kept")
     // The option is named --dotenv instead of --env-file, because Node 20 intercepts --env-file in any position, and
     // would load the file into this process's environment.
@@ -95,8 +94,11 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       }),
     );
 
-  command
-    .command("put")
+  declareModes(command.command("put"), {
+    "--file [--overwrite]": "writes",
+    "--from-vault [--from --overwrite]": "writes",
+    "[--overwrite]": "writes",
+  })
     .description("store one secret, and update those derived from it")
     .argument("<field>", "for example BINGX_API_KEY; `check --json` lists them")
     .option("--file <path>", "read the value from a file, without its trailing newline; - is standard input")

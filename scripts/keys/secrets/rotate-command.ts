@@ -4,6 +4,7 @@ import type { Secret, SecretDeclarations } from "../../../contracts/secrets";
 import { JOB_RECORDS, type JobName, listDeclaredJobs } from "../../../contracts/services";
 import type { CommandActionFactory } from "../../systems/command-context";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import { takeClaimOrAskToContinueWithout, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
@@ -24,8 +25,10 @@ export function addRotateCommand(
   run: CommandActionFactory,
   { given, store, restarter }: RotateDependencies,
 ): void {
-  secrets
-    .command("rotate")
+  declareModes(secrets.command("rotate"), {
+    "--file [--yes]": "writes",
+    "[--dotenv --yes]": "writes",
+  })
     .description("replace secrets, and restart the jobs that read them, one allocation at a time")
     .argument("<field...>", "for example API_TOKEN, or BINGX_API_KEY BINGX_SECRET_KEY together")
     .option("--file <path>", "read the new value of a single secret from a file; - is standard input")
@@ -80,7 +83,6 @@ async function createNewValueReader(
   logError: (line: string) => void,
 ): Promise<(secret: Secret) => Promise<string | undefined>> {
   const named = requireRotatableSecrets(fields, env);
-  if (file !== undefined && dotenv !== undefined) throw new Error("--file cannot be used with --dotenv");
   if (file !== undefined && fields.length > 1)
     throw new Error("--file holds a single secret.\nFix: name one secret; for several, use --dotenv or the prompts");
   const read = dotenv === undefined ? undefined : parseDotenv(given.readText(dotenv));
@@ -117,8 +119,7 @@ export function addRestartCommand(
   run: CommandActionFactory,
   restarter: (connection: Connection) => JobRestarter,
 ): void {
-  secrets
-    .command("restart")
+  declareModes(secrets.command("restart"), "writes")
     .description("restart jobs to reload their secrets, after a put or an interrupted rotation")
     .argument("<job...>", "for example gvfx-api; the worker is restarted with a handover")
     .addOption(createContinueWithoutClaimOption())

@@ -21,6 +21,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseDuration } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes, refuseFlags } from "../../command/modes";
 import { requireLab } from "../../systems/connect";
 
 interface BreakCommandDependencies extends CommandIo {
@@ -64,8 +65,7 @@ export function registerBreakCommand(
   io: BreakCommandDependencies = {},
 ): void {
   const { breaker = createLabFaultInjector } = io;
-  lab
-    .command("break")
+  declareModes(lab.command("break"), "writes")
     .description("stop, kill, pause, partition, slow down or restart machines or jobs")
     .addArgument(new Argument("<action>", "the fault to inject").choices(FAULT_ACTIONS))
     .argument(
@@ -88,7 +88,9 @@ export function registerBreakCommand(
           action: FaultAction,
           names: string[],
           { for: time, delay }: { readonly for?: Duration; readonly delay: Duration },
+          command: Command,
         ) => {
+          if (action !== "slow") refuseFlags(command, ["--delay"], `"lab break ${action}"`);
           const faults = breaker(env, requireLab(env));
           if (!time) {
             const broken = await faults.break(action, names, { delay }, write);
@@ -115,8 +117,7 @@ export function registerHealCommand(
 ): void {
   const { breaker = createLabFaultInjector } = io;
   const run = createCommandActionFactory(environment, io);
-  lab
-    .command("heal")
+  declareModes(lab.command("heal"), "writes")
     .description("revert all injected faults, or those of the named targets")
     .argument("[name...]", "names as given to break")
     .action(

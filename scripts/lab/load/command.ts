@@ -6,6 +6,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parsePositiveNumber, parseRatio } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import { startLoadTest } from "./generator";
 import { formatLoadTestResult } from "./tally";
 
@@ -21,8 +22,7 @@ interface LoadFlags {
 
 /** Registers `gvfx lab load`, a hidden command for deploy tests. It exits with 1 if any request failed. */
 export function registerLoadCommand(lab: Command, environment: () => Environment, io: CommandIo = {}): void {
-  lab
-    .command("load", { hidden: true })
+  declareModes(lab.command("load", { hidden: true }), "writes", { "--post-path": "--post" })
     .description("send requests at a constant rate, without retries, and count failures")
     .requiredOption("--url <url>", "the service's URL, for example http://127.0.0.1:18787")
     .addOption(new Option("--rate <n>", "requests per second").argParser(parsePositiveNumber).default(200))

@@ -16,6 +16,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parsePositiveNumber, createChoiceListParser } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import { requireLab } from "../../systems/connect";
 
 interface OutagesCommandDependencies extends CommandIo {
@@ -29,8 +30,7 @@ export function registerOutagesCommand(
   io: OutagesCommandDependencies = {},
 ): void {
   const { sources = createLabOutageOperations } = io;
-  lab
-    .command("outages")
+  declareModes(lab.command("outages"), "writes")
     .description("take down Consul, OpenBao and Nomad's quorum in turn, and check that tasks keep running")
     .addOption(new Option("--minutes <n>", "duration of each outage").argParser(parsePositiveNumber).default(10))
     .addOption(

@@ -5,6 +5,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import {
   findIncompleteProcedureProblems,
   readProceduresInProgress,
@@ -46,8 +47,7 @@ export function registerLabStatusCommand(
 ): void {
   const { collect = collectWithClaims } = io;
   const run = createCommandActionFactory(environment, io);
-  lab
-    .command("status")
+  declareModes(lab.command("status"), "reads")
     .description("show the health of the lab's machines, cluster and jobs")
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", "\nExit status: 0 healthy, 1 unhealthy.")

@@ -7,6 +7,7 @@ import type { CommandIo } from "../../command/io";
 import { formatJson, parseJson } from "../../command/json";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT_CODE } from "../../command/exit-codes";
+import { declareModes } from "../../command/modes";
 import { DOCTOR_EXIT_CODE_BY_VERDICT } from "../../health/doctor/report";
 import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
@@ -167,8 +168,10 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     return exitCodeFor(execution);
   };
 
-  command
-    .command("plan")
+  declareModes(command.command("plan"), {
+    "--roll-back [--data --save --json]": "dry-run",
+    "[--save --json]": "dry-run",
+  })
     .description("show the steps that a run would execute; changes nothing")
     .option("--roll-back", "plan a rollback", false)
     .option("--data", "with --roll-back: also undo the data move", false)
@@ -192,8 +195,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       }),
     );
 
-  command
-    .command("run")
+  declareModes(command.command("run"), "writes")
     .description("start or resume the cutover to Nomad; stops at the first gate that does not pass")
     .option("--plan <file>", "execute a plan from `cutover plan --save`; refused if the ledger has changed since")
     .option(
@@ -205,8 +207,10 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     .addHelpText("after", RUN_HELP)
     .action(run((task, flags: RunFlags) => runPlan(task, "forward", flags)));
 
-  command
-    .command("roll-back")
+  declareModes(command.command("roll-back"), {
+    "--plan": "writes",
+    "[--data]": "writes",
+  })
     .description(
       "roll back to legacy from any step: stop Nomad's worker, start the legacy worker, API and frontend, then switch traffic",
     )
@@ -224,8 +228,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       run((task, flags: Omit<RunFlags, "accept">) => runPlan(task, "roll-back", { ...flags, accept: new Map() })),
     );
 
-  command
-    .command("status")
+  declareModes(command.command("status"), "reads")
     .description("show the cutover's progress, the result of each step, the latest ledger entry and the next command")
     .option("--json", "print the result as JSON", false)
     .addHelpText(

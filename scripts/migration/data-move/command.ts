@@ -6,6 +6,8 @@ import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
+import { declareModes, DryRunOption } from "../../command/modes";
+import { isDryRun } from "../../command/write-guard";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
@@ -14,6 +16,7 @@ import { acquireDataMoveFileLock, getDataMovesFolder } from "./journal";
 import { createDataMoveClients, type DataMoveClientsOptions } from "./connect";
 import { buildDataMoveSettings } from "./settings";
 import { HALTED_BY_HAND_FLAG } from "./steps/kill-switch";
+import { ACCEPT_POSITIONS_FLAG } from "./steps/prepare";
 import type { DataMoveClients } from "./clients";
 import {
   type MoveFlags,
@@ -65,6 +68,8 @@ export function createDataMoveCommands(environment: () => Environment, io: MoveD
         say: (line) => say(`     ${line}`),
         signal,
       });
+    // A dry run starts no move, and taking the lock would write a file.
+    if (isDryRun()) return work({ folder, open });
     return withLocks({ mutex: () => ({ release: acquireDataMoveFileLock(folder) }) }, () => work({ folder, open }));
   };
 
@@ -89,15 +94,17 @@ export function createDataMoveCommands(environment: () => Environment, io: MoveD
 }
 
 function defineMoveCommand(): Command {
-  return new Command("move")
+  const flags = `--replace-everything --app-cannot-trade --accept-mixed-numbers --accept-low-memory ${ACCEPT_POSITIONS_FLAG} --app-source --json`;
+  return declareModes(new Command("move"), { [`--resume [${flags}]`]: "writes", [`[--dry-run ${flags}]`]: "writes" })
     .description(
       "move the data from legacy's Convex to the platform's: halt trading, stop the legacy worker and API, export, import, verify, and restart them on the new Convex",
     )
     .option("--resume", "resume the unfinished move", false)
-    .option(
-      "--dry-run",
-      "run the preflight checks, list the steps and estimate the trading halt; changes nothing",
-      false,
+    .addOption(
+      new DryRunOption(
+        "--dry-run",
+        "run the preflight checks, list the steps and estimate the trading halt; changes nothing",
+      ),
     )
     .option(
       "--replace-everything",
@@ -116,6 +123,11 @@ function defineMoveCommand(): Command {
     )
     .addOption(createAcceptLowMemoryOption())
     .option(
+      ACCEPT_POSITIONS_FLAG,
+      "stop the legacy worker without asking, although live positions are open or cannot be read",
+      false,
+    )
+    .option(
       "--app-source <folder>",
       "app checkout to deploy the Convex functions from; must contain the pinned commit (default: GVFX_APP_SOURCE, else the environment's repository)",
     )
@@ -124,8 +136,7 @@ function defineMoveCommand(): Command {
 }
 
 function defineStatusCommand(move: Command): Command {
-  return move
-    .command("status")
+  return declareModes(move.command("status"), "reads")
     .description("show the latest move's steps, the duration of the freeze and the next command")
     .option("--json", "print the result as JSON", false)
     .addHelpText(
@@ -135,8 +146,9 @@ function defineStatusCommand(move: Command): Command {
 }
 
 function defineUndoCommand(move: Command): Command {
-  return move
-    .command("undo")
+  return declareModes(move.command("undo"), {
+    [`[--give-up-new-writes ${HALTED_BY_HAND_FLAG} --app-source --json]`]: "writes",
+  })
     .description(
       "revert the move and run the legacy processes on legacy's Convex again; loses nothing until they restart on the platform's Convex (the thaw)",
     )

@@ -39,7 +39,8 @@ export interface MoveRunOptions {
   readonly folder: string;
   readonly progress: ProgressReporter;
   readonly say: (line: string) => void;
-  readonly ask?: DataMoveStepContext["ask"];
+  /** @default none, so open positions stop the move */
+  readonly consent?: DataMoveStepContext["consent"];
   readonly signal: AbortSignal;
   /**
    * Measurements from earlier moves, newest first.
@@ -263,7 +264,7 @@ function createContext(options: MoveRunOptions): DataMoveStepContext {
     file: (name) => join(folder, name),
     progress,
     say: (line) => say(`     ${line}`),
-    ask: options.ask,
+    consent: options.consent ?? {},
     signal,
   };
 }

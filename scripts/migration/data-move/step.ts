@@ -3,6 +3,7 @@ import type { Environment } from "../../../environments/schema";
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { UserError } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
+import type { Consent } from "../../command/confirm";
 import type { PlatformSettings } from "../../systems/legacy/settings/compare";
 import type { DataMoveSizeAndDurations } from "./estimate";
 import type { DataMoveStepResults } from "./facts";
@@ -88,8 +89,8 @@ export interface DataMoveStepContext {
   readonly progress: ProgressReporter;
   /** Prints a progress line for the operator. */
   say(line: string): void;
-  /** Prompts the operator. Unset without a terminal. */
-  readonly ask?: (question: string) => Promise<string>;
+  /** How the operator can accept open positions. */
+  readonly consent: Consent;
   readonly signal: AbortSignal;
 }
 

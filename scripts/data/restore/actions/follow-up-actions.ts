@@ -1,5 +1,7 @@
 /** The `gvfx data restore` options that follow an in-place restore: `--undo`, `--start` and `--discard-old`. */
+import { findMissingConfirmation } from "../../../command/confirm";
 import { UserError } from "../../../command/errors";
+import { allowInDryRun } from "../../../command/write-guard";
 import { takeClaimOrAskToContinueWithout } from "../../../procedure/open-claims";
 import { withLocks, type ProcedureEndState } from "../../../procedure/lock-lifetime";
 import { createProgressBarReporter } from "../../../procedure/reporter";
@@ -29,22 +31,21 @@ import {
 } from "../swap/swap";
 import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
 
-interface ConfirmedActionFlags {
+interface FollowUpFlags {
+  readonly plan?: boolean;
   readonly confirm?: string;
   readonly to?: string;
   readonly takeOver?: string;
 }
 
-function refuseIfUnconfirmed(
-  { env, logError }: RestoreCommandContext,
-  confirm: string | undefined,
-  consequence: string,
-): boolean {
-  if (confirm === env.name) return false;
-  logError(
-    `${consequence} Nothing was done; to proceed, give the environment's name: --confirm ${env.name}${confirm === undefined ? "" : ` (not "${confirm}")`}`,
-  );
-  return true;
+function requireConfirmed({ env }: RestoreCommandContext, confirm: string | undefined, consequence: string): void {
+  const refusal = findMissingConfirmation(env.name, confirm, consequence);
+  if (refusal) throw new UserError(refusal);
+}
+
+function printPlan({ write }: RestoreCommandContext, lines: readonly string[]): number {
+  write([...lines, "Nothing was changed."].join("\n"));
+  return 0;
 }
 
 /**
@@ -72,19 +73,22 @@ export async function haltTradingBeforeVolumeSwap({ access, logError, now }: Res
 
 export async function undoInPlaceRestore(
   context: RestoreCommandContext,
-  { confirm, takeOver }: ConfirmedActionFlags,
+  { confirm, takeOver, plan }: FollowUpFlags,
 ): Promise<number> {
   const { env, signal, progress, write, gvfx } = context;
-  if (
-    refuseIfUnconfirmed(
-      context,
-      confirm,
-      `This stops the app and the data plane of "${env.name}", replaces the live data with the data from before the ` +
-        "last in-place restore, and starts the data plane. The replaced data, including all writes since that " +
-        "restore, stays on the node until --discard-old deletes it.",
-    )
-  )
-    return 1;
+  const consequence =
+    `This stops the app and the data plane of "${env.name}", replaces the live data with the data from before the ` +
+    "last in-place restore, and starts the data plane. The replaced data, including all writes since that " +
+    "restore, stays on the node until --discard-old deletes it.";
+  if (plan) {
+    const { volumesRoot, on } = dataNodeRunner(context);
+    const selected = await allowInDryRun("read", () => on(buildUndoPrecheckScript(volumesRoot)));
+    return printPlan(context, [
+      consequence,
+      ...selected.map((line) => line.replace(/^undo /, "It would revert the restore of ")),
+    ]);
+  }
+  requireConfirmed(context, confirm, consequence);
   const lines: string[] = [];
   await runProcedure(defineUndo(context, takeOver, lines), { signal, reporter: createProgressBarReporter(progress) });
   write([...lines, ...listStepsToResumeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
@@ -208,10 +212,13 @@ function defineStartStep(
 }
 
 /** Starts the data plane, halts trading, and then starts the app's stopped jobs. */
-export async function startJobsAfterRestore(context: RestoreCommandContext): Promise<number> {
+export async function startJobsAfterRestore(
+  context: RestoreCommandContext,
+  { plan }: FollowUpFlags = {},
+): Promise<number> {
   const { env, access, write, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context);
-  const half = await on(buildListUnfinishedVolumeSwapsScript(volumesRoot));
+  const half = await allowInDryRun("read", () => on(buildListUnfinishedVolumeSwapsScript(volumesRoot)));
   if (half.length > 0)
     throw new Error(
       `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
@@ -241,16 +248,22 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
       halted = true;
     },
   };
+  const steps = [
+    { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), id: "start-data-plane" },
+    ...(halts ? [halt] : []),
+    ...(appJobs.length > 0 ? [defineStartStep(context, jobs, appJobs)] : []),
+  ];
+  if (plan)
+    return printPlan(
+      context,
+      steps.map(({ title }, index) => `  ${index + 1}. ${title}`),
+    );
   const procedure: Procedure = {
     // Take the restore's claim (its lock in Consul), so that no running restore can stop these jobs again. `--start`
     // does not take the restore lock on the node, so nothing else prevents that.
     claim: () => takeClaimOrAskToContinueWithout(context, "restore", RESTORE_CONSUL_LOCK_ID, false),
     beforeStep: async () => context.markChanged(),
-    steps: [
-      { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), id: "start-data-plane" },
-      ...(halts ? [halt] : []),
-      ...(appJobs.length > 0 ? [defineStartStep(context, jobs, appJobs)] : []),
-    ],
+    steps,
     endState(failed) {
       if (!failed) return { state: "done" };
       if (stopped.length === 0) return { state: "unchanged" };
@@ -276,33 +289,32 @@ export async function discardRestoreFolders(
     to = context.env.dataPlane.node,
     beside = false,
     takeOver,
-  }: ConfirmedActionFlags & { readonly beside?: boolean },
+    plan,
+  }: FollowUpFlags & { readonly beside?: boolean },
 ): Promise<number> {
   const { env, access, write } = context;
   const machine = access.machine(to);
-  if (
-    refuseIfUnconfirmed(
-      context,
-      confirm,
-      `On ${to}, this permanently deletes all restore folders, including those of --beside` +
-        (beside
-          ? "."
-          : ", and the old volumes that --in-place and --undo replaced. Earlier restores can then no longer be undone."),
-    )
-  )
-    return 1;
+  const { volumesRoot } = env.nodes.find(({ name }) => name === to)!;
+  const what = beside ? "beside" : "all";
+  const nothing = `There is no restore data to delete on ${to}.`;
+  const consequence =
+    `On ${to}, this permanently deletes all restore folders, including those of --beside` +
+    (beside
+      ? "."
+      : ", and the old volumes that --in-place and --undo replaced. Earlier restores can then no longer be undone.");
+  if (plan) {
+    const script = buildDiscardOldDataScript(volumesRoot, what, "list");
+    const listed = await allowInDryRun("read", () => runScript(machine, script, { variables: access.sshVariables }));
+    return printPlan(context, listed.length > 0 ? [consequence, ...listed] : [nothing]);
+  }
+  requireConfirmed(context, confirm, consequence);
   const { run, mutex } = createRestoreRunWithNodeLock(context, to, takeOver);
   const lines = await withLocks({ mutex }, () => {
     context.markChanged();
-    return runScript(
-      machine,
-      prefixScriptWithLockCheck(
-        run,
-        buildDiscardOldDataScript(env.nodes.find(({ name }) => name === to)!.volumesRoot, beside ? "beside" : "all"),
-      ),
-      { variables: access.sshVariables },
-    );
+    return runScript(machine, prefixScriptWithLockCheck(run, buildDiscardOldDataScript(volumesRoot, what)), {
+      variables: access.sshVariables,
+    });
   });
-  write(lines.length > 0 ? lines.join("\n") : `There is no restore data to delete on ${to}.`);
+  write(lines.length > 0 ? lines.join("\n") : nothing);
   return 0;
 }

@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { ProblemError } from "../../../../contracts/problem";
 import type { Environment } from "../../../../environments/schema";
+import { findMissingConfirmation } from "../../../command/confirm";
+import { UserError } from "../../../command/errors";
 import { EXIT_CODE } from "../../../command/exit-codes";
 import { takeClaimOrAskToContinueWithout } from "../../../procedure/open-claims";
 import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
@@ -70,13 +72,14 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
     else for (const warning of warnings) write(`  Warning: ${warning}`);
     return 0;
   }
-  if (plan.request.mode === "in-place" && options.confirm !== env.name) {
-    logError(
-      `This replaces the data of "${env.name}" with its backup as of ${recoveryTargetTime(plan.request.point).toISOString()}. The replaced data is kept for --undo. ` +
-        `Nothing was changed; to proceed: ` +
-        `${inPlaceRestoreCommandLine(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
+  if (plan.request.mode === "in-place") {
+    const refusal = findMissingConfirmation(
+      env.name,
+      options.confirm,
+      `This replaces the data of "${env.name}" with its backup as of ${recoveryTargetTime(plan.request.point).toISOString()}. The replaced data is kept for --undo.`,
+      `${inPlaceRestoreCommandLine(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
     );
-    return 1;
+    if (refusal) throw new UserError(refusal);
   }
   const jobs: RestoreJobClient | undefined = plan.request.mode === "in-place" ? access.jobs() : undefined;
   // If an earlier run already fetched and verified the data, do not open the backup repository: it or its key may be

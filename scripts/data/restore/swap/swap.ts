@@ -134,14 +134,20 @@ export function buildUndoSwapScript(volumesRoot: string, moment: string): string
 /**
  * Returns a script that removes the folders of `--beside` restores and, for "all", the old data that in-place restores
  * kept. It refuses while a swap or an undo is unfinished, because any of those folders may be needed to finish it.
+ * @param action "list" gives a read-only script that prints the same folders
  */
-export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "beside" = "all"): string {
+export function buildDiscardOldDataScript(
+  volumesRoot: string,
+  what: "all" | "beside" = "all",
+  action: "remove" | "list" = "remove",
+): string {
+  const discard = (path: string): string =>
+    action === "list" ? `echo "would remove ${path}"` : `rm -rf "${path}"\necho "removed ${path}"`;
   const aside = `for volume in ${QUOTED_VOLUME_NAMES}; do
   for old in "$root/$volume${PRE_RESTORE_FOLDER_INFIX}"* "$root/$volume${UNDONE_RESTORE_FOLDER_INFIX}"*; do
     [ -d "$old" ] || continue
     [ -d "$root/$volume" ] || fail "$root/$volume is missing, so $old may be the only copy of the data: nothing more was removed"
-    rm -rf "$old"
-    echo "removed $old"
+    ${discard("$old")}
   done
 done
 `;
@@ -150,8 +156,7 @@ half=$(${PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT.replaceAll("\n", "; ")})
 [ -z "$half" ] || fail "a restore on this node left the volumes partly swapped ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
   [ -f "$folder/${RESTORE_STATE_FILE}" ] || continue
-  rm -rf "$folder"
-  echo "removed $folder"
+  ${discard("$folder")}
 done`);
 }
 

@@ -1,6 +1,6 @@
 /** The slow steps of a data move that can run while legacy is still trading, which keeps the trading halt short. */
 import { rm } from "node:fs/promises";
-import { isYes } from "../../../command/terminal";
+import { confirm } from "../../../command/confirm";
 import { estimateTradingHalt, refineDataSizeEstimate } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
 import { assessTradingHaltRisk, describeTradingHaltRisk } from "../risk";
@@ -115,11 +115,20 @@ export const copyConvexEnvVariablesStep: DataMoveStep<"variables"> = {
   },
 };
 
+export const ACCEPT_POSITIONS_FLAG = "--accept-open-positions";
+
+const OPEN_POSITIONS_CONFIRMATION = {
+  question: "Halt trading with these positions open?",
+  refusal: "The legacy app is still trading: live positions may be open, which nothing manages during the move",
+  advice: "close them and resume the move; or set stop orders at the exchange, resume the move and",
+  flag: ACCEPT_POSITIONS_FLAG,
+};
+
 export const announceTradingHaltStep: DataMoveStep<"announce"> = {
   id: "announce",
   title: "Announce the freeze",
   phase: "prepare",
-  async run({ clients, environment, move, options, optionalFact: maybe, say, ask }) {
+  async run({ clients, environment, move, options, optionalFact: maybe, say, consent }) {
     // Read the orders and positions again, because legacy has traded since the preflight.
     const stuck = await findStuckOrderProblems(clients);
     if (stuck.length > 0) throw createDataMoveRefusalError(stuck, "Trading was not halted. Then resume the move.");
@@ -127,7 +136,7 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
     const estimate = maybe("trial")?.estimate ?? maybe("preflight")?.estimate;
     const lines = [...(estimate ? [`${formatEstimateSummary(estimate)}.`] : []), ...describeTradingHaltRisk(risk)];
     for (const line of lines) say(line);
-    if (ask && risk.positions?.length !== 0 && !isYes(await ask("Halt trading with these positions open? [y/N] ")))
+    if (risk.positions?.length !== 0 && !(await confirm(consent, OPEN_POSITIONS_CONFIRMATION)))
       throw createDataMoveRefusalError([
         "you declined to halt trading, so the legacy app is still trading. Fix: close the open positions or set stop orders at the exchange, and resume the move",
       ]);
