@@ -1,6 +1,6 @@
 /** Runs a program and keeps its output. When it fails, the error shows the last lines. */
 import { spawn } from "node:child_process";
-import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { createInterface } from "node:readline";
 import { runGuardedWrite, combineWithClaimRevokedSignal } from "../command/write-guard";
@@ -9,7 +9,7 @@ export interface RunOptions {
   readonly cwd?: string;
   /** Environment variables to add to the inherited ones; undefined unsets a variable. */
   readonly env?: Readonly<Record<string, string | undefined>>;
-  /** Log file for all output; truncated first. @default none */
+  /** Log file for all output; truncated first. Output that cannot be written is left out. @default none */
   readonly log?: string;
   /** Receives each output line as it arrives. */
   readonly onLine?: (line: string) => void;
@@ -59,10 +59,16 @@ export function run(program: string, args: readonly string[], options: RunOption
 
 async function runProgram(program: string, args: readonly string[], options: RunOptions): Promise<RunResult> {
   const { accept = [0], log, onLine } = options;
-  if (log) {
-    mkdirSync(dirname(log), { recursive: true });
-    writeFileSync(log, "", { mode: 0o600 });
-  }
+  const writeLog = (text: string, flag: "w" | "a"): void => {
+    if (!log) return;
+    try {
+      if (flag === "w") mkdirSync(dirname(log), { recursive: true });
+      writeFileSync(log, text, { flag, mode: 0o600 });
+    } catch {
+      // A full disk must not end this process, because the program would die with its pipes.
+    }
+  };
+  writeLog("", "w");
   const env = { ...process.env, ...options.env };
   const child = spawn(program, [...args], {
     cwd: options.cwd,
@@ -79,7 +85,7 @@ async function runProgram(program: string, args: readonly string[], options: Run
     stream.on("data", (text: string) => {
       if (stream === child.stdout) output += text;
       transcript += text;
-      if (log) appendFileSync(log, text);
+      writeLog(text, "a");
     });
     // A chunk may end in the middle of a line.
     if (onLine) createInterface({ input: stream }).on("line", (line) => line.trim() && onLine(line.trim()));
