@@ -2,7 +2,6 @@
  * `npm run contracts -- FILE [--check]`: imports the app's env contract into contracts/env-catalog.ts, or compares the
  * two.
  */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
 import { ENV_CONTRACT } from "../../contracts/env";
@@ -12,6 +11,7 @@ import { readText } from "../../contracts/text-file";
 import { SOURCE_ROOT } from "../../environments/source-root";
 import { createFlagConsumedByNpmError } from "../command/mistyped";
 import { recoverFlagsConsumedByNpm } from "../command/npm-flags.mjs";
+import { replaceFile } from "../systems/replace-file";
 
 const CATALOG = "contracts/env-catalog.ts";
 
@@ -79,7 +79,7 @@ function importContract(path: string, checkOnly: boolean): void {
   if (checkOnly)
     throw new Error(`${CATALOG} differs from ${path}\n${changes}\nFix: edit it, or run: npm run contracts -- ${path}`);
   const target = join(SOURCE_ROOT, CATALOG);
-  writeFileSync(target, replaceRecords(readText(target), entries));
+  replaceFile(target, replaceRecords(readText(target), entries));
   console.log(changes);
 }
 

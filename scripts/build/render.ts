@@ -1,5 +1,5 @@
 /** `gvfx render`: writes each job as JSON for `nomad job run -json`, and as HCL for review. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
@@ -16,6 +16,7 @@ import { imageLockPath } from "../systems/image-lock";
 import type { CommandIo } from "../command/io";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { declareModes } from "../command/modes";
+import { replaceFile } from "../systems/replace-file";
 import { collectFileReferences } from "./hcl/file-references";
 import { renderJobHcl } from "./hcl/job";
 import { insertLockFileDigestLookups, withDigestPlaceholders } from "./hcl/lock-references";
@@ -46,7 +47,7 @@ export function renderCommand(environment: () => Environment, io: CommandIo = {}
         const lock = readEnvironmentImageLock(env);
         for (const job of renderJobs(env, lock)) {
           const file = join(out, `${job.ID}.nomad.json`);
-          writeFileSync(file, `${stableJson(job, 2)}\n`);
+          replaceFile(file, `${stableJson(job, 2)}\n`);
           write(file);
         }
         if (!hcl) return;
@@ -57,7 +58,7 @@ export function renderCommand(environment: () => Environment, io: CommandIo = {}
         const references = collectFileReferences(hclFolder);
         for (const job of renderJobs(env, withDigestPlaceholders(lock))) {
           const file = join(hclFolder, `${job.ID}.nomad.hcl`);
-          writeFileSync(file, insertLockFileDigestLookups(renderJobHcl(job, references), imageLockPath(env)));
+          replaceFile(file, insertLockFileDigestLookups(renderJobHcl(job, references), imageLockPath(env)));
           // Keep HCL paths off standard output: scripts pass the paths printed there to `nomad job run -json`.
           say(file);
         }

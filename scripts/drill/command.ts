@@ -1,5 +1,4 @@
 /** `gvfx drill`: injects faults into the lab, and measures whether exactly one worker runs. */
-import { writeFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import { loadEnvironment } from "../../environments/load";
 import { createCommandActionFactory } from "../systems/command-context";
@@ -9,6 +8,7 @@ import { EXIT_CODE, declareExitCodes } from "../command/exit-codes";
 import { declareModes } from "../command/modes";
 import type { Connection, NetworkProbeHost } from "../systems/connection";
 import { requireLab } from "../systems/connect";
+import { replaceFile } from "../systems/replace-file";
 import { registerAccessDrill } from "./access/command";
 import { DRILL_CASES, findCasesById } from "./cases";
 import { openDrillLab } from "./local-lab";
@@ -123,7 +123,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
         const report = folder.read();
         write(writeDrillReportFiles(folder.path, report));
         if (!record) return;
-        writeFileSync(DRILL_SUMMARY_PATH, serializeReportSummary(report));
+        replaceFile(DRILL_SUMMARY_PATH, serializeReportSummary(report));
         write(`${DRILL_SUMMARY_PATH}; now: npm run docs`);
       }),
     );

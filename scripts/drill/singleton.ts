@@ -1,7 +1,7 @@
 /** Runs the singleton drill from setup to report. Used by the command and the end-to-end tests. */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment, Lab } from "../../environments/schema";
+import { replaceFile } from "../systems/replace-file";
 import type { DrillCase } from "./case";
 import { DRILL_CASES } from "./cases";
 import { updateReportForResumedDrill, removeCaseResultsFromReport } from "./resume";
@@ -103,7 +103,7 @@ async function newReport(
 /** Writes report.html and report.json, and returns the path of report.html. */
 export function writeDrillReportFiles(folder: string, report: DrillReport): string {
   const page = join(folder, "report.html");
-  writeFileSync(page, renderDrillReportPage(report));
-  writeFileSync(join(folder, "report.json"), serializeFullReport(report));
+  replaceFile(page, renderDrillReportPage(report));
+  replaceFile(join(folder, "report.json"), serializeFullReport(report));
   return page;
 }

@@ -2,7 +2,7 @@
  * `gvfx lab up`: builds the images, and deploys the lab stack and the four platform stacks. Every step is idempotent,
  * so a repeated or interrupted run does only the remaining work.
  */
-import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync } from "node:fs";
 import { getGvfxEnvValue } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
@@ -15,6 +15,7 @@ import {
 } from "./app-source";
 import { TESTED_TAGS } from "../../contracts/images";
 import { showNotice } from "../command/notices";
+import { replaceFile } from "../systems/replace-file";
 import { seedExistingCluster } from "./existing-cluster";
 import { checkLabPrerequisites } from "./prerequisites";
 import { LabRegistry } from "./registry";
@@ -208,7 +209,7 @@ export async function deployLab(
   const reporter = terminal ? await createLiveStepListReporter(steps) : createLogReporter(write);
   const timings = await runProcedure({ steps }, { reporter });
   mkdirSync(".gvfx/lab", { recursive: true });
-  writeFileSync(STEP_TIMINGS_FILE, `${JSON.stringify(timings, null, 2)}\n`);
+  replaceFile(STEP_TIMINGS_FILE, `${JSON.stringify(timings, null, 2)}\n`);
   return timings;
 }
 

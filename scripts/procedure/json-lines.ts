@@ -1,55 +1,101 @@
-/** An append-only JSON Lines file. Each append is flushed to disk before it returns. */
-import { closeSync, existsSync, fsyncSync, ftruncateSync, mkdirSync, openSync, readFileSync, writeSync } from "node:fs";
+/** An append-only JSON Lines file. An entry is on disk when its append returns, and absent if its append throws. */
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  ftruncateSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
+import { explainWriteError, flushToDisk } from "../../contracts/atomic-file";
 import { parseJson } from "../command/json";
+import { refuseInDryRun } from "../command/write-guard";
+
+const NEWLINE = 0x0a;
 
 export class JsonLinesFile<Entry> {
   private readonly cachedEntries: Entry[];
-  /** Byte offset of an incomplete last line, or undefined if there is none. */
-  private incompleteLineOffset: number | undefined;
 
   /**
    * Loads the file's existing entries.
    * @param read converts a line's JSON value to an entry. It returns undefined to skip the line, or throws if the
-   * journal is unusable without it
+   * journal is unusable without it. `followsLostEntry` is set if the line starts with a torn entry
    */
   constructor(
     readonly path: string,
-    read: (value: unknown, line: number) => Entry | undefined,
+    read: (value: unknown, line: number, followsLostEntry: boolean) => Entry | undefined,
   ) {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     const text = existsSync(path) ? readFileSync(path, "utf8") : "";
     // Ignore a last line without a newline. It is from an append that was interrupted, for example by a power loss, so
     // no caller has acted on it.
-    const completeLines = text.slice(0, text.lastIndexOf("\n") + 1);
-    if (completeLines.length < text.length) this.incompleteLineOffset = Buffer.byteLength(completeLines);
-    this.cachedEntries = completeLines
+    this.cachedEntries = text
       .split("\n")
-      .filter(Boolean)
-      .flatMap((line, index) => read(parseJson(line), index + 1) ?? []);
+      .slice(0, -1)
+      .flatMap((line, index) => {
+        if (line.trim() === "") return [];
+        const { values, isTorn = false } = parseLine(line);
+        return values.flatMap((value) => read(value, index + 1, isTorn) ?? []);
+      });
   }
 
   entries(): readonly Entry[] {
     return this.cachedEntries;
   }
 
-  /** Appends an entry, and returns once it is flushed to disk. */
   append(entry: Entry): void {
-    // Truncate an incomplete line here rather than on load: a reader holds no lock, and must not change the file.
-    if (this.incompleteLineOffset !== undefined)
-      this.writeAndSync("r+", (file) => ftruncateSync(file, this.incompleteLineOffset));
-    this.incompleteLineOffset = undefined;
-    this.writeAndSync("a", (file) => writeSync(file, `${JSON.stringify(entry)}\n`));
+    appendJsonLine(this.path, entry);
     this.cachedEntries.push(entry);
   }
+}
 
-  private writeAndSync(flags: string, write: (file: number) => void): void {
-    const file = openSync(this.path, flags, 0o600);
+/** Appends a line to a file that only its owner may read. The caller must exclude other writers. */
+export function appendJsonLine(path: string, value: unknown): void {
+  refuseInDryRun(`append to ${path}`);
+  const file = openSync(path, "a+", 0o600);
+  try {
+    const size = truncateIncompleteLine(file);
     try {
-      write(file);
+      // Unlike writeSync, this continues after a short write, and so gets the error that caused it.
+      writeFileSync(file, `${JSON.stringify(value)}\n`);
       fsyncSync(file);
-    } finally {
-      closeSync(file);
+      if (size === 0) flushToDisk(dirname(path));
+    } catch (error) {
+      ftruncateSync(file, size);
+      throw explainWriteError(error, path);
     }
+  } finally {
+    closeSync(file);
   }
+}
+
+/** Runs before an append rather than on load: a reader holds no lock, and must not change the file. @returns the size */
+function truncateIncompleteLine(file: number): number {
+  const { size } = fstatSync(file);
+  const last = Buffer.alloc(1);
+  if (size === 0 || (readSync(file, last, 0, 1, size - 1) === 1 && last[0] === NEWLINE)) return size;
+  const complete = readFileSync(file).lastIndexOf(NEWLINE) + 1;
+  ftruncateSync(file, complete);
+  return complete;
+}
+
+/**
+ * Returns a line's whole entries, or `[undefined]` if it has none. Up to 1.3.0 a short write went unnoticed, so a line
+ * may hold the start of one entry, followed by the whole next one.
+ */
+function parseLine(line: string): { readonly values: readonly unknown[]; readonly isTorn?: boolean } {
+  const whole = parseJson(line);
+  if (whole !== undefined || !line.startsWith("{")) return { values: [whole] };
+  for (const { index } of line.matchAll(/\{"/g)) {
+    const last = parseJson(line.slice(index));
+    if (last === undefined) continue;
+    const first = parseJson(line.slice(0, index));
+    return first === undefined ? { values: [last], isTorn: true } : { values: [first, last] };
+  }
+  return { values: [undefined] };
 }

@@ -3,7 +3,7 @@
  * functions, so that a rollback needs no checkout.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { mkdtemp, readlink, rename, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readlink, rename, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import type { EnvDeclarations } from "../../contracts/env";
@@ -12,6 +12,7 @@ import { pluralize } from "../command/format";
 import { abbreviateCommit, DEPLOYED_BY_DATA_MOVE_MARKER } from "../systems/app/release-history";
 import { extractConvexFunctions, type GitRunner } from "../systems/app/repository";
 import { readFunctionsFolderName } from "../systems/convex/cli";
+import { replaceFile } from "../systems/replace-file";
 import { listCommitWarnings } from "./commit-review";
 import { findUndeclaredVariablesAndRoutes, APP_SOURCE_FOLDERS_TO_SCAN, type SourceFiles } from "./contract-review";
 import { copyConvexFunctionPackages } from "./function-packages";
@@ -151,7 +152,7 @@ export class AppSourceCodeReader {
     // Rename a complete copy into place, so that an interrupted one is never deployed.
     const partial = `${folder}.partial`;
     await extractConvexFunctions(git, checkout, functions, partial);
-    await writeFile(join(partial, SQL_SCHEMA_FILE), await this.readSqlSchema(functions));
+    replaceFile(join(partial, SQL_SCHEMA_FILE), await this.readSqlSchema(functions));
     await this.keepPackages(partial, resolve(checkout), functions);
     await rename(partial, folder);
   }

@@ -12,7 +12,6 @@ import {
   rmSync,
   statSync,
   symlinkSync,
-  writeFileSync,
 } from "node:fs";
 import { isBuiltin } from "node:module";
 import { dirname, join, relative } from "node:path";
@@ -21,6 +20,7 @@ import { quoteShellWord } from "../../contracts/shell";
 import { readText } from "../../contracts/text-file";
 import { listImports } from "../../images/imports.cjs";
 import { RELEASE_NODE_MODULES_MARKER_FILE, readFunctionsFolderName } from "../systems/convex/cli";
+import { replaceFile } from "../systems/replace-file";
 
 interface PackageSource {
   readonly checkout: string;
@@ -77,7 +77,7 @@ export function copyConvexFunctionPackages(folder: string, source: PackageSource
     mkdirSync(dirname(link), { recursive: true });
     symlinkSync(relative(dirname(link), workspace), link);
   }
-  writeFileSync(join(staged, RELEASE_NODE_MODULES_MARKER_FILE), "");
+  replaceFile(join(staged, RELEASE_NODE_MODULES_MARKER_FILE), "");
   rmSync(modules, { force: true });
   renameSync(staged, modules);
 }

@@ -1,22 +1,35 @@
-/**
- * Replaces a file atomically: a concurrent reader sees the old or the new content, and a killed writer leaves the old.
- */
-import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+/** The CLI's way to store a file: whole or unchanged (contracts/atomic-file.ts), and never in a dry run. */
+import { rmSync } from "node:fs";
+import {
+  createTemporaryFile,
+  explainWriteError,
+  moveIntoPlace,
+  writeFileAtomically,
+  type AtomicWriteOptions,
+} from "../../contracts/atomic-file";
+import { refuseInDryRun } from "../command/write-guard";
 
-interface ReplaceOptions {
-  /** Only the owner may read the file, and any folder that is created for it. */
-  readonly secret?: boolean;
+export function replaceFile(path: string, content: Uint8Array | string, options?: AtomicWriteOptions): void {
+  refuseInDryRun(`write ${path}`);
+  writeFileAtomically(path, content, options);
 }
 
-export function replaceFile(path: string, content: Uint8Array | string, { secret }: ReplaceOptions = {}): void {
-  const temporary = `${path}.${process.pid}.tmp`;
-  mkdirSync(dirname(path), { recursive: true, mode: secret ? 0o700 : 0o777 });
-  // Remove any temporary file left by a killed process with this PID, because its permissions may be wrong.
-  rmSync(temporary, { force: true });
+/**
+ * Like {@link replaceFile}, for content that is streamed, or checked before it is kept.
+ * @param write fills the temporary file that it is given. If it throws, `path` is unchanged
+ */
+export async function replaceFileWith(
+  path: string,
+  write: (temporary: string) => Promise<void>,
+  options?: AtomicWriteOptions,
+): Promise<void> {
+  refuseInDryRun(`write ${path}`);
+  const temporary = createTemporaryFile(path, options);
   try {
-    writeFileSync(temporary, content, { mode: secret ? 0o600 : 0o666, flag: "wx", flush: true });
-    renameSync(temporary, path);
+    await write(temporary);
+    moveIntoPlace(temporary, path, options);
+  } catch (error) {
+    throw explainWriteError(error, path);
   } finally {
     rmSync(temporary, { force: true });
   }

@@ -1,7 +1,7 @@
 /** `gvfx docs`: generates pages of docs/ from the code, so that they cannot drift from it. */
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { Command } from "commander";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
@@ -9,6 +9,7 @@ import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { declareModes, DryRunOption } from "../../command/modes";
+import { replaceFile } from "../../systems/replace-file";
 import { DRILL_PAGE_PATH, copyPreviousDrillMeasurements, readLastDrillResults, renderDrillPage } from "./drill";
 import { renderFoundationPage, type TerraformStackJson } from "./foundation";
 import { renderGuardrailsPage } from "./guardrails";
@@ -80,8 +81,7 @@ export function docsCommand(pages: () => Promise<GeneratedDocsPage[]>, io: Comma
         for (const { file, text } of stale) {
           if (check) logError(`${file} differs from the code that generates it. Fix: npm run docs`);
           else {
-            mkdirSync(dirname(file), { recursive: true });
-            writeFileSync(file, text);
+            replaceFile(file, text);
             write(file);
           }
         }

@@ -1,9 +1,10 @@
 /** Builds the HCL `file()` expressions with which job files load bundled programs and metrics page assets. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/runtime-bundle.cjs";
 import { chartLibraryFiles } from "../../../constructs/metrics/dashboard-files";
 import { SOURCE_ROOT } from "../../../environments/source-root";
+import { replaceFile } from "../../systems/replace-file";
 import type { HclFileCallsByTemplateText } from "./job";
 import { quoteHclString } from "./syntax";
 
@@ -22,7 +23,7 @@ export function collectFileReferences(out: string): HclFileCallsByTemplateText {
   for (const name of Object.keys(BUNDLES) as BundleName[]) {
     const { text, file } = loadBundle(SOURCE_ROOT, name);
     const path = file ?? join(out, BUNDLES[name].output);
-    if (!file) writeFileSync(path, text);
+    if (!file) replaceFile(path, text);
     references.set(text, fileCall(path));
   }
   return references;

@@ -1,8 +1,7 @@
 /** `npm run screenshot`: writes the manual's picture of the metrics page, from the running lab. */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
 import { loadEnvironment } from "../../../environments/load";
 import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/machines";
+import { replaceFile } from "../../systems/replace-file";
 import { captureDashboard } from "./capture";
 
 const SCREENSHOT_FILE = "docs/images/dashboard.png";
@@ -13,8 +12,7 @@ async function writeScreenshot(): Promise<void> {
     (machine) => findPublishedPortAddress(machine, Number(env.metrics!.port)) ?? [],
   );
   const png = await captureDashboard(`http://${address}`);
-  mkdirSync(dirname(SCREENSHOT_FILE), { recursive: true });
-  writeFileSync(SCREENSHOT_FILE, png);
+  replaceFile(SCREENSHOT_FILE, png);
   console.log(`wrote ${SCREENSHOT_FILE} (${Math.round(png.length / 1000)} KB)`);
 }
 

@@ -1,5 +1,5 @@
 /** `gvfx data backfill` loads market data from the exchange. `gvfx data coverage` checks the stored data for gaps. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command, Option } from "commander";
@@ -11,6 +11,7 @@ import { parseDuration, parsePositiveInteger } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { withClaim, createContinueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
+import { replaceFile } from "../../systems/replace-file";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { explainConvexError } from "../convex/error-hints";
 import { pluralize } from "../../command/format";
@@ -219,7 +220,7 @@ function saveCoverageReport(folder: string, report: CoverageReport): string {
   const reports = join(folder, "coverage");
   mkdirSync(reports, { recursive: true, mode: 0o700 });
   const path = join(reports, `${report.at.replaceAll(/[:.]/g, "-")}.json`);
-  writeFileSync(path, `${JSON.stringify(report, null, 2)}\n`, { mode: 0o600 });
+  replaceFile(path, `${JSON.stringify(report, null, 2)}\n`, { secret: true });
   return path;
 }
 

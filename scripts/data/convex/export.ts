@@ -1,8 +1,9 @@
 /** Exports a running Convex to a file with the Convex CLI. The file appears only once it is complete. */
 import { existsSync } from "node:fs";
-import { mkdir, open, rename, rm, stat } from "node:fs/promises";
+import { mkdir, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
+import { moveIntoPlace } from "../../../contracts/atomic-file";
 import { Duration } from "../../../contracts/units";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
@@ -48,9 +49,7 @@ export async function exportSnapshot(
       await runExportWithFailureDetection(instance.access, cli, partial, { includeFiles, progress, signal });
       await watch.end();
       const { size } = await stat(partial);
-      await flushToDisk(partial);
-      await rename(partial, out);
-      await flushToDisk(dirname(out));
+      moveIntoPlace(partial, out);
       step.done(`${size.toLocaleString("en-US")} bytes in ${out}`);
       return size;
     } catch (error) {
@@ -68,16 +67,6 @@ export async function exportSnapshot(
       step.failed("see below");
       throw error;
     }
-  }
-}
-
-/** Flushes a file or folder to disk. An export must survive a power loss once a journal lists it as complete. */
-async function flushToDisk(path: string): Promise<void> {
-  const handle = await open(path, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }
 

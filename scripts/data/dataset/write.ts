@@ -6,6 +6,7 @@ import { pipeline } from "node:stream/promises";
 import { ZipFile, type ReadStreamOptions } from "yazl";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { STORAGE_TABLE_NUMBER } from "../../systems/convex/ids";
+import { replaceFileWith } from "../../systems/replace-file";
 import { serializeFields } from "./notation";
 import { SeededRandom, randomId } from "./random";
 import { DATASET_TABLES, generateDocuments, type DatasetTable } from "./tables";
@@ -126,7 +127,7 @@ export async function writeDataset(
   }
   zip.end();
   try {
-    await pipeline(zip.outputStream, createWriteStream(path));
+    await replaceFileWith(path, (temporary) => pipeline(zip.outputStream, createWriteStream(temporary)));
   } catch (error) {
     step.failed((error as Error).message);
     throw error;

@@ -3,6 +3,7 @@ import { createWriteStream } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
+import { replaceFileWith } from "../../systems/replace-file";
 import { openArchive } from "./archive";
 import { readZipMemberContents } from "./contents";
 
@@ -31,7 +32,9 @@ export async function copySnapshotWithEmptiedTables(
       zip.addReadStreamLazy(member.name, options, (give) => give(null, Readable.from(kept).on("error", fail)));
     }
     zip.end();
-    await pipeline(output, createWriteStream(to, { mode: 0o600 }), { signal });
+    await replaceFileWith(to, (temporary) => pipeline(output, createWriteStream(temporary), { signal }), {
+      secret: true,
+    });
   } finally {
     await archive.close();
   }

@@ -1,8 +1,9 @@
 /** `gvfx diff`: summarizes what a deploy would change, for the terminal or as a pull request comment. */
-import { writeFileSync } from "node:fs";
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { STACK_IDS } from "../../../contracts/stacks";
+import { allowInDryRun } from "../../command/write-guard";
+import { replaceFile } from "../../systems/replace-file";
 import { synthesizeCached, type SynthResult } from "../../systems/terraform/synth-cache";
 import { Terraform, type StackId } from "../../systems/terraform/terraform";
 import { errorMessage } from "../../command/format";
@@ -70,7 +71,8 @@ export function diffCommand(environment: () => Environment, io: DiffCommandDepen
           planner: from === undefined ? planner(env) : createSavedPlanReader(from),
           save,
         });
-        if (comment !== undefined) writeFileSync(comment, formatDiffComment(diff, { revision }));
+        if (comment !== undefined)
+          allowInDryRun("requested", () => replaceFile(comment, formatDiffComment(diff, { revision })));
         printResult(diff, () => formatDiffText(diff));
         return diffExitCode(diff);
       }),

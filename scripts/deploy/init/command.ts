@@ -1,5 +1,5 @@
 /** `gvfx init`: writes the environment file. It changes no machine and overwrites no file. */
-import { existsSync, lstatSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
 import {
@@ -18,6 +18,7 @@ import { applyCommandIoDefaults, type CommandIo, type ResolvedCommandIo } from "
 import { findPrompt } from "../../command/confirm";
 import { declareModes } from "../../command/modes";
 import { readCredentials, omitCredentialVariables } from "../../systems/credentials";
+import { replaceFile } from "../../systems/replace-file";
 import { runScript } from "../../systems/ssh";
 import { checkPrerequisites, type RunProgram } from "../preview/prerequisites";
 import { discoverEnvironment, type DiscoverySources } from "./discover";
@@ -123,7 +124,7 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
       file,
       `${RUNS_IN_SOURCE_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`,
     );
-    writeFileSync(path, source, { flag: "wx" });
+    replaceFile(path, source, { exclusive: true });
     const { checks } = await checkPrerequisites(environment, variables, dependencies.run);
     io.write(formatNewEnvironmentSummary(path, environment, notes, checks, variables));
   } catch (error) {

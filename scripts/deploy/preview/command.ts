@@ -1,14 +1,15 @@
 /**
  * `gvfx preview`, which `npm start` runs: synthesizes and checks the stacks, prints a summary, and writes an HTML page.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { Command } from "commander";
 import { readEnvironmentImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
+import { allowInDryRun } from "../../command/write-guard";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
+import { replaceFile } from "../../systems/replace-file";
 import { checkPrerequisites } from "./prerequisites";
 import { readSynthesizedStacks } from "../../systems/terraform/manifest";
 import {
@@ -61,8 +62,8 @@ async function runPreview(task: CommandContext, terminal: TerminalTextOptions, a
     readEnvironmentImageLock(environment),
     readSynthesizedStacks(synthesizeInPlace(environment)),
   );
-  mkdirSync(dirname(PREVIEW_PAGE_PATH), { recursive: true });
-  writeFileSync(PREVIEW_PAGE_PATH, await renderPreviewPage(model));
+  const page = await renderPreviewPage(model);
+  allowInDryRun("requested", () => replaceFile(PREVIEW_PAGE_PATH, page));
 
   const report = await pendingReport;
   const details = `${PREVIEW_PAGE_PATH}, or ${gvfxInvocation(environment.name)} preview --all`;

@@ -2,13 +2,15 @@
  * `gvfx review`: CI commands that compare the synthesized stacks of two revisions, and write the comments on a pull
  * request.
  */
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { Command } from "commander";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { otherEnvironmentsTerraformBackends } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
 import type { Environment } from "../../../environments/schema";
+import { allowInDryRun } from "../../command/write-guard";
+import { replaceFile } from "../../systems/replace-file";
 import { pullRequestCommentMarker, formatDiffComment } from "../diff/report";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -80,7 +82,8 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
           guardrails: { held: 0 },
           offline: { example: hasClusterPlaceholders(findPlaceholders(env)) },
         };
-        if (comment !== undefined) writeFileSync(comment, formatOfflineDiffComment(diff, revision));
+        if (comment !== undefined)
+          allowInDryRun("requested", () => replaceFile(comment, formatOfflineDiffComment(diff, revision)));
         printResult(diff, () => formatOfflineDiffText(diff));
       }),
     );

@@ -2,7 +2,7 @@
  * `gvfx drill recovery`: fails each component during each kind of operation, and checks that the platform recovers
  * without an operator.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
@@ -21,6 +21,7 @@ import {
   GUARANTEED_RECOVERY_TIME,
   type RecoveryResult,
 } from "./cell";
+import { replaceFile } from "../../systems/replace-file";
 import { openRecoveryLab } from "./lab";
 import {
   listQuickRecoveryScenarios,
@@ -161,9 +162,9 @@ function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): FaultReco
 function saveResults(results: readonly RecoveryResult[], seed: number | undefined, startedAt: Date): void {
   mkdirSync(RESULTS_FOLDER, { recursive: true });
   const text = `${formatJson({ version: 1, seed, results })}\n`;
-  writeFileSync(join(RESULTS_FOLDER, "newest.json"), text);
+  replaceFile(join(RESULTS_FOLDER, "newest.json"), text);
   if (seed !== undefined)
-    writeFileSync(join(RESULTS_FOLDER, `seed-${seed}-${startedAt.toISOString().replaceAll(":", "")}.json`), text);
+    replaceFile(join(RESULTS_FOLDER, `seed-${seed}-${startedAt.toISOString().replaceAll(":", "")}.json`), text);
 }
 
 function formatCellOutcome(result: RecoveryResult): string {

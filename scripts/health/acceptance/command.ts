@@ -2,13 +2,13 @@
  * `gvfx smoke`, `sections` and `perf`: check that the app works on the legacy host or on Nomad, that its Gold and
  * Crypto sections are open or closed as configured, and how fast it responds.
  */
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { declareModes } from "../../command/modes";
+import { replaceFile } from "../../systems/replace-file";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import type { Connection } from "../../systems/connection";
 import { resolveGoldAndCryptoCheckOptions, resolveSmokeOptions } from "./options";
@@ -104,8 +104,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
           };
           if (record && measured.some(({ failed }) => failed > 0)) say("requests failed, so no baseline is recorded");
           else if (record) {
-            mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-            writeFileSync(file, `${JSON.stringify(own, null, 2)}\n`);
+            replaceFile(file, `${JSON.stringify(own, null, 2)}\n`, { secret: true });
             say(`baseline: ${file}`);
           }
           return compareWithBaseline(

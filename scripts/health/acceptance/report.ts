@@ -1,6 +1,6 @@
 /** Renders an acceptance command's results as a text table, JSON, and a self-contained HTML page. */
 import { formatJson } from "../../command/json";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { CheckVerdict } from "../../command/outcome";
 import { renderHtmlDocument } from "../../deploy/preview/page/document";
@@ -9,6 +9,7 @@ import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";
 import { renderHtmlTable } from "../../deploy/preview/page/table";
 import { formatDuration, pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
+import { replaceFile } from "../../systems/replace-file";
 import type { AcceptanceResult, AcceptanceMeasurement, TimelineChartRow } from "./result";
 
 export function formatAcceptanceResult({ name, environment, checks, figures }: AcceptanceResult): string {
@@ -52,9 +53,9 @@ export function writeAcceptanceReport(
 ): string {
   const folder = join(parent, result.createdAt.replace(/\..*$/, "").replaceAll(":", "-"));
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  writeFileSync(join(folder, "result.json"), `${formatJson(result)}\n`);
+  replaceFile(join(folder, "result.json"), `${formatJson(result)}\n`);
   const page = join(folder, "report.html");
-  writeFileSync(page, renderAcceptanceReportPage(result));
+  replaceFile(page, renderAcceptanceReportPage(result));
   return page;
 }
 

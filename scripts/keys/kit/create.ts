@@ -1,11 +1,12 @@
 /** Collects and writes a recovery kit. Only ciphertext reaches the disk. */
-import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
+import { replaceFile, replaceFileWith } from "../../systems/replace-file";
 import { run } from "../../systems/run";
 import { decryptWithAge, encryptWithAge, type EncryptionKey } from "./age";
 import { zipRecoveryKit, unzipRecoveryKit, type RecoveryKit } from "./archive";
@@ -97,15 +98,12 @@ export async function listUncommittedFiles({ files }: RecoveryKit): Promise<stri
 /** Encrypts and writes a kit. The file gets its final name only after it has been read back, decrypted and compared. */
 export async function writeRecoveryKit(file: string, kit: RecoveryKit, lock: EncryptionKey): Promise<void> {
   const { sealed, key } = await encryptWithAge(await zipRecoveryKit(kit), lock);
-  const temporary = `${file}.${process.pid}.tmp`;
-  try {
-    writeFileSync(temporary, sealed, { mode: 0o600, flag: "wx", flush: true });
+  const writeAndVerify = async (temporary: string): Promise<void> => {
+    replaceFile(temporary, sealed, { secret: true });
     const readBack = await unzipRecoveryKit(file, await decryptWithAge(file, readFileSync(temporary), async () => key));
     if (!isDeepStrictEqual(readBack, kit))
       throw new Error(`${file} did not read back as it was written.\nFix: write it to another disk`);
     requireUnusedOutputPath(file);
-    renameSync(temporary, file);
-  } finally {
-    rmSync(temporary, { force: true });
-  }
+  };
+  await replaceFileWith(file, writeAndVerify, { secret: true, exclusive: true });
 }

@@ -1,5 +1,5 @@
 /** Restores a recovery kit's files to disk. Checks for conflicts with existing files before writing any. */
-import { copyFileSync, chmodSync, constants, existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { basename, isAbsolute } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
 import { errorMessage } from "../../command/format";
@@ -56,8 +56,7 @@ export function restoreFiles(
       return `written    ${path}`;
     }
     const former = `${path}.before-kit-${stamp}`;
-    copyFileSync(path, former, constants.COPYFILE_EXCL);
-    chmodSync(former, 0o600);
+    replaceFile(former, readFileSync(path), { secret: true, exclusive: true });
     replaceFile(path, content, { secret: true });
     return `replaced   ${path} (${found.differs}); the previous file is ${former}`;
   };

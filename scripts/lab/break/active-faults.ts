@@ -2,12 +2,12 @@
  * On-disk record of the lab's active faults. Each is written before injection and removed after healing, so a crash
  * loses none.
  */
-import { mkdirSync, readFileSync, rmdirSync, statSync } from "node:fs";
-import { dirname } from "node:path";
+import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { parseJson } from "../../command/json";
+import { tryAcquireLockFile } from "../../procedure/lock";
 import { replaceFile } from "../../systems/replace-file";
 import { MTU_BLACK_HOLE_MAX_PACKET_BYTES } from "./network";
 
@@ -52,11 +52,7 @@ export type FaultRecord = z.output<typeof faultRecordSchema>;
 
 const activeFaultsSchema = z.object({ version: z.literal(1), broken: z.array(faultRecordSchema) });
 
-/**
- * Age at which the lock on the active faults file is assumed to be left over from a crash. An update holds the lock
- * only for milliseconds.
- */
-const STALE_LOCK_AGE = Duration.seconds(5);
+/** An update holds the lock on the active faults file only for milliseconds. */
 const LOCK_RETRY_INTERVAL = Duration.ms(20);
 
 export class ActiveFaults {
@@ -91,13 +87,12 @@ export class ActiveFaults {
   }
 
   private async change(how: (all: FaultRecord[]) => FaultRecord[]): Promise<void> {
-    mkdirSync(dirname(this.file), { recursive: true });
-    const lock = `${this.file}.lock`;
-    while (!tryAcquireLock(lock)) await pause(LOCK_RETRY_INTERVAL.milliseconds);
+    let lock;
+    while ("holder" in (lock = tryAcquireLockFile(`${this.file}.lock`))) await pause(LOCK_RETRY_INTERVAL.milliseconds);
     try {
       replaceFile(this.file, `${JSON.stringify({ version: 1, broken: how(this.read()) }, null, 2)}\n`);
     } finally {
-      rmdirSync(lock);
+      lock.release();
     }
   }
 }
@@ -127,19 +122,4 @@ export function describeFaultRecord({ fault, name, container, within, since, unt
     "task-pause": `has a paused task (${container}${within ? ` in ${within}` : ""})`,
   };
   return `${name} ${state[fault]} since ${since}${until ? `, to be healed at ${until}` : ""}`;
-}
-
-function tryAcquireLock(lock: string): boolean {
-  try {
-    mkdirSync(lock);
-    return true;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
-  }
-  try {
-    if (Date.now() - statSync(lock).mtimeMs > STALE_LOCK_AGE.milliseconds) rmdirSync(lock);
-  } catch {
-    // Ignore the error: the lock's holder has just released it, so there is no stale lock to remove.
-  }
-  return false;
 }

@@ -1,7 +1,8 @@
 /** `gvfx cutover`: migrates from legacy to Nomad, or rolls back, as a sequence of gated steps. */
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
 import type { Environment } from "../../../environments/schema";
+import { allowInDryRun } from "../../command/write-guard";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { formatJson, parseJson } from "../../command/json";
@@ -12,6 +13,7 @@ import { DOCTOR_EXIT_CODE_BY_VERDICT } from "../../health/doctor/report";
 import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
 import { isDisposableEnvironment } from "../../systems/connect";
+import { replaceFile } from "../../systems/replace-file";
 import { listCutoverWarnings } from "../checklist/progress";
 import type { Connection } from "../../systems/connection";
 import { openCutoverLedger, createCutoverClients, readDataMoveVerdict, type CutoverClientsOptions } from "./connect";
@@ -189,7 +191,8 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
           return EXIT_CODE.failed;
         }
         warnBeforeCutover(task, plan.plan.direction);
-        if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan.plan, null, 2)}\n`);
+        if (save !== undefined)
+          allowInDryRun("requested", () => replaceFile(save, `${JSON.stringify(plan.plan, null, 2)}\n`));
         task.printResult(plan, () => formatPlan(plan, buildAllCutoverSteps(session.settings).all));
         return EXIT_CODE.ok;
       }),

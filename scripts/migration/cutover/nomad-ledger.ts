@@ -3,7 +3,7 @@
  * during a run.
  */
 import { randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { CUTOVER_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
@@ -17,6 +17,7 @@ import {
   type LedgerEntryBody,
   type LedgerHead,
 } from "./ledger-entry";
+import { replaceFile } from "../../systems/replace-file";
 import { LedgerConflictError, type HeldLedgerLock, type CutoverLedger, type CompetingLedgerLockHolder } from "./ledger";
 
 const ENTRY_PATH_PREFIX = `${CUTOVER_LEDGER_PATH_PREFIX}/entry`;
@@ -104,7 +105,7 @@ export class NomadVariableLedger implements CutoverLedger {
   }
 
   private async acquire(): Promise<HeldLedgerLock | undefined> {
-    const { variables, by, pid, folder } = this.options;
+    const { variables, by, pid } = this.options;
     const id = randomUUID();
     if (
       !(await variables.lock(
@@ -114,8 +115,7 @@ export class NomadVariableLedger implements CutoverLedger {
       ))
     )
       return undefined;
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    writeFileSync(this.lockFilePath(), JSON.stringify({ id, pid }), { mode: 0o600 });
+    replaceFile(this.lockFilePath(), JSON.stringify({ id, pid }), { secret: true });
     return this.startRenewing(id);
   }
 
@@ -144,17 +144,22 @@ export class NomadVariableLedger implements CutoverLedger {
         clearInterval(timer);
         // If the release fails, the lock expires after its TTL.
         await variables.release(LOCK_PATH, id).catch(() => undefined);
-        rmSync(this.lockFilePath(), { force: true });
+        // The file may already describe the next holder's lock.
+        if (this.readLocalLock()?.id === id) rmSync(this.lockFilePath(), { force: true });
       },
     };
   }
 
   /** Returns the id of a lock that a dead process on this machine left behind, if any. */
   private findStaleLocalLock(): string | undefined {
-    const kept = existsSync(this.lockFilePath())
+    const kept = this.readLocalLock();
+    return kept && !this.options.alive(kept.pid) ? kept.id : undefined;
+  }
+
+  private readLocalLock(): z.infer<typeof lockFileSchema> | undefined {
+    return existsSync(this.lockFilePath())
       ? lockFileSchema.safeParse(parseJson(readFileSync(this.lockFilePath(), "utf8"))).data
       : undefined;
-    return kept && !this.options.alive(kept.pid) ? kept.id : undefined;
   }
 
   private async readHolder(): Promise<CompetingLedgerLockHolder> {

@@ -70,8 +70,13 @@ export interface DataMoveJournal {
 
 const JOURNAL_FILE = "journal.jsonl";
 
+/** Events that make up for a lost entry before them: it was their own step's start, or the move has ended. */
+const SELF_SUFFICIENT_EVENTS = ["done", "undo-done", "undo-failed", "undone", "finished"];
+
 export class JournalFile implements DataMoveJournal {
   private readonly lines: Lines<JournalEntry>;
+  /** The line of a torn entry that a resume or an undo needs. The journal can then be read, but not continued. */
+  private lostLine: number | undefined;
 
   /**
    * Opens the journal in a move's folder.
@@ -82,8 +87,11 @@ export class JournalFile implements DataMoveJournal {
     private readonly now: () => Date = () => new Date(),
   ) {
     const path = join(folder, JOURNAL_FILE);
-    this.lines = new Lines(path, (value, line) => {
-      if (isRecord(value) && typeof value.event === "string") return value as JournalEntry;
+    this.lines = new Lines(path, (value, line, followsLostEntry) => {
+      if (isRecord(value) && typeof value.event === "string") {
+        if (followsLostEntry && !SELF_SUFFICIENT_EVENTS.includes(value.event)) this.lostLine ??= line;
+        return value as JournalEntry;
+      }
       throw new Error(
         `${path}: line ${line} is not a journal entry, so the move's progress is unknown. Nothing was changed. Fix: repair that line manually`,
       );
@@ -95,6 +103,11 @@ export class JournalFile implements DataMoveJournal {
   }
 
   append(entry: NewJournalEntry): void {
+    if (this.lostLine !== undefined)
+      throw new Error(
+        `${this.lines.path}: line ${this.lostLine} starts with an entry that was cut short, so a resume could repeat a finished step, ` +
+          `and an undo could miss one. Nothing was changed. Fix: complete that entry manually, on a line of its own`,
+      );
     this.lines.append({ at: this.now().toISOString(), ...entry } as JournalEntry);
   }
 }
@@ -123,6 +136,6 @@ export function acquireDataMoveFileLock(folder: string): () => void {
   return acquireLockFile(
     path,
     (pid) =>
-      `a data move is already running (process ${pid}); wait for it, or stop it with Ctrl-C. If that process is something else: rm ${path}`,
+      `a data move is already running (process ${pid}); wait for it, or stop it with Ctrl-C. If that process is something else: rm -r ${path}`,
   );
 }

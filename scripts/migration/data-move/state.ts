@@ -50,6 +50,8 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
         if (!begun.has(entry.step)) begun.set(entry.step, entry.at);
         break;
       case "done":
+        // The step's "begin" entry may have been torn.
+        if (!begun.has(entry.step)) begun.set(entry.step, entry.at);
         done.set(entry.step, entry.facts);
         doneAt.set(entry.step, entry.at);
         failure = undefined;

@@ -4,9 +4,10 @@
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { shellScriptSources } from "../../../constructs/shell-script";
+import { moveIntoPlace } from "../../../contracts/atomic-file";
 import { compileSources } from "../../../environments/compile.cjs";
 import { isEnvironmentFilePath } from "../../../environments/from-file";
 import { getGvfxEnvValue } from "../../../environments/load";
@@ -41,7 +42,7 @@ export function saveStandaloneTradingCli(
     if (existsSync(file) && readFileSync(file, "utf8").startsWith(header)) return;
     replaceFile(candidate, header + compileTradingCommand(env, selector), { secret: true });
     execFileSync(process.execPath, [candidate, "--help"], { stdio: "ignore" });
-    renameSync(candidate, file);
+    moveIntoPlace(candidate, file, { secret: true });
   } catch (error) {
     if (existsSync(candidate)) rmSync(candidate);
     warn(

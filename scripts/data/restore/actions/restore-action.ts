@@ -1,5 +1,5 @@
 /** Runs `gvfx data restore`: inspects the nodes, plans, confirms, executes and reports. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { ProblemError } from "../../../../contracts/problem";
@@ -8,6 +8,7 @@ import { findMissingConfirmation } from "../../../command/confirm";
 import { UserError } from "../../../command/errors";
 import { EXIT_CODE } from "../../../command/exit-codes";
 import { takeClaimOrAskToContinueWithout } from "../../../procedure/open-claims";
+import { replaceFile } from "../../../systems/replace-file";
 import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
 import { FAR_FUTURE_RECOVERY_TIME } from "../select/clock-step";
@@ -256,7 +257,7 @@ async function choosePointFromRepository(
 function writeReport(folder: string, report: RestoreReport, startedAt: Date): string[] {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const base = join(folder, `${formatFileTimestamp(startedAt)}-${report.mode}`);
-  writeFileSync(`${base}.json`, `${JSON.stringify(report, null, 2)}\n`, { mode: 0o600 });
-  writeFileSync(`${base}.txt`, `${formatReport(report, [])}\n`, { mode: 0o600 });
+  replaceFile(`${base}.json`, `${JSON.stringify(report, null, 2)}\n`, { secret: true });
+  replaceFile(`${base}.txt`, `${formatReport(report, [])}\n`, { secret: true });
   return [`${base}.json`, `${base}.txt`];
 }
