@@ -1,7 +1,17 @@
 /** `data backups` and the choice of a recovery point on real restic repositories. ssh and Docker are doubles. */
 import { Command } from "commander";
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
@@ -147,6 +157,14 @@ jest.setTimeout(120_000);
       });
     },
   );
+
+  test("data restore --plan adds no file to the backup volume", async () => {
+    const listFiles = () => readdirSync(at("server-2"), { recursive: true }).sort();
+    const before = listFiles();
+    const { out } = await gvfx(["restore", "--plan", "--json"], { dataNode: "server-2" });
+    expect(JSON.parse(out).plan.request.from).toMatchObject({ node: "server-2" });
+    expect(listFiles()).toEqual(before);
+  });
 
   test("the repository with the newest recovery point is used if two nodes have one; an unreadable repository on the backup node is an error", async () => {
     cpSync(at("repository"), at("server-1/gvfx-backup/restic"), { recursive: true });

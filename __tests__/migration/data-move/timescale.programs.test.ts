@@ -7,8 +7,9 @@ import { join } from "node:path";
 import { port } from "../../../contracts/units";
 import { createTimescaleMover } from "../../../scripts/migration/data-move/adapters/timescale";
 import { createLegacyTradeStore } from "../../../scripts/migration/data-move/adapters/trade-store";
-import { formatLibpqEnvAssignments } from "../../../scripts/systems/legacy/psql";
+import { buildSqlQueryScript, formatLibpqEnvAssignments } from "../../../scripts/systems/legacy/psql";
 import { MACOS_PATH, runLegacyScript } from "../support/macos-tools";
+import { allowInDryRun, runGuardedWrite, withDryRun } from "../../../scripts/command/write-guard";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 /** A Postgres on the PATH comes first: it may have TimescaleDB. */
@@ -45,7 +46,8 @@ described("with a Postgres of this machine", () => {
   const url = (database: string): string => `postgres://gvfx:pw@127.0.0.1:${number}/${database}`;
   const sql = (database: string, text: string): string =>
     execFileSync("psql", ["-XAtq", "-v", "ON_ERROR_STOP=1", "-c", text, url(database)], { encoding: "utf8" }).trim();
-  const run = (script: string) => runLegacyScript(script, { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh" });
+  const run = (script: string) =>
+    runGuardedWrite(() => runLegacyScript(script, { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh" }));
   const moved = (database = "legacy", named = "legacy") =>
     createTimescaleMover({
       settings: { host: "127.0.0.1", port: port(number), database: named, schema: "public" },
@@ -76,7 +78,7 @@ described("with a Postgres of this machine", () => {
       join(folder, "log"),
       "-o",
       `-p ${number} -c listen_addresses=127.0.0.1 -c unix_socket_directories=${join(folder, "sockets")} ` +
-        `-c fsync=off${hasTimescale ? " -c shared_preload_libraries=timescaledb -c timescaledb.max_background_workers=0" : ""}`,
+        `-c fsync=off -c autovacuum=off${hasTimescale ? " -c shared_preload_libraries=timescaledb -c timescaledb.max_background_workers=0" : ""}`,
       "start",
     ]);
     for (const database of ["legacy", "platform"]) sql("postgres", `CREATE DATABASE ${database}`);
@@ -92,6 +94,22 @@ described("with a Postgres of this machine", () => {
   afterAll(() => {
     asOwner("pg_ctl", ["-D", join(folder, "data"), "-m", "immediate", "stop"]);
     rmSync(folder, { recursive: true, force: true });
+  });
+
+  test("a dry run checks both databases without a statement that writes, and Postgres refuses one that is marked as a read", async () => {
+    const database = moved();
+    const nextTransaction = (): string => sql("platform", "SELECT pg_snapshot_xmax(pg_current_snapshot())");
+    const before = nextTransaction();
+    await withDryRun(async () => {
+      expect(await database.check(false)).toEqual([]);
+      expect(await database.bytes()).toBeGreaterThan(0);
+      expect(await database.leftBehind()).toEqual([]);
+      const mistake = buildSqlQueryScript(url("legacy"), "DELETE FROM trades");
+      await expect(allowInDryRun("read", () => run(mistake))).rejects.toThrow(/read-only transaction/);
+    });
+    // A write consumes a transaction id, even if it is rolled back.
+    expect(nextTransaction()).toBe(before);
+    await expect(withDryRun(() => database.copy())).rejects.toMatchObject({ name: "DryRunWriteError" });
   });
 
   test("the platform's copy of the legacy database matches the source, can be copied again, and can be dumped, cleared and restored", async () => {
