@@ -188,6 +188,11 @@ export const labWithoutTailnet: EnvironmentInput = {
     deadManUrl: `http://${EXCHANGE}:8081/heartbeat`,
     deadManInterval: "60s",
   },
+  declined: {
+    offSiteBackup: "a lab is disposable",
+    recoveryKit: "a lab is disposable",
+    exchangeAllowlist: "the exchange is a test double",
+  },
   legacy: {
     ...production.legacy,
     host: { tailnetAddress: "100.127.0.61", ssh: { user: "trader", host: "127.0.0.1", port: 12_204 } },

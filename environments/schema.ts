@@ -12,6 +12,7 @@ import {
 } from "./schema/cluster";
 import { marketDataCoverageSchema } from "./schema/coverage";
 import { dataMoveSchema } from "./schema/data-move";
+import { declinedSchema } from "./schema/declined";
 import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
 import { dnsLabel, duration, machineName, withExample } from "./schema/fields";
@@ -53,7 +54,10 @@ export const environmentSchema = z.strictObject({
   tailnet: tailnetSchema,
   nomad: nomadSchema,
   lease: leaseSchema,
-  /** Pins the public addresses used to reach the exchange. If omitted, the egress address is not checked. */
+  /**
+   * Pins the public addresses used to reach the exchange. If omitted, the cutover requires
+   * `declined.exchangeAllowlist`.
+   */
   egress: egressSchema.optional(),
   consul: consulSchema,
   /** Stores secrets in Vault. If omitted, they are in Nomad Variables. */
@@ -130,6 +134,11 @@ export const environmentSchema = z.strictObject({
   metrics: metricsSchema.optional(),
   backend: terraformBackendSchema,
   alerts: alertsSchema,
+  /**
+   * The safeguards that you go without, each with your reason. The data move and the cutover refuse to start without
+   * any other. If omitted, none is declined.
+   */
+  declined: declinedSchema.optional(),
   legacy: legacyHostSchema,
   dataMove: dataMoveSchema,
   cutover: cutoverSchema,

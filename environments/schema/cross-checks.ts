@@ -9,6 +9,7 @@ import { BACKEND_JOB_DB_POOL_SIZE } from "../../contracts/postgres";
 import { convertIntervalToCron } from "../../contracts/schedule";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
+import { validateDeclinedSafeguards } from "../safeguards";
 import type { Environment } from "../schema";
 import { validateAppDeclarations } from "./app-checks";
 import { validateDataMoveSettings, validateMarketDataArchive } from "./data-move-checks";
@@ -70,6 +71,7 @@ const CHECKS: readonly CrossCheck[] = [
   { needs: ["app"], check: validateAppDeclarations },
   { needs: ["tuning"], check: validateApiAndWorkerUseSameDatabase },
   { needs: [], check: validateStringFields },
+  { needs: ["declined", "lab"], check: validateDeclinedSafeguards },
   { needs: ["tuning"], check: validateTuningSize },
   {
     needs: ["nodes", "witness"],

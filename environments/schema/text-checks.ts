@@ -108,7 +108,10 @@ const RULES_BY_PATH: readonly (readonly [path: RegExp, readonly TextRule[]])[] =
   // These fields are embedded as JSON in the Nomad templates of the guardian and backup jobs.
   [/^alerts\.|^dataPlane\.backup\.(deadManUrl|.*\.reason)$/, JOB_FILE],
   // Only the gvfx CLI reads these fields, so they need no rules for Terraform or Nomad.
-  [/^legacy\.(commands|checkout|pidFiles)\b|^dataMove\.|\.(reason|file|rotationFile|caFile|lockFile)$/, PROCESS],
+  [
+    /^legacy\.(commands|checkout|pidFiles)\b|^(dataMove|declined)\.|\.(reason|file|rotationFile|caFile|lockFile)$/,
+    PROCESS,
+  ],
   // PEM certificates and SSH keys may end with a newline, so control characters are allowed in them.
   [/\.pem$|^vultr\.sshAuthorizedKeys\b/, UNESCAPED],
   [/\.configDir$/, UNIT_WORD],

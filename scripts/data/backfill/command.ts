@@ -14,6 +14,7 @@ import type { Connection } from "../../systems/connection";
 import { replaceFile } from "../../systems/replace-file";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { explainConvexError } from "../convex/error-hints";
+import { markWorkComplete } from "../../command/completion";
 import { pluralize } from "../../command/format";
 import { declareModes } from "../../command/modes";
 import { backfillMarketData, type BackfillOptions } from "./backfill";
@@ -126,7 +127,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     .addHelpText("after", BACKFILL_HELP)
     .action(
       run(
-        async (task, options: BackfillFlags) => {
+        async (task, options: BackfillFlags, command: Command) => {
           const { env, connection, json, write, printResult, progress, signal } = task;
           const { side, maxBatches, maxCalls, fresh, yes } = options;
           const pairs = selectPairs(env.markets, options);
@@ -163,9 +164,11 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
             printResult({ backfill: results, journal: journal.path, coverage: report, report: path }, () =>
               [...results.map(formatPairResult), "", text].join("\n"),
             );
-            return results.every(({ outcome }) => outcome === "covered" || outcome === "exhausted")
-              ? VERDICT_EXIT_CODES[report.verdict]
-              : EXIT_CODE.failed;
+            if (!results.every(({ outcome }) => outcome === "covered" || outcome === "exhausted"))
+              return EXIT_CODE.failed;
+            // Every pair is loaded. Only Nomad's worker can fill the gaps that the report may still find.
+            markWorkComplete(command);
+            return VERDICT_EXIT_CODES[report.verdict];
           } finally {
             journal.close();
           }

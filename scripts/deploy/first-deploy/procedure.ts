@@ -2,7 +2,7 @@
  * The first deploy: all steps from an environment file to a healthy platform. Each step checks what already exists, so
  * running it again resumes it.
  */
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
@@ -19,6 +19,7 @@ import type { RunnableProcedureStep } from "../../procedure/step";
 import { isDisposableEnvironment } from "../../systems/connect";
 import type { Connection } from "../../systems/connection";
 import { imageLockPath } from "../../systems/image-lock";
+import { replaceFile } from "../../systems/replace-file";
 import type { StackId } from "../../systems/terraform/terraform";
 import { isFirstDeploy, DISABLE_VOLUME_INIT_INSTRUCTION } from "../next-steps";
 import { describeMissingSecrets } from "../secrets";
@@ -89,7 +90,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
           (pid) => `another first deploy of "${env.name}" is running (process ${pid}).\nFix: wait for it`,
         ),
       }),
-      beforeStep: async () => writeFileSync(firstDeployMarkerPath(env), ""),
+      beforeStep: async () => replaceFile(firstDeployMarkerPath(env), ""),
       onFailure: (step) => write(`The first deploy stopped at "${step}". To resume it, run the same command again.`),
       onSuccess: async () => rmSync(firstDeployMarkerPath(env)),
     },
@@ -99,11 +100,15 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
       `Commit ${imageLockPath(env)} and ${env.nomad.caFile}.`,
-      `Create a recovery kit, or losing this machine or the secret store loses the keys: ${formatRecoveryKitCreateCommand(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${DISABLE_VOLUME_INIT_INSTRUCTION}.`] : []),
       ...(differences.length > 0
         ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]
         : []),
+      ...(env.declined?.recoveryKit
+        ? []
+        : [
+            `Create a recovery kit now. Until then, the CA's key and the backups' key have no copy: ${formatRecoveryKitCreateCommand(env)}`,
+          ]),
     ].join("\n"),
   );
 }

@@ -27,6 +27,7 @@ import { computeMemoryLimitOverrides } from "./memory";
 import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./overrides";
 import { InitQuestionnaire, INIT_QUESTIONS, type InitAnswers, type TerminalPrompt } from "./questions";
 import { downloadText } from "./releases";
+import { askForSafeguards } from "./safeguards";
 import { renderEnvironmentFileCode } from "./source";
 import { formatNewEnvironmentSummary } from "./summary";
 import { createTailscaleCli } from "./tailnet";
@@ -61,6 +62,8 @@ export function initCommand(dependencies: InitCommandDependencies = {}): Command
       "after",
       `
 A machine is [user@]name[:port], by its tailnet name or address. At a terminal, missing answers are prompted for.
+It also asks for the off-site bucket, the dead man's switch and the exchange key's IP allowlist. --set answers these:
+dataPlane.backup.s3.repository and .region, alerts.deadManUrl.secret=DEAD_MAN_URL and egress.addresses, or a reason in declined.
 Needs Tailscale, and an SSH key for the machines. CONSUL_HTTP_TOKEN and NOMAD_TOKEN are used where ACLs are enabled.`,
     )
     .action((options: InitOptions) =>
@@ -117,8 +120,12 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     const images = RUNS_IN_SOURCE_CHECKOUT ? found.images : { ...found.images, lockFile: "images.lock.json" };
     const build = (changes: readonly EnvironmentFieldOverride[]): EnvironmentFile =>
       applyOverrides({ ...found, images }, changes);
-    const limits = computeMemoryLimitOverrides(validate(name, build(overrides)), memoryMib);
-    const file = build([...limits, ...overrides]);
+    const answers = [
+      ...overrides,
+      ...(await askForSafeguards(build(overrides), interview, (text) => notes.push(text))),
+    ];
+    const limits = computeMemoryLimitOverrides(validate(name, build(answers)), memoryMib);
+    const file = build([...limits, ...answers]);
     const environment = validate(name, file);
     const source = renderEnvironmentFileCode(
       file,

@@ -1,7 +1,7 @@
 /** The questions that `gvfx init` may ask. Each has a flag, so the command also runs without a terminal. */
 import { quoteIfNeeded } from "../../command/invocation";
 import { UserError } from "../../command/errors";
-import { isYes } from "../../command/terminal";
+import { askYesNo } from "../../command/confirm";
 
 export const INIT_QUESTIONS = {
   nodes: ["--nodes <a,b>", "the two machines that run the app; the first holds the data"],
@@ -20,12 +20,16 @@ type InitQuestionName = keyof typeof INIT_QUESTIONS;
 export type InitAnswers = { [K in InitQuestionName]?: K extends "adoptNomad" ? boolean : string };
 type TextQuestion = Exclude<InitQuestionName, "adoptNomad">;
 
+const MAX_ATTEMPTS = 5;
+
 /** Returns a line typed at the terminal. */
 export type TerminalPrompt = (question: string) => Promise<string>;
 
 export class InitQuestionnaire {
   /** Answers that were typed, not given by flags. */
   private readonly typed: InitAnswers = {};
+  /** Typed answers that `--set` would give, each as `path=value`. */
+  private readonly typedFields: string[] = [];
 
   /** @param prompt reads an answer from the terminal; undefined if there is no terminal */
   constructor(
@@ -63,11 +67,29 @@ export class InitQuestionnaire {
   }
 
   /**
+   * Asks until the answer is valid or empty. Returns undefined for an empty answer, and without a terminal.
+   * @param findError returns what is wrong with an answer
+   */
+  async askUntilValid(question: string, findError: (text: string) => string | undefined): Promise<string | undefined> {
+    let error: string | undefined;
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+      const answer = (await this.prompt?.(`${error ? `Invalid answer: ${error}.\n` : ""}${question}`))?.trim();
+      error = answer && findError(answer);
+      if (!error) return answer || undefined;
+    }
+    throw new UserError(`Invalid answer: ${error}. No environment file was written.\nFix: repeat the command`);
+  }
+
+  recordTypedField(path: string, value: unknown): void {
+    this.typedFields.push(`${path}=${JSON.stringify(value)}`);
+  }
+
+  /**
    * Asks a yes/no question. Only "y" or "yes" confirms.
    * @param answer the command-line flags that give the same confirmation, so that a rerun needs no prompt
    */
   async confirm(text: string, answer: InitAnswers): Promise<boolean> {
-    const confirmed = isYes(await this.prompt?.(`${text} [y/N] `));
+    const confirmed = await askYesNo(this.prompt, text);
     if (confirmed) Object.assign(this.typed, answer);
     return confirmed;
   }
@@ -80,6 +102,7 @@ export class InitQuestionnaire {
         if (typeof value !== "string") return value ? [flag] : [];
         return [flag, quoteIfNeeded(value)];
       })
+      .concat(this.typedFields.flatMap((field) => ["--set", quoteIfNeeded(field)]))
       .join(" ");
   }
 }

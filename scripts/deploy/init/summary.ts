@@ -1,5 +1,6 @@
 /** Formats the final output of `gvfx init`: the written file, the remaining tasks, and the next command. */
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
+import { listUndecidedSafeguards } from "../../../environments/safeguards";
 import type { Environment } from "../../../environments/schema";
 import { GVFX_BASE_COMMAND } from "../../command/invocation";
 import type { ProcessEnvVariables } from "../../command/io";
@@ -20,11 +21,17 @@ export function formatNewEnvironmentSummary(
   return [
     `Wrote ${path}. Review it, and commit it.`,
     ...section("Notes:", [...notes, ...oauthNote(env, variables)]),
+    ...section(
+      "Still open; the migration refuses to proceed until each is set or declined:",
+      listUndecidedSafeguards(env).flatMap(({ what, fix }) => [what, `  Fix: ${fix}`]),
+    ),
     ...section("Credentials and programs still needed:", [
       ...checks
         .filter(({ present, optional }) => !present && !optional)
         .map(({ name, detail }) => `${name}: ${detail}`),
       `The app's secrets${typeof env.alerts.destination === "string" ? "" : " and ALERT_URL, the webhook for alerts"}: deploy reads --dotenv, and prompts for required ones`,
+      ...(env.dataPlane.backup.s3 ? ["BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY, the bucket's key: likewise"] : []),
+      ...(env.alerts.deadManUrl ? ["DEAD_MAN_URL, the URL of the dead man's switch: likewise"] : []),
     ]),
     "",
     `Next: ${formatImageBuildCommands(gvfx)}`,

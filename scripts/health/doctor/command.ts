@@ -29,6 +29,7 @@ import { listSkippedChecks } from "./not-checked";
 import { SILENT_PROGRESS_DISPLAY, startTerminalProgress } from "./progress";
 import { DOCTOR_EXIT_CODE_BY_VERDICT, formatJsonReport, redactSecrets, formatTextReport } from "./report";
 import { createTimeoutSignal, runChecks } from "./runner";
+import { createSafeguardChecks } from "./checks/safeguards";
 import { createSettingWarningChecks, createUnusableVersionChecks } from "./checks/settings";
 
 /**
@@ -55,7 +56,7 @@ export interface DoctorDependencies extends CommandIo {
 /** Returns every check that applies to the environment. */
 export function listDoctorChecks(env: Environment, scope: DoctorCheckSelection = {}): DoctorCheck[] {
   return [
-    ...(scope.forDeploy ? createUnusableVersionChecks(env) : []),
+    ...(scope.forDeploy ? [...createUnusableVersionChecks(env), ...createSafeguardChecks(env)] : []),
     ...nodeChecks(env),
     memoryCheck(env),
     convexMemoryCheck(env),

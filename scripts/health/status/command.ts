@@ -153,6 +153,6 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     "",
     ...(problems.length === 0 && unchecked.length > 0
       ? ["Inconclusive: no problem was found, but not everything could be checked."]
-      : formatHealthVerdict(problems)),
+      : formatHealthVerdict(problems, status.kit)),
   ].join("\n");
 }

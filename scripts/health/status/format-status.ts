@@ -1,6 +1,7 @@
 /** Formats a platform's status for the terminal. */
 import { isInFuture } from "../../../runtime/shared/clock-skew";
 import { formatDuration, formatTable, pluralize } from "../../command/format";
+import { SAFEGUARDS } from "../../../environments/safeguards";
 import type { RecoveryKitFreshness } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
 import { formatWorkerCountWarning } from "../../worker/format-lease";
@@ -148,7 +149,9 @@ export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease"
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
-export function formatHealthVerdict(problems: readonly StatusProblem[]): string[] {
+export function formatHealthVerdict(problems: readonly StatusProblem[], kit?: RecoveryKitFreshness): string[] {
+  if (problems.length === 0 && kit?.state === "missing" && kit.fix)
+    return [`Healthy, but there is no recovery kit, so ${SAFEGUARDS.recoveryKit.risk}.`, `Fix: ${kit.fix}`];
   return problems.length === 0
     ? ["Healthy."]
     : [

@@ -44,13 +44,15 @@ export function listStateFiles({ backend }: Environment): string[] {
 /** Returns the path of every file that this environment's kit may contain. */
 export function listRecoveryKitPaths(env: Environment): string[] {
   const { name, nomad } = env;
+  const settings = [environmentFilePath(name), nomad.caFile, nomad.rotationFile, imageLockPath(env)];
+  return [...listStateFiles(env), ...settings.map(toKitPath), ...listMigrationRecordPaths(env)];
+}
+
+/** Returns the paths of legacy's latency baseline and of the data moves' journals. */
+export function listMigrationRecordPaths({ name }: Environment): string[] {
   const moves = join(".gvfx", name, "data", "move");
   const journals = (existsSync(moves) ? readdirSync(moves) : []).map((id) => join(moves, id, "journal.jsonl"));
-  const settings = [environmentFilePath(name), nomad.caFile, nomad.rotationFile, imageLockPath(env)];
-  return [
-    ...listStateFiles(env),
-    ...[...settings, join(".gvfx", name, "perf-baseline.json"), ...journals].map(toKitPath),
-  ];
+  return [join(".gvfx", name, "perf-baseline.json"), ...journals];
 }
 
 /** Reads the files that belong in a kit, skipping missing files and empty states. */

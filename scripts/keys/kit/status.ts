@@ -31,9 +31,11 @@ export interface RecoveryKitFreshness {
   readonly unchecked?: string;
   /** One-line summary for the operator. */
   readonly text: string;
-  /** The command that creates a new kit. Set if the kit is missing or stale. */
+  /** The command that creates a new kit. Set if the kit is stale, or missing and not declined. */
   readonly fix?: string;
 }
+
+export const CUTOVER_LEDGER_ITEM = "cutover ledger";
 
 const recordSchema = z.object({
   createdAt: z.iso.datetime(),
@@ -87,7 +89,14 @@ function readRecord(environment: string): KitRecord | undefined {
   return existsSync(file) ? recordSchema.safeParse(parseJson(readText(file))).data : undefined;
 }
 
-export const hasSavedRecoveryKitDigests = ({ name }: Environment): boolean => readRecord(name) !== undefined;
+const listChangedFiles = (before: KitRecord["files"], now: KitRecord["files"]): string[] =>
+  Object.keys({ ...before, ...now }).filter((path) => now[path] !== before[path]);
+
+/** Lists the local files that differ from the newest kit's. Returns undefined if this machine knows no kit. */
+export function listFilesChangedSinceKit(env: Environment): string[] | undefined {
+  const record = readRecord(env.name);
+  return record && listChangedFiles(record.files, digestFiles(readFilesForRecoveryKit(env)));
+}
 
 /** Saves a kit's digests on this machine, unless those of a newer kit are already saved. */
 export function saveRecoveryKitDigests({ environment, createdAt, files, secrets, cutover }: RecoveryKit): void {
@@ -117,6 +126,8 @@ export async function readRecoveryKitStatus(connection: Connection): Promise<Rec
     );
   const record = await attempt("its record", () => readRecord(env.name));
   const fix = formatRecoveryKitCreateCommand(env);
+  const declined = env.declined?.recoveryKit;
+  if (!record && declined) return { state: "missing", changed: [], text: `declined: ${declined}` };
   if (!record) return { state: "missing", changed: [], text: "none was created or restored on this machine", fix };
 
   const [files = record.files, secrets = record.secrets, ledger = record.ledger] = await Promise.all([
@@ -124,12 +135,12 @@ export async function readRecoveryKitStatus(connection: Connection): Promise<Rec
     attempt("secrets", async () =>
       digestSecrets((await readSecrets(env, connection.secrets("read the secrets"))).secrets),
     ),
-    attempt("cutover ledger", async () => digestLedger(await listCutoverLedgerPaths(connection))),
+    attempt(CUTOVER_LEDGER_ITEM, async () => digestLedger(await listCutoverLedgerPaths(connection))),
   ]);
   const changed = [
-    ...Object.keys({ ...record.files, ...files }).filter((path) => files[path] !== record.files[path]),
+    ...listChangedFiles(record.files, files),
     ...(secrets === record.secrets ? [] : ["secrets"]),
-    ...(ledger === record.ledger ? [] : ["cutover ledger"]),
+    ...(ledger === record.ledger ? [] : [CUTOVER_LEDGER_ITEM]),
   ];
   const { createdAt } = record;
   const created = `created ${createdAt.slice(0, 16).replace("T", " ")} UTC`;

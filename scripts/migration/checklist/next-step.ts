@@ -2,11 +2,15 @@
  * Prints the migration checklist's next step after `gvfx status` and each migration command, until legacy is retired.
  */
 import type { Command } from "commander";
+import { listUndecidedSafeguards } from "../../../environments/safeguards";
 import type { Environment } from "../../../environments/schema";
+import { isWorkComplete } from "../../command/completion";
 import { errorMessage } from "../../command/format";
 import { fullSubcommandName } from "../../command/invocation";
 import { writeStdout } from "../../command/output";
+import { isDryRun } from "../../command/write-guard";
 import { connect } from "../../systems/connect";
+import { isRunOf } from "./matching";
 import {
   formatChecklistCommand,
   listRemainingStepCommands,
@@ -25,27 +29,21 @@ const FOLLOWED = new Set(
   [...COMMANDS.map(extractCommandName), "data move undo", "cutover roll-back"].filter((name) => name !== "init"),
 );
 
-export interface ChecklistCommandResult {
-  readonly name: string;
-  readonly options: Readonly<Record<string, unknown>>;
-  readonly exitCode: number;
-}
-
 /**
  * Returns the migration's progress after a checklist command has run, recording the command as passed if it succeeded.
  * Removes the passed commands of any step whose prerequisite (`requires`) is not met, as after a rollback.
  */
 export function recordChecklistCommandResult(
   progress: MigrationProgress,
-  { name, options, exitCode }: ChecklistCommandResult,
+  run: Command,
+  exitCode: number,
 ): MigrationProgress {
   const passed = COMMANDS.filter((command) => {
-    const { step, line, counts = () => true, passes = [0] } = command;
+    const { step, line, passes = [0] } = command;
     if (step.provenBy || (step.requires && !progress.milestones.has(step.requires))) return false;
     // A command stays recorded as passed even if a later run fails. `gvfx status` reports such failures.
     return (
-      progress.passed.includes(line) ||
-      (extractCommandName(command) === name && counts(options) && passes.includes(exitCode))
+      progress.passed.includes(line) || (isRunOf(command, run) && (passes.includes(exitCode) || isWorkComplete(run)))
     );
   });
   return { ...progress, passed: passed.map(({ line }) => line) };
@@ -53,16 +51,14 @@ export function recordChecklistCommandResult(
 
 /** Formats the migration checklist's next step and its remaining commands. Returns undefined if every step is done. */
 export function formatNextStep(env: Environment, progress: MigrationProgress): string | undefined {
-  const step = CHECKLIST.find((it) => listRemainingStepCommands(it, progress).length > 0);
+  const step = CHECKLIST.find((it) => listRemainingStepCommands(env, it, progress).length > 0);
   if (!step) return undefined;
-  const needsBucket = step.id === "off-site" && !env.dataPlane.backup.s3;
-  const instructions = needsBucket
-    ? "First set dataPlane.backup.s3: docs/guides/backup.md#protect-the-off-site-backup"
-    : step.instructions;
+  const undecided = listUndecidedSafeguards(env).find(({ id }) => id === step.safeguard);
+  const instructions = undecided ? `First ${undecided.fix}` : step.instructions;
   return [
     `Next: step ${CHECKLIST.indexOf(step) + 1} of docs/migrate.md, "${step.title}".`,
-    ...(instructions ? [`  ${instructions}`] : []),
-    ...listRemainingStepCommands(step, progress).map((command) => `  ${formatChecklistCommand(env, command)}`),
+    ...(instructions ? [instructions.replace(/^/gm, "  ")] : []),
+    ...listRemainingStepCommands(env, step, progress).map((command) => `  ${formatChecklistCommand(env, command)}`),
   ].join("\n");
 }
 
@@ -72,18 +68,15 @@ export async function printNextStep(
   env: Environment,
   { read = (env: Environment) => readMigrationProgress(connect(env)), write = writeStdout } = {},
 ): Promise<void> {
-  const result = {
-    name: fullSubcommandName(command),
-    options: command.opts(),
-    exitCode: Number(process.exitCode ?? 0),
-  };
-  if (!FOLLOWED.has(result.name) || result.options.watch || result.options.since || result.exitCode === 130) return;
+  const { watch, since, json } = command.opts();
+  const exitCode = Number(process.exitCode ?? 0);
+  if (!FOLLOWED.has(fullSubcommandName(command)) || watch || since || exitCode === 130) return;
   const text = await read(env)
     .then((before) => {
-      const progress = recordChecklistCommandResult(before, result);
-      if (`${progress.passed}` !== `${before.passed}`) savePassedChecklistCommands(env, progress.passed);
+      const progress = recordChecklistCommandResult(before, command, exitCode);
+      if (!isDryRun() && `${progress.passed}` !== `${before.passed}`) savePassedChecklistCommands(env, progress.passed);
       return formatNextStep(env, progress);
     })
     .catch((error: unknown) => `The next step of docs/migrate.md is unknown: ${errorMessage(error).split("\n")[0]}`);
-  if (text && !result.options.json) write(`\n${text}`);
+  if (text && !json) write(`\n${text}`);
 }

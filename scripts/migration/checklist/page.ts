@@ -15,7 +15,7 @@ You need:
 - Consul's management token in \`CONSUL_HTTP_TOKEN\`, and \`TAILSCALE_API_KEY\`;
 - the app's checkout in \`../tv-goldviewfx\`;
 - [an S3 bucket](guides/backup.md#protect-the-off-site-backup) and its key;
-- if your BingX key has an IP allowlist, an [egress](guides/network.md#egress-to-the-exchange) address on it;
+- if your BingX key has an IP allowlist, [the nodes' addresses](guides/network.md#egress-to-the-exchange) on it;
 - [a webhook for alerts](guides/alerts.md#set-up), and a dead man's switch such as Healthchecks.
 
 Before you trade live, read [what keeps the agent from trading](reference/app-faults.md), and try an order on BingX's demo account.`;

@@ -10,11 +10,14 @@ import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { firstDeployMarkerPath } from "../../deploy/first-deploy/progress";
-import { perfBaselinePath } from "../../health/acceptance/perf";
-import { hasSavedRecoveryKitDigests } from "../../keys/kit/status";
+import { latencyBaselineSchema, perfBaselinePath } from "../../health/acceptance/perf";
+import { listFilesChangedSinceKit } from "../../keys/kit/status";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { replaceFile } from "../../systems/replace-file";
+import { getDataMovesFolder } from "../data-move/journal";
+import { isDataMoveOrUndoHalfDone } from "../data-move/state";
+import { findLastDataMove, listStoredDataMoves } from "../data-move/stored-moves";
 import { CHECKLIST, type ChecklistCommand, type ChecklistStep, type MigrationMilestone } from "./steps";
 
 /** Timeout for reading the migration's progress from Consul. It is short, so as not to delay a finished command. */
@@ -22,7 +25,6 @@ const READ_TIMEOUT_MS = 3_000;
 const RECOMMENDED_BEFORE_CUTOVER: Readonly<Record<string, string>> = {
   alerts: "no test alert has been delivered, so an outage may not reach you",
   baseline: "legacy's latency has no baseline, which cannot be recorded after the cutover",
-  kit: "there is no recovery kit, without which no backup can be read",
 };
 
 export interface MigrationProgress {
@@ -32,14 +34,14 @@ export interface MigrationProgress {
 }
 
 const recordPath = ({ name }: Environment): string => join(".gvfx", name, "migration.json");
+const readJsonFile = (path: string): unknown => (existsSync(path) ? parseJson(readText(path)) : undefined);
 
 /**
  * Reads which checklist commands have succeeded on this machine. A missing or invalid file counts as empty, which only
  * makes the operator repeat checks.
  */
 function readPassed(env: Environment): string[] {
-  const text = existsSync(recordPath(env)) ? readText(recordPath(env)) : "";
-  return z.object({ passed: z.array(z.string()) }).safeParse(parseJson(text)).data?.passed ?? [];
+  return z.object({ passed: z.array(z.string()) }).safeParse(readJsonFile(recordPath(env))).data?.passed ?? [];
 }
 
 export function savePassedChecklistCommands(env: Environment, passed: readonly string[]): void {
@@ -47,9 +49,11 @@ export function savePassedChecklistCommands(env: Environment, passed: readonly s
 }
 
 export function readLocalMigrationProgress(env: Environment): MigrationProgress {
+  const changedSinceKit = listFilesChangedSinceKit(env);
   const milestones = {
-    baseline: existsSync(perfBaselinePath(env)),
-    kit: hasSavedRecoveryKitDigests(env),
+    baseline: latencyBaselineSchema.safeParse(readJsonFile(perfBaselinePath(env))).data?.side === "legacy",
+    kit: changedSinceKit !== undefined,
+    "current-kit": changedSinceKit?.length === 0,
     retired: env.legacy.retired,
   };
   return { milestones: selectReached(milestones), passed: readPassed(env) };
@@ -77,10 +81,16 @@ export async function readMigrationProgress(connection: Connection): Promise<Mig
     // Consul's worker-owner key shows that all stacks are deployed, because the last one, the cutover stack, creates
     // it.
     deployed: Boolean(owner) && !existsSync(firstDeployMarkerPath(env)),
-    moved: move === "pass",
+    // A move records its verdict before it restarts legacy, so the verdict alone does not show that it finished.
+    moved: move === "pass" && !hasHalfDoneMove(env),
     "cut-over": traffic === "nomad" && watch === "pass",
   });
   return { milestones: new Set([...milestones, ...reached]), passed };
+}
+
+function hasHalfDoneMove({ name }: Environment): boolean {
+  const last = findLastDataMove(listStoredDataMoves(getDataMovesFolder(name)));
+  return last !== undefined && isDataMoveOrUndoHalfDone(last.journal.entries());
 }
 
 const selectReached = (milestones: Partial<Record<MigrationMilestone, boolean>>): Set<MigrationMilestone> =>
@@ -88,6 +98,7 @@ const selectReached = (milestones: Partial<Record<MigrationMilestone, boolean>>)
 
 /** Returns the step's commands that are left to run. */
 export function listRemainingStepCommands(
+  { declined }: Environment,
   step: ChecklistStep,
   { milestones, passed }: MigrationProgress,
 ): ChecklistCommand[] {
@@ -95,6 +106,7 @@ export function listRemainingStepCommands(
     milestone !== undefined && milestones.has(milestone);
   // The "init" step is always done: progress can only be read once the environment file exists.
   if (step.id === "init" || isReached(step.provenBy) || isReached(step.supersededBy)) return [];
+  if (step.safeguard && declined?.[step.safeguard] !== undefined) return [];
   return step.commands.filter(({ line }) => step.provenBy !== undefined || !passed.includes(line));
 }
 
@@ -102,10 +114,10 @@ export function formatChecklistCommand({ name }: Environment, { line }: Checklis
   return `${gvfxInvocation(name)} ${line.replace("--confirm production", `--confirm ${name}`)}`;
 }
 
-/** Returns a warning for each precaution that is missing before a cutover. */
+/** Returns a warning for each recommended step that was left out before a cutover. */
 export function listCutoverWarnings(env: Environment, progress = readLocalMigrationProgress(env)): string[] {
   return CHECKLIST.filter(({ id }) => id in RECOMMENDED_BEFORE_CUTOVER).flatMap((step) =>
-    listRemainingStepCommands(step, progress)
+    listRemainingStepCommands(env, step, progress)
       .slice(-1)
       .map(
         (command) =>

@@ -1,17 +1,16 @@
 /** The migration's checklist. docs/migrate.md and the CLI's next step both come from it. */
+import type { SafeguardId } from "../../../environments/safeguards";
 
 /**
  * A stage of the migration that is detected from the cluster, the environment file or local files, instead of from the
  * commands that ran on this machine.
  */
-export type MigrationMilestone = "deployed" | "baseline" | "moved" | "kit" | "cut-over" | "retired";
+export type MigrationMilestone = "deployed" | "kit" | "baseline" | "moved" | "current-kit" | "cut-over" | "retired";
 
 export interface ChecklistCommand {
-  /** The command's arguments after `gvfx`, as one string. */
+  /** The command's arguments after `gvfx`, as one string. Only a run with these options counts (matching.ts). */
   readonly line: string;
-  /** Returns whether a run with these options counts towards the checklist step. @default every run counts */
-  readonly counts?: (options: Readonly<Record<string, unknown>>) => boolean;
-  /** The exit codes that count as success. @default [0] */
+  /** The exit codes that count as success. So does any run that marks its work as complete. @default [0] */
   readonly passes?: readonly number[];
 }
 
@@ -35,6 +34,8 @@ export interface ChecklistStep {
   readonly supersededBy?: MigrationMilestone;
   /** The migration stage that must be reached before this step's commands can be recorded as passed. */
   readonly requires?: MigrationMilestone;
+  /** The safeguard that the step provides. The step is skipped if the environment declines it. */
+  readonly safeguard?: SafeguardId;
 }
 
 export const MIGRATION_PHASE_TITLES = [
@@ -57,11 +58,9 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 0,
     title: "Describe your machines",
     instructions:
-      "Replace S3_URL with an address such as `https://s3.example.com/BUCKET/production`, and REGION with its region. Keep DEAD_MAN_URL: it names a secret.",
-    commands: commands(
-      "init --set dataPlane.backup.s3.repository=s3:S3_URL --set dataPlane.backup.s3.region=REGION --set alerts.deadManUrl.secret=DEAD_MAN_URL",
-    ),
-    expected: "it prompts for the machines, writes `gvfx.production.ts`, and notes what you must add",
+      "It also asks for the bucket, dead man's switch and allowlist. [Declining](reference/environment.md#declined) one needs a reason.",
+    commands: commands("init"),
+    expected: "it writes `gvfx.production.ts`, and lists what is still open",
     undo: "delete that file",
   },
   {
@@ -76,7 +75,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "doctor",
     phase: 2,
     title: "Check the machines",
-    instructions: "Apply the fix of each failed check, and repeat. Warnings do not block the deploy.",
+    instructions: "Apply each failed check's fix, and repeat. Warnings block nothing yet.",
     commands: [{ line: "doctor", passes: [0, 3] }],
     expected: "no check fails. Some stay inconclusive until the deploy",
     supersededBy: "deployed",
@@ -90,8 +89,18 @@ export const CHECKLIST: readonly ChecklistStep[] = [
       "It prompts for missing secrets, and before each plan. Afterwards, commit the new files.",
     commands: commands(`deploy --dotenv ${APP}/backend/.env`),
     expected: "a healthy platform beside legacy",
-    undo: "no command; legacy does not depend on it yet",
+    undo: "no command; legacy does not need it yet",
     provenBy: "deployed",
+  },
+  {
+    id: "kit",
+    phase: 2,
+    title: "Create a recovery kit",
+    instructions: "It is the keys' only copy. Store it and its passphrase apart, off this machine.",
+    commands: commands("kit create ~/gvfx-deployed.age"),
+    expected: "a verified kit",
+    provenBy: "kit",
+    safeguard: "recoveryKit",
   },
   {
     id: "alerts",
@@ -111,63 +120,66 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     supersededBy: "cut-over",
   },
   {
+    id: "off-site",
+    phase: 3,
+    title: "Verify the off-site backup",
+    commands: commands("data backups --from s3"),
+    expected: "a recoverable range, or repeat in ten minutes",
+    safeguard: "offSiteBackup",
+  },
+  {
     id: "move",
     phase: 3,
     title: "Move the data",
     instructions:
-      "Do the dry run days before: it estimates the halt, and checks the commands that stop and start legacy.\n" +
+      "Do the dry run days before: it estimates the halt, and checks legacy's commands and your safeguards.\n" +
       "Close your positions before the move. Nothing manages them during it, and its streamed market data is lost.",
     commands: commands(`data move --app-source ${APP} --dry-run`, `data move --app-source ${APP}`),
     expected: "legacy runs on the platform's databases",
     downtime: "stops, for over an hour with several GB",
-    undo: "`gvfx data move undo`",
+    undo:
+      "`gvfx data move undo`, until the move restarts legacy. " +
+      "Later, [copy the data back](guides/data-move.md#undo-after-the-thaw): `--give-up-new-writes` discards every write since",
     provenBy: "moved",
   },
   {
     id: "backfill",
     phase: 3,
     title: "Load the market history",
-    commands: [{ line: "data backfill --gold", passes: [0, 1] }],
-    expected: "exit status 0, or 1 for gaps that Nomad's worker fills during the cutover",
+    commands: commands("data backfill --gold"),
+    expected: "every pair is `covered` or `exhausted`; the cutover fills remaining gaps",
     supersededBy: "cut-over",
+    requires: "moved",
   },
   {
-    id: "off-site",
-    phase: 3,
-    title: "Verify the off-site backup",
-    commands: [{ line: "data backups --from s3", counts: ({ from }) => from === "s3" }],
-    expected: "a recoverable range; if there is none yet, repeat in ten minutes",
-  },
-  {
-    id: "kit",
+    id: "second-kit",
     phase: 4,
-    title: "Create a recovery kit",
-    instructions:
-      "It prompts for a passphrase. Store the two apart, and off this machine: no backup can be read without them.",
+    title: "Renew the recovery kit",
+    instructions: "The move has outdated it.",
     commands: commands("secrets check", "kit create ~/gvfx-before-cutover.age"),
-    expected: "no required secret is missing, and the kit is verified",
-    provenBy: "kit",
+    expected: "no missing secret, and a verified kit",
+    provenBy: "current-kit",
+    supersededBy: "cut-over",
+    safeguard: "recoveryKit",
   },
   {
     id: "cutover",
     phase: 5,
     title: "Cut over",
     instructions:
-      "It moves the worker and the traffic, watches for 48 hours, and stops legacy. You can interrupt it, and rerun it to resume.",
+      "It moves the worker and the traffic, watches for 48 hours, and stops legacy. After an interruption, rerun it.\n" +
+      "It also [guards legacy's start script](guides/legacy-guard.md), and sets the app's [freshness thresholds](guides/app.md#the-agent) where you have set none.",
     commands: commands("cutover run"),
     expected: "every gate passes",
     downtime: "continues, but ingestion pauses for seconds",
-    undo: "`gvfx cutover roll-back`, from any step and without losing data",
+    undo: "`gvfx cutover roll-back`, from any step and without losing data. It removes the guard; the moved data and the thresholds stay",
     provenBy: "cut-over",
   },
   {
     id: "checks",
     phase: 6,
     title: "Check the result",
-    commands: [
-      ...commands("smoke", "lease status", "sections", "data coverage --gold --wait 20m"),
-      { line: "perf", counts: ({ record, side }) => !record && side === "nomad" },
-    ],
+    commands: commands("smoke", "lease status", "sections", "data coverage --gold --wait 20m", "perf"),
     expected: "each passes",
     requires: "cut-over",
   },
@@ -185,12 +197,11 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "retire",
     phase: 7,
     title: "Retire legacy",
-    instructions:
-      "Step 11 can be undone until you retire legacy. To retire it, add `retired: true` to `legacy` in `gvfx.production.ts`.",
+    instructions: "This ends the cutover's rollback. First add `retired: true` to `legacy` in `gvfx.production.ts`.",
     commands: commands("deploy", "kit create ~/gvfx-migrated.age", "status"),
     expected: "`Healthy.`, without a next step",
     downtime: "continues",
-    undo: "remove that field, and deploy",
+    undo: "remove that field (and `binance`), and deploy",
     provenBy: "retired",
   },
 ];

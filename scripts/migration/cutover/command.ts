@@ -1,6 +1,7 @@
 /** `gvfx cutover`: migrates from legacy to Nomad, or rolls back, as a sequence of gated steps. */
 import { readFileSync } from "node:fs";
 import { Command, InvalidArgumentError } from "commander";
+import type { MissingSafeguard } from "../../../environments/safeguards";
 import type { Environment } from "../../../environments/schema";
 import { allowInDryRun } from "../../command/write-guard";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
@@ -15,6 +16,7 @@ import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims
 import { isDisposableEnvironment } from "../../systems/connect";
 import { replaceFile } from "../../systems/replace-file";
 import { listCutoverWarnings } from "../checklist/progress";
+import { findMissingSafeguards, formatMissingSafeguard } from "../safeguards";
 import type { Connection } from "../../systems/connection";
 import { openCutoverLedger, createCutoverClients, readDataMoveVerdict, type CutoverClientsOptions } from "./connect";
 import { cutoverPlanSchema, hashJson, type CutoverDirection, type CutoverPlan } from "./ledger-entry";
@@ -23,7 +25,7 @@ import type { CutoverLedger } from "./ledger";
 import { describePostUndoTradingHalt } from "../data-move/steps/rewind-halt";
 import { replayLedger } from "./state";
 import { UNDO_DATA_MOVE_STEP, planCutover, type PlanInputs, type PlanResult } from "./planner";
-import { CUTOVER_CLAIM_ID } from "./half-done";
+import { CUTOVER_CLAIM_ID, isCutoverHalfDone } from "./half-done";
 import {
   warnIfCutoverReverted,
   formatWorkerAndTrafficState,
@@ -51,6 +53,7 @@ interface CutoverSession {
   readonly ledger: CutoverLedger;
   readonly settings: CutoverSettings;
   dataMoveVerdict(): Promise<string>;
+  missingSafeguards(): Promise<readonly MissingSafeguard[]>;
   claim(direction: CutoverDirection): Promise<HeldClaim>;
   /**
    * Returns one sentence for each unfinished procedure other than the cutover, such as a data move or a restore,
@@ -138,10 +141,11 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     const session = openSession(task);
     const { ledger, settings } = session;
     requireAcceptable(accept, settings);
-    const plan =
+    const planned =
       file === undefined
         ? await createPlan(task, session, direction, data)
         : { plan: readPlan(file, direction, settings), done: [] };
+    const plan = await requireSafeguards(session, direction, planned);
     if ("problems" in plan) {
       logError(plan.problems.join("\n"));
       if (plan.atItsEnd) await session.endClaim();
@@ -184,7 +188,8 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       run(async (task, { rollBack, data, save }: PlanFlags) => {
         const { json, write, logError } = task;
         const session = openSession(task);
-        const plan = await createPlan(task, session, rollBack ? "roll-back" : "forward", data);
+        const direction = rollBack ? "roll-back" : "forward";
+        const plan = await requireSafeguards(session, direction, await createPlan(task, session, direction, data));
         if ("problems" in plan) {
           if (json) write(formatJson(plan));
           else logError(plan.problems.join("\n"));
@@ -261,6 +266,22 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
   return command;
 }
 
+/**
+ * Replaces a plan by its problems if a safeguard is missing. A rollback and a half-done cutover are exempt, because
+ * a refusal could leave the system without a worker.
+ */
+async function requireSafeguards(
+  { ledger, settings, missingSafeguards }: CutoverSession,
+  direction: CutoverDirection,
+  result: PlanResult,
+): Promise<PlanResult> {
+  if (direction === "roll-back" || ("problems" in result && result.atItsEnd)) return result;
+  if (isCutoverHalfDone(await ledger.entries(), buildAllCutoverSteps(settings).all)) return result;
+  const missing = (await missingSafeguards()).map(formatMissingSafeguard);
+  if (missing.length === 0) return result;
+  return { problems: [...("problems" in result ? result.problems : []), ...missing], atItsEnd: false };
+}
+
 function warnBeforeCutover({ env, logError }: CommandContext, direction: CutoverDirection): void {
   if (direction === "forward" && !isDisposableEnvironment(env))
     for (const warning of listCutoverWarnings(env)) logError(warning);
@@ -271,6 +292,7 @@ function openCutover(connection: Connection, access: CutoverClientsOptions): Cut
     ledger: openCutoverLedger(connection),
     settings: buildCutoverSettings(connection.env),
     dataMoveVerdict: () => readDataMoveVerdict(connection),
+    missingSafeguards: () => findMissingSafeguards(connection, "cutover"),
     claim: (direction) =>
       connectToProcedureClaimStore(connection, access.say).take(
         direction === "forward" ? "cutover" : "roll-back",

@@ -1,9 +1,10 @@
 /** The actions of `gvfx data move`, and of its subcommands `status` and `undo`. */
 import { randomUUID } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { promptLine } from "../../command/terminal";
+import { findPrompt } from "../../command/confirm";
 import type { CommandContext } from "../../systems/command-context";
+import { replaceFile } from "../../systems/replace-file";
 import { UserError } from "../../command/errors";
 import { formatJson } from "../../command/json";
 import { EXIT_CODE } from "../../command/exit-codes";
@@ -26,6 +27,7 @@ export interface MoveFlags {
   readonly appCannotTrade: boolean;
   readonly acceptMixedNumbers: boolean;
   readonly acceptLowMemory: boolean;
+  readonly acceptOpenPositions: boolean;
   readonly appSource?: string;
 }
 
@@ -51,10 +53,6 @@ export async function startOrResumeMove(
   const last = findLastDataMove(storedMoves);
   const unfinished =
     last && ["open", "undoing"].includes(replayJournal(last.journal.entries()).state) ? last.id : undefined;
-  if (flags.dryRun && flags.resume)
-    throw createDataMoveRefusalError([
-      `--dry-run and --resume are mutually exclusive. To check the move: ${settings.commands.move} status`,
-    ]);
   const measurements = readEarlierMoveMeasurements(storedMoves);
   if (flags.dryRun) {
     const clients = await open(flags);
@@ -92,7 +90,7 @@ export async function startOrResumeMove(
     journal,
     folder: join(folder, id),
     measurements,
-    ask: process.stdin.isTTY && process.stdout.isTTY && !task.json ? promptLine : undefined,
+    consent: { ask: findPrompt({}, task.json), accepted: flags.acceptOpenPositions },
     progress,
     say,
     signal,
@@ -117,7 +115,7 @@ export async function undoLastMove(
     throw createDataMoveRefusalError([
       `the data move ${id} is finished, and the legacy processes have written to the platform's Convex since. ` +
         `To undo it and discard those writes: ${buildDataMoveSettings(env).commands.undo} --give-up-new-writes; to keep them: ` +
-        `export the data and import it into legacy's Convex (docs/guides/data-move.md)`,
+        `export the data and import it into legacy's Convex (docs/guides/data-move.md#undo-after-the-thaw)`,
     ]);
   const [start] = journal.entries();
   const runOptions = {
@@ -220,5 +218,5 @@ const toMoveOptions = (
 function saveEvidenceRecord(folder: string, record: string | undefined): void {
   if (record === undefined) return;
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  writeFileSync(join(folder, "record.json"), `${record}\n`, { mode: 0o600 });
+  replaceFile(join(folder, "record.json"), `${record}\n`, { secret: true });
 }

@@ -2,6 +2,7 @@
  * Interfaces to the systems that a data move inspects and changes. adapters/ implements them for real machines, and tests
  * implement them in memory.
  */
+import type { MissingSafeguard } from "../../../environments/safeguards";
 import type { PendingOrder } from "../../../contracts/positions";
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import type { PlatformStorage } from "../../data/convex/platform-storage";
@@ -209,6 +210,8 @@ export interface DataMoveClients {
    * @returns the reason if it could not be sent
    */
   announce(message: string): Promise<string | undefined>;
+  /** Lists the safeguards that a move requires, and that the environment neither has nor declines. */
+  missingSafeguards(): Promise<readonly MissingSafeguard[]>;
   readonly clock: Clock;
 }
 

@@ -1,6 +1,7 @@
 /** Connects the data move's `DataMoveClients` interface to an environment's real machines. */
-import { mkdir, rm, statfs } from "node:fs/promises";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { rm, statfs } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
 import { resolveAppApiUrls } from "../../data/backfill/backfill-access";
@@ -32,6 +33,7 @@ import { createConvexAdminClient } from "./adapters/convex-side";
 import { createConvexImportListerOnLegacyHost } from "./adapters/host-convex";
 import { createDataMoveConsulClient } from "./adapters/keys";
 import { connectToLegacyHost } from "../../systems/legacy/connect";
+import { findMissingSafeguards } from "../safeguards";
 import { createTimescaleMover } from "./adapters/timescale";
 import { createLegacyTradeStore } from "./adapters/trade-store";
 import { findEnabledTimescaleFlags } from "./steps/safety-checks";
@@ -113,8 +115,10 @@ export async function createDataMoveClients(
           ({ added, removed, changed }) => added + removed + changed > 0,
         ),
       async freeBytes() {
-        await mkdir(localDataPath(env), { recursive: true, mode: 0o700 });
-        const { bavail, bsize } = await statfs(localDataPath(env));
+        // A dry run creates no folder, so measure the nearest one that exists.
+        let folder = resolve(localDataPath(env));
+        while (!existsSync(folder)) folder = dirname(folder);
+        const { bavail, bsize } = await statfs(folder);
         return bavail * bsize;
       },
     },
@@ -131,6 +135,7 @@ export async function createDataMoveClients(
       hold: (move) => connectToProcedureClaimStore(connection, say).take("data-move", move),
       end: (move) => connectToProcedureClaimStore(connection).end(move),
     },
+    missingSafeguards: () => findMissingSafeguards(connection, "move"),
     app: await resolveConvexFunctionsSourceCode(dataMove.app, {
       checkout,
       cache: join(localDataPath(env), "app.git"),

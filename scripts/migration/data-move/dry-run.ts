@@ -48,6 +48,7 @@ export async function performDataMoveDryRun(
       estimate,
       estimateError,
       sqlite,
+      archive: findings.archive,
       alternatives: findings.alternatives,
       risk: findings.risk,
       unreadRows: findings.unreadRows,

@@ -32,6 +32,6 @@ export function findStep(command: string): PageStep {
   return step;
 }
 
-/** Replaces the placeholders in the command of the init step. */
+/** Answers init's questions about the off-site bucket and the dead man's switch. */
 export const fillInBucket = (command: string, url: string): string =>
-  command.replace("S3_URL", url).replace("REGION", "us-east-1");
+  `${command} --set dataPlane.backup.s3.repository=s3:${url} --set dataPlane.backup.s3.region=us-east-1 --set alerts.deadManUrl.secret=DEAD_MAN_URL`;

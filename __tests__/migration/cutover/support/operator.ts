@@ -1,5 +1,6 @@
 /** Runs `gvfx cutover` as an operator would, on doubles of the ledger and the external systems. */
 import { Duration } from "../../../../contracts/units";
+import type { MissingSafeguard } from "../../../../environments/safeguards";
 import { cutoverCommand } from "../../../../scripts/migration/cutover/command";
 import { buildCutoverSettings } from "../../../../scripts/migration/cutover/settings";
 import { describeUnfinishedClaims } from "../../../../scripts/procedure/claims";
@@ -22,6 +23,8 @@ export class Operator {
   readonly kv = new MemoryKv();
   /** Verdict of the data move's gate. */
   dataMove = "pass";
+  /** The safeguards that the environment lacks. */
+  lacking: MissingSafeguard[] = [];
 
   constructor(
     readonly clients = new ClientsDouble(),
@@ -40,6 +43,7 @@ export class Operator {
         ledger: this.ledger,
         settings: buildCutoverSettings(env),
         dataMoveVerdict: () => Promise.resolve(this.dataMove),
+        missingSafeguards: async () => this.lacking,
         claim: (direction) => claimsIn(this.kv).take(direction === "forward" ? "cutover" : "roll-back", "cutover"),
         listOtherProcedures: async () => describeUnfinishedClaims(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
         endClaim: () => claimsIn(this.kv).end("cutover"),

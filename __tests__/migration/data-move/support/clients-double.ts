@@ -1,6 +1,7 @@
 /**
  * The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies.
  */
+import type { MissingSafeguard } from "../../../../environments/safeguards";
 import type { SqliteExportPlan } from "../../../../scripts/data/convex/sqlite-export";
 import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, POSTGRES_STORAGE_ENV_FLAGS } from "../../../../scripts/systems/legacy/variables";
@@ -268,6 +269,13 @@ export class ClientsDouble implements DataMoveClients {
   async importsFromHost(): Promise<readonly string[]> {
     if (this.dead) throw new Killed();
     return this.faults.hostSeesOther ? ["i9"] : [...this.imports.nomad];
+  }
+
+  /** The safeguards that the environment lacks. */
+  lacking: MissingSafeguard[] = [];
+
+  async missingSafeguards(): Promise<readonly MissingSafeguard[]> {
+    return this.lacking;
   }
 
   async announce(message: string): Promise<string | undefined> {

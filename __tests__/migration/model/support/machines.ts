@@ -170,6 +170,7 @@ export class Machines {
       timescale: undefined,
       importsFromHost: () => process.call(() => legacy.importsFromHost()),
       announce: (message) => legacy.announce(message),
+      missingSafeguards: () => legacy.missingSafeguards(),
       clock: {
         now: () => legacy.clock.now(),
         wait: (ms, signal) => process.call(() => legacy.clock.wait(ms, signal)),

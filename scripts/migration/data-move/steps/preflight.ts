@@ -18,6 +18,7 @@ import { compareSettings, type SettingDifference } from "../../../systems/legacy
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import { formatBytes } from "../../../command/format";
 import { readLegacySettings } from "../../legacy-settings";
+import { formatMissingSafeguard } from "../../safeguards";
 import type { DataMoveStepResults } from "../facts";
 import {
   createDataMoveRefusalError,
@@ -57,7 +58,7 @@ export const preflightStep: DataMoveStep<"preflight"> = {
   phase: "prepare",
   readOnly: true,
   async run(context) {
-    const findings = await runPreflight(context);
+    const findings = await runPreflight(context, context.optionalFact("preflight"));
     const { facts, problems } = findings;
     for (const line of describeSettingsComparison(findings)) context.say(line);
     if (problems.length > 0 || !facts) throw createDataMoveRefusalError(problems);
@@ -103,14 +104,18 @@ export function describeSettingsComparison({ settingDifferences = [], settingsEr
 
 /**
  * Runs all preflight checks of a data move.
+ * @param earlier the result of this move's first preflight, if a resume repeats it
  * @returns all problems found, and the facts that later steps need (undefined if a system could not be inspected)
  */
-export async function runPreflight({
-  clients,
-  settings,
-  options,
-  measurements = [],
-}: Pick<DataMoveStepContext, "clients" | "settings" | "options" | "measurements">): Promise<PreflightFindings> {
+export async function runPreflight(
+  {
+    clients,
+    settings,
+    options,
+    measurements = [],
+  }: Pick<DataMoveStepContext, "clients" | "settings" | "options" | "measurements">,
+  earlier?: DataMoveStepResults["preflight"],
+): Promise<PreflightFindings> {
   const problems: string[] = [];
   /** Runs a check and records an exception as a problem, so that the other checks still run. */
   const tryCheck = async <T>(what: string, check: () => Promise<T>): Promise<T | undefined> => {
@@ -226,11 +231,20 @@ export async function runPreflight({
   const sqlite =
     source && host && (await tryCheck("the store of legacy's Convex", () => clients.source.sqliteExport()));
   if (sqlite) problems.push(...findSqliteExportProblems(sqlite, options.acceptLowMemory === true));
+  // Last, because the other fixes may outdate the recovery kit.
+  problems.push(...(await clients.missingSafeguards()).map(formatMissingSafeguard));
   const halt: TradingHaltForecast =
     source && host && files
       ? await forecastTradingHalt(
           { clients, settings, options, measurements },
-          { counts: source.counts, sqlite, movesPostgres: timescale.length > 0 },
+          {
+            counts: source.counts,
+            host,
+            envValues: files.values,
+            earlier,
+            sqlite,
+            movesPostgres: timescale.length > 0,
+          },
         ).catch((error: Error) => ({ estimateError: error.message }))
       : {};
   // Report a failed size estimate only if there is no other problem, which would be its likely cause.
@@ -266,7 +280,7 @@ export async function runPreflight({
       variables,
       evidence: { verdict: evidence.verdict ?? null, record: evidence.record ?? null },
       timescale: timescale.length > 0,
-      ...(settings.archiveMarketData && { archive: true }),
+      ...(halt.archive?.archived && { archive: true }),
       ...(leftBehind?.length ? { leftBehind } : {}),
       ...(erasure && { erasure }),
       ...(halt.estimate && { estimate: halt.estimate }),
