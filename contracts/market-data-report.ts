@@ -34,6 +34,13 @@ export interface CandleSpan {
   readonly to: number;
 }
 
+/** Rows of one series for which the exchange sent impossible or implausible values. `interval` may be "funding". */
+export interface RejectedRows extends CandleSpan {
+  readonly rows: number;
+  /** The exchange's values for the row at `from`. */
+  readonly example: string;
+}
+
 export interface HistoryRepairProgress {
   /** Share of the stored history that this worker has checked, from 0 to 100. It is 100 only when all is checked. */
   readonly percent: number;
@@ -44,6 +51,8 @@ export interface HistoryRepairProgress {
    * entry per series.
    */
   readonly unserved: readonly (CandleSpan & { readonly rows: number })[];
+  /** Rows whose values from the exchange were not stored, and are requested again. At most one entry per series. */
+  readonly rejected?: readonly RejectedRows[];
   /** Spans in which neither the database nor the exchange has a candle, newest first. The list's length is limited. */
   readonly holes: readonly CandleSpan[];
 }

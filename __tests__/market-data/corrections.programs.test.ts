@@ -13,6 +13,7 @@ import { findSilentFeeds } from "./support/gates";
 import type { ExchangeSettings, Outcome } from "./in-worker/plan";
 import { HOUR, MINUTE, MONTH_END, Simulation, simulationMissing, type SimulationOptions } from "./support/simulation";
 import { compareCandles, compareFunding, formatDifference } from "./support/stored-rows";
+import { UNDO_STATEMENT } from "./support/undo-guide";
 
 jest.setTimeout(10 * MINUTE);
 
@@ -104,6 +105,29 @@ describeUnless(simulationMissing(), "the real worker", () => {
       expect(simulation.query(streamed)).toHaveLength(2 * 14);
     },
   );
+
+  test("repairs legacy's shifted candles and a row of zeros, and the manual's statement restores them", async () => {
+    const simulation = await simulate({ frameMs: 30_000 });
+    await simulation.run({ ...SPAN, preload: false });
+    const zeroed = `interval = '1h' AND open_time = to_timestamp(${(MONTH_END - 5 * HOUR) / 1_000})`;
+    simulation.query(`UPDATE bingx_candles SET open = 0, high = 0, low = 0, close = 0 WHERE ${zeroed}`);
+    const readRows = (): string[] =>
+      simulation.query(`SELECT pair, interval, open_time, close_time, open, high, low, close, volume, quote_volume, source
+        FROM bingx_candles WHERE close_time < to_timestamp(${(SPAN.until - 5 * MINUTE) / 1_000}) AND interval ~ '[mh]' ORDER BY 1, 2, 3`);
+    const before = readRows();
+    expect(simulation.query(`SELECT close FROM bingx_candles WHERE ${zeroed}`)).toEqual(["0", "0"]);
+
+    const until = SPAN.until + 12 * MINUTE;
+    await simulation.run({ from: SPAN.until, until, preload: true });
+    // Legacy's extra monthly rows remain, because the repair deletes nothing.
+    const differences = compareCandlesAt(simulation, until).filter(
+      ({ interval, kind }) => interval !== "1M" || kind !== "misplaced",
+    );
+    expect(differences.map(formatDifference)).toEqual([]);
+    expect(readRows()).not.toEqual(before);
+    simulation.query(UNDO_STATEMENT);
+    expect(readRows()).toEqual(before);
+  });
 
   test("makes no extra funding rate requests with the platform's market data fixes loaded if the app already refreshes funding rates itself", async () => {
     /** The median leaves out the first polls, which fetch the history, and those that a comparison overlaps. */

@@ -46,7 +46,7 @@ export const SUBJECTS: Readonly<Record<string, Subject>> = {
     // Without the program tests, which start Bun and Postgres.
     tests: [
       ...["api-handler", "comparison", "corrections", "due-polls", "exchange-client", "install", "lock-tracker"],
-      ...["positions", "repair", "series-repair"],
+      ...["impossible-values", "positions", "repair", "series-repair"],
     ].map((name) => `app-preload/${name}.test`),
   },
   "job-runner": {

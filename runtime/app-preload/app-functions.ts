@@ -10,11 +10,13 @@ export interface CandleSeries {
 
 export interface StoredCandle {
   open_time: string;
+  close_time?: string;
   open: number;
   high: number;
   low: number;
   close: number;
   volume: number;
+  quote_volume?: number | null;
   source?: string | null;
   /** When the row was last written. The app returns this field from Convex, but not from Postgres. */
   updated_at?: string;

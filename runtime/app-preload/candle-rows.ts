@@ -3,7 +3,10 @@ import { candleCloseTime, intervalMs } from "../../contracts/candle-interval";
 import type { AppMarketDataFunctions, CandleSeries, StoredCandle } from "./app-functions";
 import type { ExchangeCandle } from "./exchange-client";
 import { toIso } from "./time";
+import { appendToUndoLog } from "./undo-log";
 
+/** The `source` of a row that the app or the repair fetched over REST. */
+export const REST_SOURCE = "bingx_rest";
 const VALUES = ["open", "high", "low", "close", "volume"] as const;
 /** Candles per repair batch ("page"). It is below the exchange's limit of 500 per request, to allow some overlap. */
 export const CANDLES_PER_REPAIR_BATCH = 480;
@@ -26,7 +29,7 @@ export const matchesStoredCandle = (served: ExchangeCandle, stored: StoredCandle
   formatCandle(served) === formatCandle(stored.get(served.time));
 
 /** Whether the WebSocket stream last wrote the row, which may then be incomplete or hold another candle's prices. */
-export const wasWrittenFromWebSocket = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
+export const wasWrittenFromWebSocket = (row: StoredCandle | undefined): boolean => row?.source !== REST_SOURCE;
 
 export async function readCandles(
   app: AppMarketDataFunctions,
@@ -61,13 +64,43 @@ export async function readOldestCandleOpenTime(
   return row && Date.parse(row.open_time);
 }
 
-/** Stores candles, given oldest first, through the app's backfill function, so that the rows have the app's format. */
+/** Records in the undo log the rows that storing `candles` changes in more than their write time. */
+async function recordCandles(
+  app: AppMarketDataFunctions,
+  series: CandleSeries,
+  candles: ExchangeCandle[],
+): Promise<void> {
+  // Read the rows again, because the app may have written them during the request to the exchange.
+  const stored = await readCandles(app, series, { from: candles[0].time, to: candles.at(-1)!.time + 1 });
+  const writeTimes = await readCandleWriteTimes(app, series, stored);
+  const valuesOf = (candle: ExchangeCandle | StoredCandle): object =>
+    Object.fromEntries(VALUES.map((key) => [key, Number(candle[key])]));
+  const entries = candles.flatMap((candle) => {
+    const row = stored.get(candle.time);
+    if (matchesStoredCandle(candle, stored) && !wasWrittenFromWebSocket(row) && !row?.quote_volume) return [];
+    const oldRow = row && {
+      ...valuesOf(row),
+      close_time: row.close_time,
+      quote_volume: row.quote_volume ?? undefined,
+      source: row.source ?? undefined,
+      updated_at: toIso(writeTimes.get(candle.time) ?? 0),
+    };
+    return { time: toIso(candle.time), oldRow, newRow: { ...valuesOf(candle), source: REST_SOURCE } };
+  });
+  await appendToUndoLog(app, series, entries);
+}
+
+/**
+ * Stores candles, given oldest first, through the app's backfill function, so that the rows have the app's format.
+ * Stores none unless the undo log has the rows that they replace.
+ */
 export async function storeCandles(
   app: AppMarketDataFunctions,
   series: CandleSeries,
   data: ExchangeCandle[],
 ): Promise<void> {
   if (data.length === 0) return;
+  await recordCandles(app, series, data);
   await app.backfillBingxCandleWindow({
     ...series,
     startTime: toIso(data[0].time),

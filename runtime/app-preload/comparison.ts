@@ -7,11 +7,10 @@ import type { ExchangeComparison } from "../../contracts/market-data-report";
 import type { AppMarketDataFunctions, CandleSeries } from "./app-functions";
 import { formatCandle, matchesStoredCandle, readCandles, readOldestCandleOpenTime, storeCandles } from "./candle-rows";
 import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
-import { storeFundingRates } from "./funding-repair";
+import { FUNDING, storeFundingRates } from "./funding-repair";
+import { isPossibleCandle, isPossibleFundingRate, isPriceJump } from "./plausibility";
 import { sleepUnref, toIso } from "./time";
 
-/** Pseudo-interval that marks a sampled series as funding rates instead of candles. */
-const FUNDING = "funding";
 /** Number of a series' newest closed candles that are compared. */
 const CANDLES_PER_SERIES = 2;
 /**
@@ -115,10 +114,12 @@ export class MarketDataSpotChecker {
     const to = Date.now();
     const from = Math.max(oldest, Math.floor(to - (CANDLES_PER_SERIES + 1.5) * intervalMs(series.interval)));
     const closed = await exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, to);
-    const served = closed.slice(-CANDLES_PER_SERIES);
+    const served = selectPossible(closed.slice(-CANDLES_PER_SERIES), isPossibleCandle, formatCandle);
     const stored = await readCandles(app, series, { from, to });
     const wrong = served.filter((candle) => !matchesStoredCandle(candle, stored));
-    if (this.isRepairing) await storeCandles(app, series, wrong);
+    // A price jump counts as a difference, but only CandleSeriesRepairer stores it, once the exchange has confirmed it.
+    const plausible = wrong.filter((candle) => !isPriceJump(candle, stored.get(candle.time)));
+    if (this.isRepairing) await storeCandles(app, series, plausible);
     const entries = wrong.map((candle): [number, string] => [
       candle.time,
       describeRow(candle.time, `${formatCandle(stored.get(candle.time))} (OHLCV)`, formatCandle(candle)),
@@ -133,15 +134,26 @@ export class MarketDataSpotChecker {
     const rows = await app.listBingxFundingRates({ pair, start: toIso(from) });
     const stored = new Map(rows.map((row) => [Date.parse(row.funding_time), row.funding_rate]));
     const rates = rows.length > 0 ? await exchange.listFundingRates(app.toBingxSymbol(pair), from, Date.now()) : [];
-    const served = rates.filter(({ fundingTime }) => stored.has(fundingTime));
+    const sample = rates.filter(({ fundingTime }) => stored.has(fundingTime));
+    const served = selectPossible(sample, isPossibleFundingRate, ({ fundingRate }) => String(Number(fundingRate)));
     const wrong = served.filter(({ fundingTime, fundingRate }) => stored.get(fundingTime) !== Number(fundingRate));
-    if (this.isRepairing) await storeFundingRates(app, pair, wrong);
+    // A rate of zero is possible, but is also what a blank reply holds. It counts as a difference, and replaces nothing.
+    const plausible = wrong.filter(({ fundingRate }) => Number(fundingRate) !== 0);
+    if (this.isRepairing) await storeFundingRates(app, pair, plausible);
     const entries = wrong.map(({ fundingTime: time, fundingRate }): [number, string] => [
       time,
       describeRow(time, String(stored.get(time)), fundingRate),
     ]);
     return { rows: served.length, wrong: new Map(entries) };
   }
+}
+
+/** Returns the sampled rows whose values are possible. @throws Error if there is none, because nothing can be compared */
+function selectPossible<Row>(sample: Row[], isPossible: (row: Row) => boolean, format: (row: Row) => string): Row[] {
+  const possible = sample.filter(isPossible);
+  if (sample.length > 0 && possible.length === 0)
+    throw new Error(`the exchange sends impossible values (${format(sample[0])})`);
+  return possible;
 }
 
 const nameOf = ({ pair, interval }: CandleSeries): string => `${pair} ${interval}`;

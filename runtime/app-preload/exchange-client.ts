@@ -18,7 +18,7 @@ export const CANDLE_FINALIZATION_DELAY_MS = 5_000;
 const REQUEST_INTERVAL_MS = 1_100;
 const TIMEOUT_MS = 20_000;
 
-/** A candle as the exchange sends it. `time` is the open time. */
+/** A candle as the exchange sends it, whose values may be impossible (plausibility.ts). `time` is the open time. */
 export interface ExchangeCandle {
   time: number;
   open: string;
@@ -71,7 +71,8 @@ export class ExchangeClient {
     // Start one candle early, because descriptions of BingX's API disagree on whether time bounds are inclusive.
     const range = { startTime: Math.floor(from - intervalMs(interval)), endTime: Math.ceil(Math.min(to, Date.now())) };
     const rows = await this.list<ExchangeCandle>(KLINES_PATH, { symbol, interval, ...range, limit: 500 });
-    if (rows.some(({ time, close }) => !Number.isInteger(time) || Number.isNaN(Number(close))))
+    const hasPrices = rows.length === 0 || rows.some(({ close }) => !Number.isNaN(Number(close)));
+    if (!hasPrices || rows.some(({ time }) => !Number.isInteger(time)))
       throw new Error("the exchange's candles have an unknown format");
     return [...new Map(rows.map((row) => [row.time, row])).values()]
       .filter(({ time }) => time >= from && time < to && candleCloseTime(time, interval) <= closedBy)

@@ -6,6 +6,7 @@ import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan } from "../../contracts/market-data-report";
 import type { AppMarketDataFunctions } from "./app-functions";
 import { CANDLES_PER_REPAIR_BATCH, findCandleGaps, readCandles } from "./candle-rows";
+import { isPossibleCandle } from "./plausibility";
 
 /**
  * Marks the app's data gap events as resolved if their missing candles are now stored.
@@ -36,8 +37,9 @@ async function isFilled(app: AppMarketDataFunctions, { pair, interval, ...gap }:
   const pageMs = CANDLES_PER_REPAIR_BATCH * intervalMs(interval);
   for (let from = gap.from; from < gap.to; from += pageMs) {
     const page = { from, to: Math.min(from + pageMs, gap.to) };
-    if (findCandleGaps((await readCandles(app, { pair, interval }, page)).keys(), interval, page).length > 0)
-      return false;
+    const stored = await readCandles(app, { pair, interval }, page);
+    const times = [...stored].flatMap(([time, row]) => (isPossibleCandle(row) ? time : []));
+    if (findCandleGaps(times, interval, page).length > 0) return false;
   }
   return true;
 }

@@ -1,9 +1,9 @@
 /** Repairs stored market data, in this order: recent candles, funding rates, missing candles, older history. */
 import { intervalMs } from "../../contracts/candle-interval";
-import type { CandleSpan, HistoryRepairProgress } from "../../contracts/market-data-report";
+import type { CandleSpan, HistoryRepairProgress, RejectedRows } from "../../contracts/market-data-report";
 import type { AppMarketDataFunctions } from "./app-functions";
 import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
-import { fillFundingGaps } from "./funding-repair";
+import { fillFundingGaps, FUNDING } from "./funding-repair";
 import { CandleSeriesRepairer } from "./series-repair";
 import { HOUR_MS } from "./time";
 
@@ -15,6 +15,8 @@ export class MarketDataRepair {
   private readonly series: CandleSeriesRepairer[];
   private readonly fundingDueAt = new Map<string, number>();
   private addedRates = 0;
+  /** The impossible funding rates that each pair's last search for gaps received. */
+  private readonly rejectedRates = new Map<string, RejectedRows[]>();
   /** The candle series whose recent candles are unchecked: their check has not run yet, or the latest one failed. */
   private readonly unread: Set<CandleSeriesRepairer>;
 
@@ -49,7 +51,22 @@ export class MarketDataRepair {
     for (const pair of this.pairs)
       if (withFunding && Date.now() >= (this.fundingDueAt.get(pair) ?? 0))
         await attempt(`${pair} funding`, async () => {
-          this.addedRates += await fillFundingGaps(this.app, this.exchange, pair);
+          const rejected: RejectedRows[] = [];
+          this.addedRates += await fillFundingGaps(
+            this.app,
+            this.exchange,
+            pair,
+            ({ fundingTime: from, fundingRate }) =>
+              rejected.push({
+                pair,
+                interval: FUNDING,
+                from,
+                to: from + 1,
+                rows: 1,
+                example: String(Number(fundingRate)),
+              }),
+          );
+          this.rejectedRates.set(pair, mergeSpans(rejected));
           this.fundingDueAt.set(pair, Date.now() + HOUR_MS);
         });
     for (const search of ["gaps", "history"] as const)
@@ -69,10 +86,16 @@ export class MarketDataRepair {
     const total = sum((one) => one.countPages().total + Number(this.unread.has(one)));
     const left = sum((one) => one.countPages().left + Number(this.unread.has(one)));
     if (total === 0) return undefined;
+    const rejected = this.series
+      .flatMap(({ series, rejections }) =>
+        mergeSpans([...rejections.values()].map(({ jumpSince: _, ...span }) => ({ ...series, ...span }))),
+      )
+      .concat(...this.rejectedRates.values());
     return {
       percent: Math.floor((100 * (total - left)) / total),
       repairedRows: this.addedRates + sum((one) => one.repairedRows),
       unserved: this.series.flatMap(summarizeUnserved),
+      ...(rejected.length > 0 && { rejected }),
       holes: this.series
         .flatMap(listHoles)
         .sort((a, b) => b.to - a.to)
@@ -82,10 +105,14 @@ export class MarketDataRepair {
 }
 
 function summarizeUnserved({ series, findings }: CandleSeriesRepairer): HistoryRepairProgress["unserved"] {
-  const spans = [...findings.values()].flatMap(({ unserved }) => unserved ?? []);
+  return mergeSpans([...findings.values()].flatMap(({ unserved }) => (unserved ? { ...series, ...unserved } : [])));
+}
+
+/** Returns the earliest of a series' spans, extended to cover and count all of them. Returns nothing if there is none. */
+function mergeSpans<Span extends CandleSpan & { rows: number }>(spans: Span[]): Span[] {
   if (spans.length === 0) return [];
-  const [from, to] = [Math.min(...spans.map((it) => it.from)), Math.max(...spans.map((it) => it.to))];
-  return [{ ...series, from, to, rows: spans.reduce((n, { rows }) => n + rows, 0) }];
+  const [first] = spans.toSorted((a, b) => a.from - b.from);
+  return [{ ...first, to: Math.max(...spans.map(({ to }) => to)), rows: spans.reduce((n, { rows }) => n + rows, 0) }];
 }
 
 /** Returns the gaps in a series that the exchange cannot fill, merging those that span several pages of candles. */

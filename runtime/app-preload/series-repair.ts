@@ -7,6 +7,7 @@ import type { AppMarketDataFunctions, CandleSeries } from "./app-functions";
 import {
   CANDLES_PER_REPAIR_BATCH,
   findCandleGaps,
+  formatCandle,
   matchesStoredCandle,
   wasWrittenFromWebSocket,
   readCandles,
@@ -14,8 +15,10 @@ import {
   readCandleWriteTimes,
   storeCandles,
   type CandleOpenTimeRange,
+  type StoredCandles,
 } from "./candle-rows";
 import { CANDLE_FINALIZATION_DELAY_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
+import { isPossibleCandle, isPriceJump } from "./plausibility";
 import { HOUR_MS, MINUTE_MS, sleepUnref, toIso } from "./time";
 
 /** How long a candle is refetched after its close, because a write delayed by an outage may still overwrite it. */
@@ -24,6 +27,8 @@ const OVERLAP_MS = 30 * MINUTE_MS;
 const GAP_SEARCH_MS = 35 * DAY_MS;
 /** Pause between two batches of candles, so that the repair does not monopolize the app's two database connections. */
 const READ_PAUSE_MS = 20;
+/** Pause before rejected candles are requested again. A price jump that the exchange still serves then is stored. */
+const REJECTION_RETRY_MS = HOUR_MS;
 
 /** The parts of a page of candles that cannot be repaired, because the exchange has no data for them. */
 export interface UnrepairableCandleRanges {
@@ -32,10 +37,22 @@ export interface UnrepairableCandleRanges {
   unserved?: CandleOpenTimeRange & { rows: number };
 }
 
+/** The candles of one page whose values from the exchange were not stored. */
+export interface RejectedCandles extends CandleOpenTimeRange {
+  rows: number;
+  /** The values of the first one. */
+  example: string;
+  /** Since when the exchange has served a price jump in this page, in epoch milliseconds. */
+  jumpSince?: number;
+}
+
 export class CandleSeriesRepairer {
   /** The candle ranges that the exchange has no data to repair, by batch (page) number. Other batches are omitted. */
   readonly findings = new Map<number, UnrepairableCandleRanges>();
+  /** The rejected candles by page number, in the order in which the pages are retried. */
+  readonly rejections = new Map<number, RejectedCandles>();
   repairedRows = 0;
+  private retryAt = 0;
   private readonly length: number;
   private oldest: number | undefined;
   /** When the recent candles were last fetched. */
@@ -87,6 +104,13 @@ export class CandleSeriesRepairer {
    */
   async repairNextPage(search: "gaps" | "history"): Promise<boolean> {
     if (this.oldest === undefined) return false;
+    if (search === "history" && this.rejections.size > 0 && Date.now() >= this.retryAt) {
+      const [page] = this.rejections.keys();
+      await this.repairPage(page, {});
+      // While retries succeed, the next page follows at once. Otherwise a series costs one request per pause.
+      if (this.rejections.has(page)) this.retryAt = Date.now() + REJECTION_RETRY_MS;
+      return true;
+    }
     const end = search === "gaps" ? Math.max(this.oldest, Date.now() - GAP_SEARCH_MS) : this.oldest;
     if (this.next[search] < this.findPage(end)) return false;
     await this.repairPage(this.next[search], { onlyIfGap: search === "gaps" });
@@ -132,18 +156,21 @@ export class CandleSeriesRepairer {
     // Recheck a candle from a REST poll only once OVERLAP_MS has passed since its close. Until then, `repairRecent`
     // refetches it anyway.
     const isDue = (time: number): boolean =>
+      (stored.has(time) && !isPossibleCandle(stored.get(time)!)) ||
       wasWrittenFromWebSocket(stored.get(time)) ||
       (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + CANDLE_FINALIZATION_DELAY_MS);
     const suspects = closed.filter((time) => isDue(time) || closeOf(time) > closedAfter);
     // Also refetch the candle before a gap, which was probably still open when the worker stopped.
-    const from = Math.max(span.from, Math.min(...suspects, ...gaps.map((gap) => Math.floor(gap.from - longest))));
+    const beforeGaps = gaps.map((gap) => Math.floor(gap.from - longest));
+    const from = Math.max(span.from, Math.min(...suspects, ...beforeGaps, this.rejections.get(page)?.from ?? Infinity));
     const served =
       from === Infinity
         ? []
         : await this.exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, span.to);
-    const wrong = served.filter((candle) => !matchesStoredCandle(candle, stored));
+    const accepted = this.screen(page, served, stored);
+    const wrong = accepted.filter((candle) => !matchesStoredCandle(candle, stored));
     // Also rewrite rechecked candles that match the exchange's, so that their write time marks them as verified.
-    const rewritten = served.filter((candle) => wrong.includes(candle) || isDue(candle.time));
+    const rewritten = accepted.filter((candle) => wrong.includes(candle) || isDue(candle.time));
     await storeCandles(app, series, rewritten);
     await this.verify(wrong);
 
@@ -154,6 +181,26 @@ export class CandleSeriesRepairer {
     const unserved = rows.length > 0 ? { from: rows[0], to: closeOf(rows.at(-1)!), rows: rows.length } : undefined;
     if (holes.length > 0 || unserved) this.findings.set(page, { holes, unserved });
     else this.findings.delete(page);
+  }
+
+  /** Returns the candles of a page that may be stored, and records the others in `rejections`. */
+  private screen(page: number, served: ExchangeCandle[], stored: StoredCandles): ExchangeCandle[] {
+    const now = Date.now();
+    const jumps = served.filter((candle) => isPossibleCandle(candle) && isPriceJump(candle, stored.get(candle.time)));
+    const jumpSince = this.rejections.get(page)?.jumpSince ?? now;
+    const unconfirmed = now - jumpSince < REJECTION_RETRY_MS ? jumps : [];
+    const rejected = served.filter((candle) => !isPossibleCandle(candle) || unconfirmed.includes(candle));
+    if (this.rejections.size === 0) this.retryAt = now + REJECTION_RETRY_MS;
+    this.rejections.delete(page);
+    if (rejected.length > 0)
+      this.rejections.set(page, {
+        from: rejected[0].time,
+        to: candleCloseTime(rejected.at(-1)!.time, this.series.interval),
+        rows: rejected.length,
+        example: formatCandle(rejected[0]),
+        ...(unconfirmed.length > 0 && { jumpSince }),
+      });
+    return served.filter((candle) => !rejected.includes(candle));
   }
 
   /**

@@ -52,6 +52,7 @@ const marketDataSchema: z.ZodType<MarketDataReport> = z.object({
       percent: z.number(),
       repairedRows: z.number(),
       unserved: z.array(spanSchema.extend({ rows: z.number() })),
+      rejected: z.array(spanSchema.extend({ rows: z.number(), example: z.string() })).optional(),
       holes: z.array(spanSchema),
     })
     .optional(),

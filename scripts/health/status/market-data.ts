@@ -2,7 +2,12 @@
  * Evaluates and formats the worker's market data report for `gvfx status`: whether the stored rows match the
  * exchange's, and the progress of repairing historical rows.
  */
-import type { CandleSpan, HistoryRepairProgress, MarketDataReport } from "../../../contracts/market-data-report";
+import type {
+  CandleSpan,
+  HistoryRepairProgress,
+  MarketDataReport,
+  RejectedRows,
+} from "../../../contracts/market-data-report";
 import { Duration } from "../../../contracts/units";
 import { findMarketDataFaults } from "../../../runtime/guardian/market-data-pages";
 import { formatDuration, formatTable, pluralize } from "../../command/format";
@@ -75,6 +80,7 @@ export function formatMarketDataSection(marketData: QueryResult<MarketDataStatus
     ["against the exchange", text && verdict !== "not-checked" ? text : "not checked"],
     ...exchangeFaults.map(({ pair = "all pairs", message }) => [pair, message]),
     ...(repair || isRepairOff ? [["history repair", repair ? formatRepair(repair) : "off (marketDataRepair)"]] : []),
+    ...(repair?.rejected?.length ? [["rejected", formatRejected(repair.rejected)]] : []),
     ...(openGaps.length > 0 ? [["gap events", formatOpenGaps(openGaps)]] : []),
   ];
   return ["", "Market data", ...formatTable(rows)];
@@ -89,6 +95,18 @@ function formatRepair({ percent, repairedRows, unserved }: HistoryRepairProgress
   );
   const until = new Date(Math.max(...unserved.map(({ to }) => to))).toISOString().slice(0, 10);
   return `${progress}; the exchange no longer serves ${rows} of ${unserved.length} series, up to ${until} (see --json)`;
+}
+
+function formatRejected(spans: readonly RejectedRows[]): string {
+  const rows = pluralize(
+    spans.reduce((sum, span) => sum + span.rows, 0),
+    "row",
+  );
+  const [{ pair, interval, from, example }] = spans;
+  return (
+    `the exchange sent implausible values for ${rows} of ${spans.length} series, which the repair did not store ` +
+    `(${pair} ${interval} at ${new Date(from).toISOString()}: ${example}). See docs/guides/backfill.md#rejected-values`
+  );
 }
 
 function formatOpenGaps(gaps: readonly CandleSpan[]): string {
