@@ -1,6 +1,7 @@
 /** Detects environments that share a name, state or key file, and would therefore overwrite each other's data. */
-import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
+import { writeFileAtomically } from "../contracts/atomic-file";
 import { DEFAULT_ENVIRONMENT, outputFolder } from "./output";
 import type { Environment } from "./schema";
 import type { ValidationFinding } from "./schema/finding";
@@ -61,10 +62,15 @@ function canonicalPath(path: string): string {
     : join(canonicalPath(dirname(absolute)), basename(absolute));
 }
 
-/** Returns a finding for each value that an environment shares with another but that must be unique. */
+/**
+ * Returns a finding for each value that an environment shares with another but that must be unique.
+ * @param established whether `one` must stay usable when another environment copies its values. Only a value that
+ * contains the other's name then counts
+ */
 export function findSharedValueConflicts(
   one: EnvironmentIdentity,
   others: readonly EnvironmentIdentity[],
+  established = false,
 ): ValidationFinding[] {
   return others.flatMap((other) =>
     Object.entries(UNIQUE_FIELDS).flatMap(([path, [why, instead]]) => {
@@ -73,6 +79,7 @@ export function findSharedValueConflicts(
       // Show a relative path, as the operator would write it. The parent directories do not help to identify the
       // environment.
       const shown = value.startsWith("/") ? relative("", value) : value;
+      if (established && !shown.includes(other.name)) return [];
       // Choose which of the two conflicting environments should change the shared value. Production never has to;
       // otherwise, an environment whose name appears in the value keeps it.
       const changes =
@@ -117,8 +124,7 @@ export function saveEnvironmentIdentity(used: EnvironmentIdentity): void {
   const [note, text] = [usageRecordPath(used.name), `${JSON.stringify(used, null, 2)}\n`];
   try {
     if (existsSync(note) && readFileSync(note, "utf8") === text) return;
-    mkdirSync(dirname(note), { recursive: true });
-    writeFileSync(note, text);
+    writeFileAtomically(note, text);
   } catch {
     // Ignore a failure to write the usage record: a read-only directory holds no new output or state that another
     // environment could overwrite.

@@ -1,6 +1,6 @@
 /** The registry of environments, and loading of the selected one. */
-import { existsSync } from "node:fs";
-import { dirname, relative, resolve } from "node:path";
+import { existsSync, readdirSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ProblemError } from "../contracts/problem";
 import { isEnvironmentFilePath, readEnvironmentFile, resolveEnvironmentPaths } from "./from-file";
@@ -20,8 +20,8 @@ import {
   saveEnvironmentIdentity,
   findSharedValueConflicts,
   readPreviouslyUsedEnvironments,
-  type EnvironmentIdentity,
 } from "./conflicts";
+import { findSharedMachines, hasFirstClaim, type MachineClaim, parseMachineClaim } from "./shared-machines";
 import { staging } from "./staging";
 import { withDefaults } from "./with-defaults";
 
@@ -67,6 +67,9 @@ export function otherEnvironmentsTerraformBackends(name: string): EnvironmentInp
   return Object.values(ENVIRONMENTS).flatMap((other) => (other.name === name ? [] : [withDefaults(other).backend]));
 }
 
+/** Matches the name of a local environment file, and captures the environment's name. */
+const LOCAL_FILE = /^gvfx\.([a-z0-9-]+)\.ts$/;
+
 /** Maps the name of each environment that was loaded from a file to that file's path. */
 const files = new Map<string, string>();
 /** Maps the name of each loaded environment to the GVFX_ENV value that selected it. */
@@ -83,7 +86,8 @@ export function environmentFilePath(name: string): string {
 }
 
 /**
- * Loads and validates the selected environment, and checks that it shares no state or files with another one.
+ * Loads and validates the selected environment, and checks that it shares no state or files with another one, and
+ * names no machine that another one owns.
  * @param selector the value of GVFX_ENV: a name or a file path
  * @throws ProblemError if the environment does not exist
  * @throws EnvironmentError if it is invalid
@@ -94,9 +98,7 @@ export function loadEnvironment(
   parse: EnvironmentParser = parseEnvironment,
 ): Environment {
   rejectCheckoutSubdirectory();
-  const name = isEnvironmentFilePath(selector)
-    ? /^gvfx\.([a-z0-9-]+)\.ts$/.exec(relative("", selector))?.[1]
-    : selector;
+  const name = isEnvironmentFilePath(selector) ? LOCAL_FILE.exec(relative("", selector))?.[1] : selector;
   if (name !== undefined && existsSync(localEnvironmentFileName(name))) return loadLocalFile(name, parse);
   return isEnvironmentFilePath(selector) ? loadFromPath(selector, parse) : loadRegistered(selector, parse);
 }
@@ -116,7 +118,7 @@ export function localEnvironmentFileName(name: string): string {
  */
 export function requireUnusedEnvironmentName(name: string): void {
   const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
-  if (!Object.hasOwn(known, name) || findPlaceholders(known[name]).some(({ path }) => path.startsWith("nodes"))) return;
+  if (!Object.hasOwn(known, name) || isExample(known[name])) return;
   const [local, other] = [localEnvironmentFileName(name), `environments/${known[name].lab ? "lab" : name}.ts`];
   const fix = existsSync(local)
     ? `keep one: delete or rename ${local}, or restore the example ${other} from git`
@@ -128,6 +130,9 @@ export function requireUnusedEnvironmentName(name: string): void {
       `One of them would be ignored; nothing was done.\nFix: ${fix}`,
   );
 }
+
+const isExample = (environment: object): boolean =>
+  findPlaceholders(environment).some(({ path }) => path.startsWith("nodes"));
 
 /**
  * Validates the content of `gvfx.<name>.ts`. The file need not exist yet.
@@ -144,8 +149,10 @@ export function validateLocalEnvironmentFile(
     throw new EnvironmentError(file, [
       { path: "name", message: `is "${environment.name}", but the file name implies "${name}"`, example: name },
     ]);
+  requireOwnMachines(environment, "load", file);
   requireNothingShared(
-    environmentIdentity(file, environment),
+    environment,
+    file,
     environmentNames().filter((other) => other !== name),
   );
   return environment;
@@ -181,24 +188,29 @@ function loadRegistered(name: string, parse: EnvironmentParser): Environment {
     ]);
   selectors.set(environment.name, name);
   files.delete(environment.name);
+  requireOwnMachines(environment, "load");
   requireNothingShared(
-    environmentIdentity(name, environment),
+    environment,
+    name,
     environmentNames().filter((other) => other !== environment.name),
   );
   return environment;
 }
 
+const isInCheckout = (file: string): boolean =>
+  RUNS_IN_SOURCE_CHECKOUT && !relative(SOURCE_ROOT, file).startsWith("..");
+
 function loadFromPath(path: string, parse: EnvironmentParser): Environment {
   const file = resolve(path);
   const input = readEnvironmentFile(file);
-  const inCheckout = RUNS_IN_SOURCE_CHECKOUT && !relative(SOURCE_ROOT, file).startsWith("..");
+  const inCheckout = isInCheckout(file);
   const same = inCheckout && environmentNames().find((name) => isDeepStrictEqual(ENVIRONMENTS[name], input));
   if (same && !existsSync(localEnvironmentFileName(same))) return loadRegistered(same, parse);
   const parsed = parse(path, input);
   const environment = inCheckout ? parsed : resolveEnvironmentPaths(dirname(file), parsed);
-  const own = environmentIdentity(file, environment);
-  requireNothingShared(own, environmentNames());
-  saveEnvironmentIdentity(own);
+  requireOwnMachines(environment, "load", path);
+  requireNothingShared(environment, file, environmentNames());
+  saveEnvironmentIdentity(environmentIdentity(file, environment));
   selectors.set(environment.name, path);
   files.set(environment.name, path);
   return environment;
@@ -208,16 +220,60 @@ function loadFromPath(path: string, parse: EnvironmentParser): Environment {
  * Throws if an environment shares its name, state or key files with another environment.
  * @param names the other registered environments
  */
-function requireNothingShared(own: EnvironmentIdentity, names: readonly string[]): void {
+function requireNothingShared(environment: Environment, label: string, names: readonly string[]): void {
+  const own = environmentIdentity(label, environment);
   // Compare with the registered environments only in a checkout: in an installed package they are just examples. Skip
   // invalid environments, which cannot be loaded.
   const others = (RUNS_IN_SOURCE_CHECKOUT ? names : []).flatMap((name) => {
     const { data } = environmentSchema.safeParse(withDefaults(ENVIRONMENTS[name]), { jitless: true });
     return data ? [environmentIdentity(name, data)] : [];
   });
-  const findings = findSharedValueConflicts(own, [
-    ...others,
-    ...readPreviouslyUsedEnvironments().filter(({ label }) => label !== own.label),
-  ]);
+  const used = readPreviouslyUsedEnvironments().filter((other) => other.label !== label);
+  const claim = parseMachineClaim(label, environment, "");
+  const findings = findSharedValueConflicts(own, [...others, ...used], claim !== undefined && hasFirstClaim(claim));
   if (findings.length > 0) throw new EnvironmentError(own.label, findings);
+}
+
+/**
+ * Throws if an environment names a machine of another environment. Labs and the shipped examples have no real machines.
+ * @param purpose "load" accepts a machine of which neither is the evident owner, so that both can still halt trading
+ * @param file the environment's file, unless it is a registered one
+ * @throws EnvironmentError
+ */
+export function requireOwnMachines(
+  environment: Environment,
+  purpose: "load" | "synth",
+  file = files.get(environment.name),
+): void {
+  const own = parseMachineClaim(file ?? environmentFilePath(environment.name), environment, "");
+  // A deployed production runs no other file, so that none can delay or stop it.
+  if (!own || hasFirstClaim(own) || (file === undefined && isExample(environment))) return;
+  const findings = findSharedMachines(own, readOtherMachineClaims(own), purpose === "synth");
+  if (findings.length > 0) throw new EnvironmentError(own.file, findings);
+}
+
+/**
+ * Returns the machines of the other environments: the registered ones, the local files in the working directory and
+ * beside `own`, and the files that were used here before.
+ */
+function readOtherMachineClaims(own: MachineClaim): MachineClaim[] {
+  const registered = (RUNS_IN_SOURCE_CHECKOUT ? Object.entries(ENVIRONMENTS) : []).map(([name, content]) =>
+    isExample(content) ? undefined : parseMachineClaim(`environments/${name}.ts`, content, ""),
+  );
+  const siblings = [".", dirname(own.file)]
+    .filter((folder) => existsSync(folder))
+    .flatMap((folder) => readdirSync(folder).flatMap((name) => (LOCAL_FILE.test(name) ? [join(folder, name)] : [])));
+  const paths = new Set(
+    [...siblings, ...readPreviouslyUsedEnvironments().map(({ label }) => label)].map((path) => resolve(path)),
+  );
+  paths.delete(resolve(own.file));
+  const fromFiles = [...paths].map((path) => {
+    try {
+      return parseMachineClaim(relative("", path), readEnvironmentFile(path), isInCheckout(path) ? "" : dirname(path));
+    } catch {
+      // A file that cannot be run must not block the others. Its nodes still refuse another environment.
+      return undefined;
+    }
+  });
+  return [...registered, ...fromFiles].flatMap((other) => (other && other.name !== own.name ? [other] : []));
 }

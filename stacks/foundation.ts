@@ -8,6 +8,7 @@ import { declareWorkloadIdentities } from "../constructs/access/workload-identit
 import { AclBootstrap } from "../constructs/cluster/acl-bootstrap";
 import { ForeignAppGuard } from "../constructs/cluster/adopt/app-guard";
 import { prepareMachines, type MachinesProps } from "../constructs/cluster/machines";
+import { OwnershipCheck } from "../constructs/cluster/ownership-check";
 import { ClusterPki } from "../constructs/cluster/pki";
 import { foundationProviders } from "../constructs/cluster/providers";
 import { NodeRollout } from "../constructs/cluster/rollout";
@@ -36,7 +37,7 @@ export class FoundationStack extends PlatformStack {
     configureBackend(this, environment.backend);
     foundationProviders(this, environment);
 
-    const { nodes, sshPrivateKey, ready } = prepareMachines(this, props);
+    const { nodes, existing, policy, sshPrivateKey, ready } = prepareMachines(this, props);
 
     const pki = new ClusterPki(this, "pki", {
       nodes,
@@ -99,6 +100,15 @@ export class FoundationStack extends PlatformStack {
       new ForeignWorkloads(this, "foreign-workloads", { authMethod: authMethod.name, namespace });
       new ForeignAppGuard(this, "foreign-app", { namespace, dependsOn: [acl.done] });
     }
+
+    // Keep this after the last resource: nothing is changed until every machine is known to be this environment's.
+    new OwnershipCheck(this, "ownership", {
+      env: environment,
+      nodes: existing,
+      sshPrivateKey,
+      caCertPem: pki.establishedCaPem,
+      policy,
+    });
 
     this.addOutput("nomad-ca", { value: pki.caCertPem, description: "Nomad's CA certificate, for NOMAD_CACERT" });
     // Output one Nomad token per role, for deploying the data-plane and app stacks, for planning pull requests, and for

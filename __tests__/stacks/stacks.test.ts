@@ -155,14 +155,20 @@ test("no node's rollout starts until every node has passed the version check", (
   for (const [, start] of starts) expect(start).toMatchObject({ depends_on: expect.arrayContaining(checks) });
 });
 
-test("no node is tagged or changed until all existing nodes pass the check for Nomad or Consul that the platform does not own", () => {
+test("foundation changes nothing outside its state until all existing nodes pass the ownership check", () => {
   const resources = Object.entries(stacks.foundation.resource ?? {}).flatMap(([type, ofType]) =>
     Object.entries(ofType).map(([name, { depends_on }]) => ({ address: `${type}.${name}`, depends_on })),
   );
-  const checks = resources.map(({ address }) => address).filter((address) => address.includes(".ownership_"));
-  const changes = resources.filter(({ address }) =>
-    /^tailscale_(device_tags|dns|tailnet_key)|\.nodes_start-/.test(address),
+  const named = (pattern: RegExp) => resources.filter(({ address }) => pattern.test(address));
+  const addresses = (pattern: RegExp) => named(pattern).map(({ address }) => address);
+  const [first, checks] = [addresses(/\.ownership_before-policy/), addresses(/\.ownership_server/)];
+  const policy = named(/^tailscale_acl\.|policy-as-found/);
+  expect([first.length, checks.length, policy.length]).toEqual([2, 2, 2]);
+  for (const check of named(/\.ownership_before-policy/)) expect(check.depends_on).toBeUndefined();
+  for (const change of policy) expect(change).toMatchObject({ depends_on: expect.arrayContaining(first) });
+  const changes = named(/^(?!tls_|random_|terraform_data\.ownership_)/).filter((it) => !policy.includes(it));
+  expect(changes.map(({ address }) => address.split(".")[0])).toEqual(
+    expect.arrayContaining(["consul_acl_policy", "tailscale_device_tags", "vultr_instance", "vultr_reserved_ip"]),
   );
-  expect([checks.length, changes.length]).toEqual([2, 7]);
   for (const change of changes) expect(change).toMatchObject({ depends_on: expect.arrayContaining(checks) });
 });

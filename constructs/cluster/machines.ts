@@ -1,8 +1,8 @@
 /**
- * Prepares the cluster's three machines before Nomad is installed: sets up the tailnet, creates the witness (the third
- * Nomad server), and checks that no machine belongs to another cluster.
+ * Prepares the cluster's three machines before Nomad is installed: sets up the tailnet, and creates the witness (the
+ * third Nomad server).
  */
-import type { ITerraformDependable } from "cdktf";
+import type { ITerraformDependable, TerraformResource } from "cdktf";
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { labLogin, type LabLogin } from "../lab/login";
@@ -10,7 +10,6 @@ import { labWitness } from "../lab/witness-join";
 import { Tailnet } from "../tailnet";
 import { hasTailnet } from "../tailnet/policy";
 import { clusterNodes, type ClusterNode } from "./node";
-import { OwnershipCheck } from "./ownership-check";
 import { vultrWitness } from "./witness-machine";
 
 export interface MachinesProps {
@@ -24,16 +23,19 @@ export interface MachinesProps {
 
 export interface Machines {
   readonly nodes: readonly ClusterNode[];
+  /** The nodes whose machines exist before the deploy. */
+  readonly existing: readonly ClusterNode[];
+  /** The resources of the tailnet policy, if there is a tailnet. */
+  readonly policy?: readonly TerraformResource[];
   /** Private SSH key for all nodes. If undefined, the operator's SSH agent is used. */
   readonly sshPrivateKey?: string;
-  /** Resources that complete once every machine is on the tailnet and is known not to belong to another cluster. */
+  /** Resources that complete once every machine is on the tailnet. */
   readonly ready: ITerraformDependable[];
 }
 
 /**
- * Declares the tailnet, the machine of the witness (the third Nomad server), and the check that no machine belongs to
- * another cluster. The constructs go directly in `scope`, because a parent construct would change their Terraform
- * addresses.
+ * Declares the tailnet and the machine of the witness (the third Nomad server). The constructs go directly in `scope`,
+ * because a parent construct would change their Terraform addresses.
  */
 export function prepareMachines(scope: Construct, { environment, lab }: MachinesProps): Machines {
   const login = lab && labLogin(scope, lab);
@@ -42,18 +44,10 @@ export function prepareMachines(scope: Construct, { environment, lab }: Machines
   const newWitness = tailnet && source?.join(tailnet);
   const nodes = clusterNodes(environment, newWitness?.made, login?.hostKeys);
 
-  const ownership = new OwnershipCheck(scope, "ownership", {
-    env: environment,
-    nodes: nodes.filter(({ role }) => role === "app" || !newWitness),
-    sshPrivateKey: login?.sshPrivateKey,
-    dependsOn: tailnet && [tailnet.policy],
-  });
-  tailnet?.changeDevicesAfter(ownership.passed);
-
+  const existing = nodes.filter(({ role }) => role === "app" || !newWitness);
   const ready = [
-    ...ownership.passed,
     ...(tailnet ? [tailnet.policy, ...tailnet.nodes] : []),
     ...(newWitness ? [newWitness.prepare(nodes)] : []),
   ];
-  return { nodes, sshPrivateKey: login?.sshPrivateKey, ready };
+  return { nodes, existing, policy: tailnet?.policyResources, sshPrivateKey: login?.sshPrivateKey, ready };
 }

@@ -1,9 +1,17 @@
-/** Refuses machines that belong to another cluster, before the foundation stack changes any machine. */
-import { Fn, type ITerraformDependable, type RemoteExecProvisioner } from "cdktf";
+/** Refuses machines that belong to another cluster or environment, before the foundation stack changes anything. */
+import {
+  dependable,
+  Fn,
+  TerraformResource,
+  TerraformStack,
+  type ITerraformDependable,
+  type RemoteExecProvisioner,
+} from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
 import { TerraformData } from "../state/terraform-data";
 import { adoptionSettings, ADOPTION_CHECK_FUNCTION, ADOPTION_SURVEY_SCRIPT } from "./adopt/survey";
+import { buildOwnerSettings, OWNER_FUNCTIONS } from "./apply/owner";
 import { FOREIGN_AGENT_CHECK_SCRIPT, buildForeignAgentCheckSettings } from "./apply/ownership";
 import { RUN_AS_ROOT_SCRIPT, formatSettings } from "./apply/script";
 import { assertNoTerraformTemplate } from "./bundle";
@@ -14,7 +22,10 @@ import { sshConnection } from "./ssh";
 const CHECK_DIRECTORY = ".gvfx-check";
 export const REMOVE_CHECK_DIRECTORY_ON_EXIT = `trap 'rm -rf ${CHECK_DIRECTORY} ${CHECK_DIRECTORY}-*.sh' EXIT`;
 
-export interface OwnershipCheckProps {
+/** Matches the resource types that exist only in the Terraform state: keys, certificates and random values. */
+const STATE_ONLY_TYPE = /^(tls|random)_/;
+
+export interface NodeCheckProps {
   readonly env: Environment;
   /** Machines that exist before the deploy. */
   readonly nodes: readonly ClusterNode[];
@@ -24,26 +35,61 @@ export interface OwnershipCheckProps {
   readonly dependsOn?: ITerraformDependable[];
 }
 
+export interface OwnershipCheckProps extends Omit<NodeCheckProps, "dependsOn"> {
+  /** PEM of the CAs in this Terraform state. With the environment's name, they identify a node's owner. */
+  readonly caCertPem: string;
+  /** The resources of the tailnet policy, which grants SSH access to the nodes. @default none */
+  readonly policy?: readonly TerraformResource[];
+}
+
 /**
- * Checks, once per machine, that it has no Nomad or Consul installation of another cluster. The apply script repeats
- * the check on every later rollout.
+ * Checks, once per machine, that it belongs to no other environment, and has no Nomad or Consul installation of another
+ * cluster. The apply script repeats the check on every later rollout.
+ *
+ * Declare it last: every resource that the stack has by then waits for it, unless it exists only in the state.
  */
 export class OwnershipCheck extends Construct {
-  /** Resources that complete once every node is known to be unused, managed by the platform, or safe to adopt. */
+  /** Resources that complete once every node is known to be unused, managed by this environment, or safe to adopt. */
   readonly passed: ITerraformDependable[];
 
-  constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey: privateKey, dependsOn }: OwnershipCheckProps) {
+  constructor(
+    scope: Construct,
+    id: string,
+    { env, nodes, sshPrivateKey, caCertPem, policy = [] }: OwnershipCheckProps,
+  ) {
     super(scope, id);
-    this.passed = nodes.map((node) => {
-      const script = ownershipCheckScript(env, node);
+    const changes = TerraformStack.of(this)
+      .node.findAll()
+      .filter((child) => TerraformResource.isTerraformResource(child))
+      .filter((resource) => !STATE_ONLY_TYPE.test(resource.terraformResourceType) && !policy.includes(resource));
+    const check = (checkId: string, node: ClusterNode, triggers: object = {}): TerraformData => {
+      const script = renderOwnershipCheckScript(env, node.name, caCertPem);
       assertNoTerraformTemplate(`the ownership check of ${node.name}`, script);
-      return new TerraformData(this, node.name, {
-        triggersReplace: { address: node.address, hostKey: Fn.sha256(node.ssh.hostKey) },
-        provisioners: createCheckProvisioners(node, script, privateKey),
-        dependsOn,
+      return new TerraformData(this, checkId, {
+        triggersReplace: { environment: env.name, ...triggers },
+        provisioners: createCheckProvisioners(node, script, sshPrivateKey),
       });
-    });
+    };
+
+    const checks = nodes.map((node) =>
+      check(node.name, node, { address: node.address, hostKey: Fn.sha256(node.ssh.hostKey) }),
+    );
+    addDependencies(changes, checks);
+    this.passed = checks;
+
+    // A replacement machine at a new address is unreachable until the policy names it, so its check follows the policy.
+    // The policy waits for checks of its own, which run once per state and environment name.
+    if (policy.length === 0) return;
+    addDependencies(checks, policy);
+    addDependencies(
+      policy,
+      nodes.map((node, index) => check(`before-policy-${index + 1}`, node)),
+    );
   }
+}
+
+function addDependencies(resources: readonly TerraformResource[], on: readonly TerraformResource[]): void {
+  for (const resource of resources) resource.dependsOn = [...(resource.dependsOn ?? []), ...on.map(dependable)];
 }
 
 /** Returns the provisioners that run a read-only script on a node. It must include REMOVE_CHECK_DIRECTORY_ON_EXIT. */
@@ -68,12 +114,26 @@ export function createCheckProvisioners(
   ];
 }
 
-function ownershipCheckScript(env: Environment, { name }: ClusterNode): string {
+/** @param root prefix of every path, for tests */
+export function renderOwnershipCheckScript(
+  env: Environment,
+  name: string,
+  caCertPem: string,
+  root: string = "",
+): string {
   return [
     "#!/bin/sh\nset -eu",
     REMOVE_CHECK_DIRECTORY_ON_EXIT,
-    ...formatSettings({ node: name, ...buildForeignAgentCheckSettings(env, "", name), ...adoptionSettings(env, name) }),
+    ...formatSettings({
+      node: name,
+      ...buildOwnerSettings(env, root),
+      ...buildForeignAgentCheckSettings(env, root, name),
+      ...adoptionSettings(env, name, root),
+    }),
     RUN_AS_ROOT_SCRIPT,
+    OWNER_FUNCTIONS,
+    // Terraform inserts the PEM, which contains no quote.
+    `refuse_other_owner '${caCertPem}'`,
     FOREIGN_AGENT_CHECK_SCRIPT,
     ...(env.nomad.adopt
       ? [ADOPTION_SURVEY_SCRIPT, ADOPTION_CHECK_FUNCTION, '[ -z "$former" ] || refuse_unadoptable']

@@ -10,7 +10,7 @@ import { TerraformData } from "../state/terraform-data";
 import { INSTALL_PROGRAMS } from "./apply/install";
 import { formatSettings, RUN_AS_ROOT_SCRIPT } from "./apply/script";
 import { assertNoTerraformTemplate } from "./bundle";
-import { createCheckProvisioners, REMOVE_CHECK_DIRECTORY_ON_EXIT, type OwnershipCheckProps } from "./ownership-check";
+import { createCheckProvisioners, REMOVE_CHECK_DIRECTORY_ON_EXIT, type NodeCheckProps } from "./ownership-check";
 import { NODE_BIN_DIR, ROLLOUT_STATE_DIR } from "./paths";
 
 const VERSION_CHECK_FUNCTION = loadShellScript("constructs/cluster/version-check.sh", { RUNBOOK: UPGRADE_RUNBOOK });
@@ -20,7 +20,7 @@ export class VersionCheck extends Construct {
   /** Resources that complete once every node can change to the environment's versions. */
   readonly passed: ITerraformDependable[];
 
-  constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey, dependsOn }: OwnershipCheckProps) {
+  constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey, dependsOn }: NodeCheckProps) {
     super(scope, id);
     this.passed = nodes.map((node) => {
       const script = renderVersionCheckScript(env, node.name);

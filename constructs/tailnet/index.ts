@@ -2,14 +2,7 @@
  * The platform's tailnet resources: the policy, node tags, split DNS, and the auth key of the witness (the third Nomad
  * server).
  */
-import {
-  TerraformLocal,
-  TerraformStack,
-  Token,
-  dependable,
-  type ITerraformDependable,
-  type TerraformResource,
-} from "cdktf";
+import { TerraformLocal, TerraformStack, Token, type ITerraformDependable, type TerraformResource } from "cdktf";
 import { Construct } from "constructs";
 import { Acl } from "../../bindings/tailscale/acl";
 import { DataTailscaleAcl } from "../../bindings/tailscale/data-tailscale-acl";
@@ -67,11 +60,11 @@ type ExistingDevice = Pick<AppNode, "name" | "tailnetName" | "tailnetAddress"> &
 export class Tailnet extends Construct {
   /** The merged policy. Resources that use one of its tags or need one of its grants depend on it. */
   readonly policy: ITerraformDependable;
+  /** The policy, and the copy of the original policy that it depends on. */
+  readonly policyResources: readonly TerraformResource[];
   /** Resources that complete once all nodes that are already on the tailnet are tagged and have key expiry disabled. */
   readonly nodes: ITerraformDependable[];
   private readonly key?: TailnetKey;
-  /** The device tag, DNS and auth key resources, which `changeDevicesAfter` makes depend on checks. */
-  private readonly deviceChanges: TerraformResource[] = [];
 
   constructor(
     scope: Construct,
@@ -82,20 +75,19 @@ export class Tailnet extends Construct {
     const rules = tailnetPolicy(environment);
     this.node.addValidation({ validate: () => policyErrors(rules) });
 
-    const policy = this.mergedPolicy(environment);
+    const { policy, originalPolicy } = this.mergedPolicy(environment);
+    this.policyResources = [originalPolicy, policy];
     this.policy = policy;
     this.nodes = existingDevices(environment).map((device) => this.tagDevice(environment, device, rules, policy));
 
     // headscale has no API for split DNS, which is set in its own configuration (dns.nameservers.split).
     if (!environment.tailnet.controlServer)
       // Tailscale queries these addresses only on port 53, where each node's Consul agent answers.
-      this.deviceChanges.push(
-        new DnsSplitNameservers(this, "consul-dns", {
-          domain: environment.consul.domain,
-          nameservers: environment.nodes.map((node) => node.tailnetAddress),
-          dependsOn: [policy],
-        }),
-      );
+      new DnsSplitNameservers(this, "consul-dns", {
+        domain: environment.consul.domain,
+        nameservers: environment.nodes.map((node) => node.tailnetAddress),
+        dependsOn: [policy],
+      });
 
     if (!createsWitnessKey(environment)) return;
     this.key = new TailnetKey(this, "witness-key", {
@@ -112,7 +104,6 @@ export class Tailnet extends Construct {
       recreateIfInvalid: "never",
       dependsOn: [policy],
     });
-    this.deviceChanges.push(this.key);
   }
 
   /**
@@ -148,16 +139,7 @@ export class Tailnet extends Construct {
     );
   }
 
-  /**
-   * Makes the device tags, split DNS and auth key depend on `checks`, because a new tag or nameserver can disconnect
-   * services that already run on a node.
-   */
-  changeDevicesAfter(checks: readonly ITerraformDependable[]): void {
-    for (const resource of this.deviceChanges)
-      resource.dependsOn = [...(resource.dependsOn ?? []), ...checks.map(dependable)];
-  }
-
-  private mergedPolicy(environment: TailnetEnvironment): Acl {
+  private mergedPolicy(environment: TailnetEnvironment): { policy: Acl; originalPolicy: TerraformData } {
     const live = new DataTailscaleAcl(this, "live-policy");
     const devices = new DataTailscaleDevices(this, "all-devices");
     const source = `data.tailscale_acl.${live.friendlyUniqueId}`;
@@ -180,7 +162,7 @@ export class Tailnet extends Construct {
       lifecycle: { ignoreChanges: ["input"] },
     });
 
-    return new Acl(this, "policy", {
+    const policy = new Acl(this, "policy", {
       acl: toTerraformInterpolation(mergeLocalRef("policy")),
       // Overwriting the live tailnet policy is safe, because the new policy already includes the operator's entries.
       overwriteExistingContent: true,
@@ -189,6 +171,7 @@ export class Tailnet extends Construct {
       dependsOn: [originalPolicy],
       lifecycle: { precondition: policyPreconditions(environment) },
     });
+    return { policy, originalPolicy };
   }
 
   private tagDevice(
@@ -230,7 +213,6 @@ export class Tailnet extends Construct {
         lifecycle: { precondition: [clientOwnsTags(client, node.name, renderDeviceTags(device), wanted)] },
       }),
     });
-    this.deviceChanges.push(tags);
     // Key expiry is off by default only for a device that joined with a tagged key. An existing node would drop out of
     // the cluster when its key expired.
     return new DeviceKey(this, `key-${node.name}`, { deviceId, keyExpiryDisabled: true, dependsOn: [tags] });

@@ -59,11 +59,14 @@ export function cluster(env: Environment = existing()): Cluster {
   };
 }
 
+/** Returns a double of a CA certificate. The scripts on a node only compare its body. */
+export const caDouble = (body: string): string => `-----BEGIN CERTIFICATE-----\n${body}\n-----END CERTIFICATE-----\n`;
+
 /** Returns recognizable secrets that a test can search for. */
 export function secretsOf(node: ClusterNode): NodeSecrets {
   return {
     certificate: { cert: `CERTIFICATE of ${node.name}\n`, key: `SECRET-KEY of ${node.name}\n` },
-    caCertPem: "AUTHORITY\n",
+    caCertPem: caDouble("AUTHORITY"),
     gossipKeys: ["SECRET-GOSSIP"],
     consul: { agent: `SECRET-agent-${node.name}`, dns: `SECRET-dns-${node.name}`, nomad: `SECRET-nomad-${node.name}` },
   };

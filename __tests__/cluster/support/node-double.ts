@@ -17,6 +17,7 @@ import {
 } from "../../../constructs/cluster/apply/script";
 import { bundleText, nodeBundle } from "../../../constructs/cluster/bundle";
 import type { ClusterNode } from "../../../constructs/cluster/node";
+import { renderOwnershipCheckScript } from "../../../constructs/cluster/ownership-check";
 import { Duration } from "../../../contracts/units";
 import type { EnvironmentInput } from "../../../environments/schema";
 import { cluster, existing, secretsOf, type Cluster } from "./cluster";
@@ -43,6 +44,7 @@ const SYSTEMCTL = `
 case $1 in
   is-active) shift; [ "$1" = --quiet ] && shift; [ -e "$DOUBLE_STATE/active.$1" ] ;;
   is-enabled) echo enabled ;;
+  disable) echo "$*" >>"$DOUBLE_STATE/log"; [ "$2" != --now ] || rm -f "$DOUBLE_STATE/active.$3" "$DOUBLE_STATE/expired.$SELF" ;;
   stop) echo "stop $2 $(grep -h ^Kill "$DOUBLE_STATE/../run/systemd/system/$2.d"/* | xargs)" >>"$DOUBLE_STATE/log"; rm -f "$DOUBLE_STATE/active.nomad"; echo '4026 1 /sbin/init' >"$DOUBLE_STATE/processes" ;;
   show) case $3 in KillMode) echo process ;; MainPID) if [ -e "$DOUBLE_STATE/active.\${5%.*}" ]; then echo 7; else echo 0; fi ;; *) cat "$DOUBLE_STATE/unit.$5" ;; esac ;;
   restart)
@@ -94,7 +96,7 @@ case $url in
     if [ -e "$file" ]; then answer "$file"; else case $* in *dump-header*) cat "$DOUBLE_STATE/refusal" ;; esac; exit 22; fi ;;
   *:8500/v1/agent/self) cat >/dev/null; cat "$DOUBLE_STATE/consul-self" ;;
   *:8500/v1/health/service/*) cat >/dev/null; touch "$DOUBLE_STATE/instances"; answer "$DOUBLE_STATE/instances" ;;
-  */v1/status/peers*) [ ! -e "$DOUBLE_STATE/expired.$host" ] || exit 60; [ -e "$DOUBLE_STATE/peers.$host" ] || exit 7; answer "$DOUBLE_STATE/peers.$host" ;;
+  */v1/status/peers*) [ ! -e "$DOUBLE_STATE/expired.$host" ] || { cat "$DOUBLE_STATE/expired.$host" >&2; exit 60; }; [ -e "$DOUBLE_STATE/peers.$host" ] || exit 7; answer "$DOUBLE_STATE/peers.$host" ;;
   *:8500/v1/status/leader) [ -e "$DOUBLE_STATE/consul" ] || exit 22; echo '"100.64.0.21:8300"' ;;
   *:8500/v1/agent/health/*) cat >>"$DOUBLE_STATE/asked"; [ -e "$DOUBLE_STATE/consul" ] || exit 22 ;;
   */v1/status/leader) [ -e "$DOUBLE_STATE/leader" ] || exit 22; answer "$DOUBLE_STATE/leader" ;;
@@ -108,6 +110,8 @@ export class NodeDouble {
   readonly stateFolder = join(this.root, "double-state");
   private readonly bin = join(this.root, "bin");
   readonly cluster: Cluster;
+  /** The environment name and the CA bundle of the checkout that deploys, if they are not the example's. */
+  deployer: { readonly name?: string; readonly ca?: string } = {};
 
   constructor(
     readonly node: ClusterNode["name"] = "server-1",
@@ -189,8 +193,9 @@ export class NodeDouble {
 
   /** Runs the script; `edit` changes the delivered bundle's text. */
   async run(mode: ApplyMode, edit: (bundle: string) => string = (text) => text, timings: Partial<ApplyTimings> = {}) {
-    const { env, all } = this.cluster;
-    const files = nodeBundle(env, this.self, all, secretsOf(this.self)).map((file) => ({
+    const { all } = this.cluster;
+    const { env, secrets } = this.deployment();
+    const files = nodeBundle(env, this.self, all, secrets).map((file) => ({
       ...file,
       path: this.root + file.path,
     }));
@@ -201,6 +206,18 @@ export class NodeDouble {
       APPLY_SCRIPT_BODY,
     ].join("\n");
     return this.shell(script);
+  }
+
+  /** Runs the read-only check that precedes every change of a deploy. */
+  async checkOwnership() {
+    const { env, secrets } = this.deployment();
+    return this.shell(`cd ${this.root}\n${renderOwnershipCheckScript(env, this.node, secrets.caCertPem, this.root)}`);
+  }
+
+  private deployment() {
+    const [{ env }, secrets] = [this.cluster, secretsOf(this.self)];
+    const { name = env.name, ca = secrets.caCertPem } = this.deployer;
+    return { env: { ...env, name }, secrets: { ...secrets, caCertPem: ca } };
   }
 
   /** Runs any script on the node. */

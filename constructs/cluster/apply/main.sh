@@ -11,8 +11,13 @@ if command -v cloud-init >/dev/null 2>&1; then timeout "$settle_wait" cloud-init
 
 [ "$adopt" = no ] || refuse_during_switch
 unpack
-# shellcheck disable=SC2034 # Read by quorum.sh.
 ca=$(staged "$ca_file")
+refuse_other_owner "$(cat "$ca")"
+# The health checks cannot see a server of another CA. They would take it for one that is down, and restart it.
+[ -n "$former" ] || [ "$(certificate_fault)" != foreign ] ||
+  fail "runs a Nomad agent whose certificate is from another CA than that of \"$environment\", so nothing was changed. \
+Fix: deploy with the Terraform state and the rotation file of that cluster: docs/runbooks/laptop-lost.md. \
+Only if that cluster no longer needs this machine, release it, on the node: $(release_command)"
 
 if [ "$mode" = prepare ] && [ -z "$former" ]; then
   say "has no Nomad agent to adopt"
@@ -20,7 +25,7 @@ if [ "$mode" = prepare ] && [ -z "$former" ]; then
 fi
 [ "$mode" != turn ] || [ -z "$former" ] ||
   fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/guides/adopt.md#adopt-a-nomad-cluster"
-if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed && ! has_invalid_certificate; then
+if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed && [ -z "$(certificate_fault)" ]; then
   say "is already in its cluster; changes wait for the rolling restart"
   exit 0
 fi
@@ -36,9 +41,8 @@ if [ -n "$former" ] && ! under_way && { [ "$mode" = prepare ] || [ -z "$(find "$
   keep
 fi
 
-# Mark the node as the platform's before the first change, so that an interrupted deploy can resume.
-mkdir -p "$state"
-[ -e "$state/owner" ] || echo tv-goldviewfx-platform >"$state/owner"
+# Record the owner before the first change, so that an interrupted deploy can resume, and no other can take over.
+record_owner "$(cat "$ca")"
 rm -f "$state/foreign-nomad"
 if [ "$existing_consul" = yes ]; then touch "$state/foreign-consul"; else rm -f "$state/foreign-consul"; fi
 

@@ -41,10 +41,18 @@ serves() {
   [ "$(voters "$address")" -ne 0 ]
 }
 
-# Succeeds if the local server's certificate is rejected, as when it has expired. Its peers reject it too.
-has_invalid_certificate() {
-  get --output /dev/null "https://$address:$http_port/v1/status/peers?stale" && return 1
-  [ $? = 60 ]
+# Prints why the local server's certificate is rejected, if it is: "foreign" if another CA issued it, or "invalid" if
+# this cluster's CA did, as when it has expired. Its peers reject an invalid certificate too.
+certificate_fault() {
+  error=$(curl --silent --show-error --max-time 4 --noproxy '*' --cacert "$ca" --output /dev/null "https://$address:$http_port/v1/status/peers?stale" 2>&1) && return 0
+  [ $? = 60 ] || return 0
+  # curl has one exit status for both. OpenSSL checks the issuer before the dates. With another TLS library's
+  # wording, the installed CA decides.
+  case $(printf '%s\n' "$error" | head -n 1) in
+    *issuer* | *self?signed* | *signature* | *signer*) echo foreign ;;
+    *'certificate has expired'*) echo invalid ;;
+    *) if shares_ca "$(installed_ca)" "$(cat "$ca")"; then echo invalid; else echo foreign; fi ;;
+  esac
 }
 
 # Prints why the cluster cannot currently tolerate the loss of a server, or nothing if it can.

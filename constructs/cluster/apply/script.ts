@@ -19,6 +19,7 @@ import { CONSUL_APPLY_FUNCTIONS } from "./consul";
 import { BUNDLE_INSTALL_FUNCTIONS } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
 import { APPLY_MAIN_SCRIPT } from "./main";
+import { buildOwnerSettings, OWNER_FUNCTIONS } from "./owner";
 import { buildForeignAgentCheckSettings, FOREIGN_AGENT_CHECK_SCRIPT } from "./ownership";
 import { QUORUM_CHECK_FUNCTIONS } from "./quorum";
 
@@ -121,6 +122,7 @@ export function renderApplyScriptVariables(
     staging: `${root ? `${root}/` : ""}${BUNDLE_UPLOAD_DIR}`,
     programs: root + NODE_BIN_DIR,
     cache: root + PROGRAM_CACHE,
+    ...buildOwnerSettings(env, root),
     ...buildForeignAgentCheckSettings(env, root, node.name),
     ...adoptionSettings(env, node.name, root),
     ...(env.nomad.adopt && {
@@ -197,6 +199,7 @@ export const APPLY_SCRIPT_BODY = [
   RUN_AS_ROOT_SCRIPT,
   TEMP_DIRECTORY_SETUP,
   FOREIGN_AGENT_CHECK_SCRIPT,
+  OWNER_FUNCTIONS,
   INSTALL_PROGRAMS,
   BUNDLE_INSTALL_FUNCTIONS,
   QUORUM_CHECK_FUNCTIONS,

@@ -75,7 +75,7 @@ export const FOUNDATION_STACK_DOCS_TABLE_ROWS: readonly ComponentRow[] = [
   },
   { component: "Gossip key", addresses: ["random_bytes.pki_gossip"] },
   {
-    component: "Check that no node runs a foreign Nomad or Consul, before any node is changed",
+    component: "Check that no node belongs to another environment or runs a foreign Nomad or Consul, before any change",
     addresses: ["terraform_data.ownership_"],
   },
   { component: "Check that each node can change to the pinned versions", addresses: ["terraform_data.versions_"] },

@@ -5,6 +5,15 @@ import { errorMessage } from "../../command/format";
 import type { StackPlanOutcome } from "./report";
 import { redactRecognizedSecrets } from "./secrets";
 
+/** Advice by the TLS error in Terraform's output. */
+const TLS_FIXES: readonly (readonly [RegExp, string])[] = [
+  [
+    /signed\s+by\s+unknown\s+authority/,
+    "\nFix: if it is Nomad's certificate, the CA file is stale or the node belongs to another cluster; gvfx doctor names its owner",
+  ],
+  [/certificate\s+has\s+expired/, "\nFix: if it is Nomad's certificate, see docs/runbooks/certificates-expired.md"],
+];
+
 /**
  * Returns the plan's error, and the protected resources that it would have destroyed.
  * @param paths maps each resource address to its construct path
@@ -25,9 +34,7 @@ export function describeFailedPlan(
       return { what: type === "nomad_job" ? `job ${name}` : address, loss };
     },
   );
-  const fix = /certificate\s+has\s+expired/.test(output)
-    ? "\nFix: if it is Nomad's certificate, see docs/runbooks/certificates-expired.md"
-    : "";
+  const fix = TLS_FIXES.find(([pattern]) => pattern.test(output))?.[1] ?? "";
   return { outcome: "failed", stack, problem: redactRecognizedSecrets(extractErrors(output)) + fix, refused };
 }
 

@@ -1,5 +1,4 @@
 /** Collects the age of the newest backup and of the market data feeds, and the expiry dates of certificates. */
-import { X509Certificate } from "node:crypto";
 import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
 import { ingestedPairs, isUnstreamedPair } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
@@ -8,7 +7,8 @@ import { CLOCK_SKEW_FIX_HINT, isInFuture } from "../../../runtime/shared/clock-s
 import { gvfxInvocation } from "../../command/invocation";
 import type { MarketDataReader } from "../../data/backfill/market-data";
 import { formatCertificateRenewalCommand } from "../../keys/rotation/certificates";
-import { readCertificateExpiry } from "../../systems/certificate";
+import { parseCertificates, readServerCertificate } from "../../systems/certificate";
+import { foreignCaError } from "../../systems/nomad/certificates";
 import type { NomadClient } from "../../systems/nomad/client";
 import { CONTINUOUS_MARKET_DATA_FEEDS, readNewestRowTimePerFeed } from "../acceptance/smoke";
 import { MIN_CA_LIFETIME } from "../doctor/thresholds";
@@ -72,6 +72,7 @@ export async function measureMarketDataFreshness(
  * Returns the expiry dates of the Nomad server certificates, and of the Nomad and Consul CAs.
  * @param servers Nomad's API on each node
  * @param ca Nomad's CA certificates, in PEM
+ * @throws ProblemError if another CA signed a server's certificate
  */
 export async function readCertificateExpiries(
   env: Environment,
@@ -82,11 +83,19 @@ export async function readCertificateExpiries(
   const { fallback } = env.lease;
   const consul = fallback.enabled && fallback.ca && "pem" in fallback.ca ? fallback.ca.pem : "";
   // Unreadable certificates are omitted here, and the caller reports them.
-  const certificates = await Promise.allSettled(servers.map(({ url }) => readCertificateExpiry(url)));
+  const certificates = await Promise.allSettled(servers.map(({ url }) => readServerCertificate(url, ca)));
+  const foreign = certificates.findIndex((it) => it.status === "fulfilled" && it.value.foreign);
+  if (foreign >= 0) throw foreignCaError(env, servers[foreign].node);
   return [
     ...certificates.flatMap((end, n) =>
       end.status === "fulfilled"
-        ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, formatCertificateRenewalCommand(env))]
+        ? [
+            certificateExpiry(
+              nomadCertificateLabel(servers[n].node),
+              end.value.expiry,
+              formatCertificateRenewalCommand(env),
+            ),
+          ]
         : [],
     ),
     ...caBundleExpiry("Nomad's CA certificate", ca ?? "", `${gvfx} rotate ca`),
@@ -105,8 +114,6 @@ const certificateExpiry = (what: string, at: Date, help: string): ExpiringItem =
 
 /** Returns the latest expiry in a CA bundle, which holds several certificates during a rotation. */
 function caBundleExpiry(what: string, pem: string, help: string): ExpiringItem[] {
-  const ends = (pem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? []).map((one) =>
-    Date.parse(new X509Certificate(one).validTo),
-  );
+  const ends = parseCertificates(pem).map(({ validTo }) => Date.parse(validTo));
   return ends.length === 0 ? [] : [certificateExpiry(what, new Date(Math.max(...ends)), help)];
 }

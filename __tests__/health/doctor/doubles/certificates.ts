@@ -12,8 +12,12 @@ export interface Certificates {
   readonly key: string;
 }
 
-/** Generates a CA and a server certificate. @param days validity of the CA */
-export function makeCertificates(days = 365): Certificates {
+/**
+ * Generates a CA and a server certificate.
+ * @param days validity of the CA
+ * @param serverDays validity of the server certificate; with 0, it expires at once
+ */
+export function makeCertificates(days = 365, serverDays = days): Certificates {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-certificates-"));
   const at = (name: string): string => join(folder, name);
   const openssl = (...args: string[]): void => void execFileSync("openssl", args, { cwd: folder, stdio: "ignore" });
@@ -53,7 +57,7 @@ export function makeCertificates(days = 365): Certificates {
       at("ca.key"),
       "-CAcreateserial",
       "-days",
-      `${days}`,
+      `${serverDays}`,
       "-extfile",
       at("names"),
       "-out",

@@ -27,7 +27,7 @@ import {
   checkNodeReachesEndpoints,
   checkDnsRecursors,
 } from "./node-network";
-import { checkNoUnmanagedNomadOrConsul } from "./node-ownership";
+import { checkNodeOwner, checkNoUnmanagedNomadOrConsul } from "./node-ownership";
 import { checkLegacyPortConflicts, checkRequiredPortsFree } from "./node-ports";
 import { checkPostgresChecksumsAndCollation } from "./node-postgres";
 import { checkNodeRegistryCredentials } from "./node-registry";
@@ -97,11 +97,15 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
           ),
         ]
       : []),
-    check("ownership", "no foreign Nomad or Consul", (facts) =>
-      checkNoUnmanagedNomadOrConsul(facts, [
-        ...(existingConsul ? ["existing Consul agent"] : []),
-        ...(env.nomad.adopt ? ["the Nomad to adopt"] : []),
-      ]),
+    check(
+      "ownership",
+      "no foreign Nomad or Consul",
+      (facts) =>
+        checkNodeOwner(env, facts) ??
+        checkNoUnmanagedNomadOrConsul(facts, [
+          ...(existingConsul ? ["existing Consul agent"] : []),
+          ...(env.nomad.adopt ? ["the Nomad to adopt"] : []),
+        ]),
     ),
     check("ports", "free ports", (facts) => checkRequiredPortsFree(env, node, facts)),
     ...(legacy

@@ -128,11 +128,14 @@ firewall() {
   say firewall known
 }
 
-# Reports whether foundation has deployed here, and any Nomad or Consul that it did not install.
+# Reports whether foundation has deployed here, for which environment, and any Nomad or Consul that it did not install.
 ownership() {
   if is_ours; then say marked yes; fi
   [ "$(id -u)" -eq 0 ] && foreign_agents >"$work/foreign" || return 0
   say ownership known
+  say owner "$(owner_name)"
+  say owner_ca "$(owner_ca | tr '\n' '~')"
+  say release "$(release_command)"
   sed 's/^/foreign=/' "$work/foreign"
 }
 

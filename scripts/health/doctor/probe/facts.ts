@@ -106,6 +106,14 @@ export interface NodeFacts {
    * Nomad or Consul agents, units and files that the platform did not install; undefined if they could not be checked.
    */
   readonly foreign: readonly string[] | undefined;
+  /** The environment that deployed this node; undefined if there is none, or the login is not root. */
+  readonly owner?: {
+    /** Releases up to 1.3.0 recorded no name. */
+    readonly name: string | undefined;
+    readonly cas: readonly X509Certificate[];
+    /** The command line that releases the node. */
+    readonly release: string;
+  };
   readonly files: ReadonlyMap<string, FileFacts>;
   /** Certificates by file path. The list is empty for a file without a certificate. */
   readonly certificates: ReadonlyMap<string, readonly X509Certificate[]>;

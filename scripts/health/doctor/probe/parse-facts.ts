@@ -1,5 +1,6 @@
 /** Converts the probe script's output to typed node facts. */
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
+import { parseCertificates } from "../../../systems/certificate";
 import { z } from "zod";
 import { selectMostReportedIpAddress } from "../../../systems/public-address";
 import type { ClockOffset } from "../../../systems/http";
@@ -24,6 +25,11 @@ export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffse
   const facts = new ParsedProbeOutput(lines);
   const { all, one, parts } = facts;
   const seen = one("network") === "known";
+  const owner = {
+    name: one("owner") || undefined,
+    cas: parseProbedPem(one("owner_ca")),
+    release: one("release") ?? "",
+  };
 
   return {
     clock,
@@ -50,8 +56,9 @@ export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffse
     listeners: one("listening") === "known" ? all("listener").flatMap((line) => parseListener(line)) : undefined,
     marked: one("marked") === "yes",
     foreign: one("ownership") === "known" ? [...new Set(all("foreign"))] : undefined,
+    ...((owner.name !== undefined || owner.cas.length > 0) && { owner }),
     files: new Map(parts("file").map(([path, ...facts]) => [path, fileFacts(facts)])),
-    certificates: new Map(parts("certificate").map(([path, pem]) => [path, parseCertificates(pem ?? "")])),
+    certificates: new Map(parts("certificate").map(([path, pem]) => [path, parseProbedPem(pem)])),
     gossipKeyBytes: one("gossip_key_bytes") === undefined ? undefined : Number(one("gossip_key_bytes")),
     dockerConfig: parseDockerConfig(facts),
     credentialHelpers: new Map(
@@ -184,16 +191,8 @@ function fileFacts([state, owner, kind, size]: readonly string[]): FileFacts {
   };
 }
 
-function parseCertificates(text: string): X509Certificate[] {
-  const blocks = text.replaceAll("~", "\n").match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
-  return blocks.flatMap((pem) => {
-    try {
-      return [new X509Certificate(pem)];
-    } catch {
-      return [];
-    }
-  });
-}
+/** Parses PEM in which the probe has replaced each line break with "~". */
+const parseProbedPem = (text = ""): X509Certificate[] => parseCertificates(text.replaceAll("~", "\n"));
 
 /** Parses one line each of `df -Pk` and `df -Pi`: device, total, used, available, percentage, mount point. */
 function diskFacts(path: string, existing: string, blocks = "", inodes = ""): DiskFacts[] {

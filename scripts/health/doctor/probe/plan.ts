@@ -1,4 +1,5 @@
 /** Decides which nodes doctor probes, and what it collects from each. */
+import { buildOwnerSettings } from "../../../../constructs/cluster/apply/owner";
 import { buildForeignAgentCheckSettings } from "../../../../constructs/cluster/apply/ownership";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
@@ -36,7 +37,7 @@ export interface ProbePlan {
   readonly registryHost: string;
   readonly registryFile?: string;
   readonly credentialHelper?: string;
-  /** Shell variables for the script that detects a Nomad or Consul that the platform did not install. */
+  /** Shell variables for the scripts that read the node's owner, and detect a foreign Nomad or Consul. */
   readonly ownership: Readonly<Record<string, string>>;
   readonly tools: readonly string[];
   readonly docker: boolean;
@@ -205,7 +206,7 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
     ...(isApp && registry.credentials.delivery === "credential-helper"
       ? { credentialHelper: registry.credentials.helper }
       : {}),
-    ownership: buildForeignAgentCheckSettings(env, "", node.name),
+    ownership: { ...buildOwnerSettings(env), ...buildForeignAgentCheckSettings(env, "", node.name) },
     tools: ROLLOUT_TOOLS,
     docker: isApp,
     endpoints: requiredEndpoints(env, node).map(({ endpoint }) => endpoint),

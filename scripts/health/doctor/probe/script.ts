@@ -6,6 +6,7 @@
  * list, and `|` separates the parts of a value.
  */
 import { quoteShellWord } from "../../../../contracts/shell";
+import { OWNER_FUNCTIONS } from "../../../../constructs/cluster/apply/owner";
 import { LIST_FOREIGN_AGENTS_FUNCTION } from "../../../../constructs/cluster/apply/ownership";
 import { NODE_BIN_DIR } from "../../../../constructs/cluster/paths";
 import { PROBE_SCRIPT_BODY } from "./body";
@@ -67,6 +68,7 @@ export function buildProbeScript(plan: ProbePlan): string {
     shellListFunction("recursors", plan.recursors.map(formatEndpoint)),
     shellListFunction("address_urls", plan.publicAddress?.addressServices ?? []),
     LIST_FOREIGN_AGENTS_FUNCTION,
+    OWNER_FUNCTIONS,
     DOCKER_CONFIG_PROBE_SCRIPT,
     PROBE_SCRIPT_BODY,
   ].join("\n");
