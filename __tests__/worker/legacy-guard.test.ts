@@ -175,3 +175,34 @@ test("without proof that the legacy worker is stopped, the handover command refu
   expect(operator.owner).toBe("legacy");
   await operator.stop();
 });
+
+describe("the guard in legacy's checkout", () => {
+  let operator: Operator;
+  beforeEach(async () => (operator = await new Operator().start()));
+  afterEach(() => operator.stop());
+  const BRIEFLY = ["--timeout", "1s"];
+
+  test("is installed before Nomad becomes the owner, and not by a refused handover", async () => {
+    await operator.gives("nomad", ...BRIEFLY);
+    expect(operator.guardCalls).toEqual([]);
+    await operator.gives("nomad", "--legacy-worker-stopped", ...BRIEFLY);
+    expect([operator.guardCalls, operator.owner]).toEqual([["install under legacy"], "nomad"]);
+  });
+
+  test("is removed only once Nomad's worker has released the lease", async () => {
+    operator.consul.set(OWNER, "nomad");
+    operator.consul.take("nomads", "nomad on server-1 (allocation 0f0e0d0c)");
+    operator.consul.says("active", "nomads");
+    await operator.gives("legacy", ...BRIEFLY);
+    expect([operator.guardCalls, operator.owner]).toEqual([[], "legacy"]);
+    operator.consul.release();
+    await operator.gives("legacy", ...BRIEFLY);
+    expect(operator.guardCalls).toEqual(["remove under legacy"]);
+  });
+
+  test("does not block a handover while the legacy host is down, which is reported also with --json", async () => {
+    operator.guardError = new Error("no route");
+    const { said } = await operator.gives("nomad", "--legacy-worker-stopped", "--json", ...BRIEFLY);
+    expect([said, operator.owner]).toEqual([expect.stringMatching(/no route.*lease give nomad/), "nomad"]);
+  });
+});

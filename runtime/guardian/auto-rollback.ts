@@ -103,7 +103,7 @@ export class AutoRollback {
     this.ledger.append("rollback", { ...facts, mode: this.settings.mode });
     const next =
       key === this.settings.keys.workerOwner
-        ? "Start the legacy worker now: nothing ingests until it runs."
+        ? "Start the legacy worker now: nothing ingests until it runs. Fix: gvfx cutover roll-back"
         : "Traffic now goes to legacy.";
     const summary = `${key} was moved from ${from} to ${to}, because ${because}. ${next}`;
     this.pages.notify({ kind: "rollback", severity: "critical", summary, facts });

@@ -128,7 +128,7 @@ export async function copyAppStartScriptToLegacyHost(
   { checkout }: AppCheckoutSettings,
 ): Promise<void> {
   const script = "scripts/daemonize-backend.sh";
-  const replace = 'text=$(cat); if grep -q "^# A double" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
+  const replace = 'text=$(cat); if grep -q "^# Double of" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
   await new DockerClient().text(
     ["exec", "--interactive", containerName("legacy"), "sh", "-ec", replace, `${legacy.checkout}/${script}`],
     {

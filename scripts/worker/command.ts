@@ -10,7 +10,8 @@ import { EXIT_CODE } from "../command/exit-codes";
 import { declareModes } from "../command/modes";
 import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import { requireNoAppJobsInOtherNamespaces } from "../systems/existing-app-jobs";
-import { findWorkersWithoutLease } from "../systems/legacy/connect";
+import { connectToWorkerGuard, findWorkersWithoutLease } from "../systems/legacy/connect";
+import type { WorkerGuard } from "../systems/legacy/worker-guard";
 import type { Connection } from "../systems/connection";
 import { assessLease } from "./assess";
 import { explainLeaseQueryError } from "./query-errors";
@@ -26,10 +27,12 @@ interface LeaseDependencies extends CommandIo {
   readonly access?: (connection: Connection) => WorkerLeaseClients;
   /** Lists the workers that run without the lease. @default inspects the legacy host's processes */
   readonly unleased?: (connection: Connection) => Promise<readonly string[]>;
+  /** @default the guard in the legacy host's checkout */
+  readonly guard?: (connection: Connection, signal: AbortSignal) => WorkerGuard;
 }
 
 export function createLeaseCommand(environment: () => Environment, io: LeaseDependencies = {}): Command {
-  const { access = createWorkerLeaseClients, unleased = findWorkersWithoutLease } = io;
+  const { access = createWorkerLeaseClients, unleased = findWorkersWithoutLease, guard = connectToWorkerGuard } = io;
   const explain = async (error: unknown, { connection }: CommandContext): Promise<string> =>
     error instanceof UserError ? error.message : explainLeaseQueryError(error, () => access(connection));
   const run = createCommandActionFactory(environment, io, { explain });
@@ -85,6 +88,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
         "Safe to interrupt and to repeat.\n" +
         "Refused while a data move or a cutover is unfinished on any machine: those commands hand the worker over themselves. " +
         "To detect a cutover, this command needs NOMAD_TOKEN and NOMAD_CACERT.\n" +
+        "For nomad, installs the guard that keeps legacy's start script from starting a worker; for legacy, removes it: docs/guides/legacy-guard.md.\n" +
         "Stop and start a legacy worker manually if it does not run under the lease: docs/guides/legacy-lease.md.\n" +
         "Exit status: 0 when the new owner holds the lease, 1 when not or when the handover was refused, " +
         "2 when Consul could not be queried, 130 when interrupted.",
@@ -92,7 +96,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
     .action(
       run(
         async (
-          { env, connection, printResult, json, write, signal },
+          { env, connection, printResult, json, write, logError, signal },
           to: CutoverSide,
           { timeout, legacyWorkerStopped }: { readonly timeout: Duration; readonly legacyWorkerStopped: boolean },
         ) => {
@@ -107,6 +111,8 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
             legacyWorkerStopped,
             claim: () => connectToProcedureClaimStore(connection, say).take(`give-${to}`),
             seeUnleased: () => unleased(connection),
+            guard: env.legacy.retired ? undefined : guard(connection, signal),
+            warn: logError,
             timeout,
             signal,
             say,

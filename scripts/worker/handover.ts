@@ -15,6 +15,7 @@ import {
 import { isLeaseHeldByLegacyWorker } from "./legacy-stop-guard";
 import { readLease, type LeaseObservation, type WorkersWithoutLeaseLister } from "./read-lease";
 import type { OwnerAndLeaseConsulKeys, LeaseStateApi, WorkerOwnerConsulKey } from "./sources";
+import type { WorkerGuard } from "../systems/legacy/worker-guard";
 import type { CutoverSide } from "../systems/sides";
 import type { HeldClaim } from "../procedure/claims";
 import { withLocks, type NonReleasableProcedureClaim } from "../procedure/lock-lifetime";
@@ -58,12 +59,20 @@ export interface HandoverOptions {
    * @default no check
    */
   readonly seeUnleased?: WorkersWithoutLeaseLister;
+  /**
+   * The guard in legacy's checkout. It is installed before Nomad becomes the owner, and removed once Nomad's worker has
+   * released the lease to legacy.
+   * @default the caller installs and removes it
+   */
+  readonly guard?: WorkerGuard;
   /** Time allowed from the owner change until the new side holds the lease. @default 60 s */
   readonly timeout?: Duration;
   /** Aborting it ends the wait for the new lease holder, but does not revert the owner change in Consul. */
   readonly signal?: AbortSignal;
   /** Receives progress messages. */
   readonly say?: (line: string) => void;
+  /** Receives a failure to install or remove the guard. @default `say` */
+  readonly warn?: (line: string) => void;
   /** Returns a monotonic time in milliseconds. @default performance.now */
   readonly now?: () => number;
   /** Waits between polls. @default a timer that the signal ends early */
@@ -132,7 +141,10 @@ export async function handOverWorker(
   const found = assessLease(before, commands);
   const side = parseLegacyOrNomad(owner.value);
   say(`before the handover, allowed to run: ${found.mayRun}; running: ${found.runs}`);
-  if (side === to && found.healthy) return { outcome: "already", status: found };
+  if (side === to && found.healthy) {
+    await updateWorkerGuard(to, options);
+    return { outcome: "already", status: found };
+  }
   if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
   // Require confirmation that legacy's worker is stopped only when the owner changes to Nomad. If Nomad is already the
   // owner, the handover that made it so has passed this check.
@@ -153,10 +165,13 @@ async function performHandover(
   const { say = () => undefined, now = () => performance.now() } = options;
   let began = now();
   const isSet = owner.value === to;
+  if (to === "nomad") {
+    const workers = isSet ? [] : await checkUnleasedWorkers(options);
+    if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
+    await updateWorkerGuard(to, options);
+  }
   if (isSet) say(`the worker owner is already ${to}; waiting until its worker holds the lease`);
   else {
-    const workers = to === "nomad" ? await checkUnleasedWorkers(options) : [];
-    if (workers.length > 0) return { outcome: "refused", why: "legacy-runs", found: owner.value, workers };
     // Declare planned downtime, during which the watchdog job (the guardian) holds back its outage alert. Use the fixed
     // HANDOVER_TIMEOUT, so that a longer `options.timeout` cannot delay that alert.
     await claim?.beginDowntime(`hand the worker over to ${to}`, HANDOVER_TIMEOUT);
@@ -187,6 +202,24 @@ async function checkUnleasedWorkers({
     );
     return [];
   }
+}
+
+/** Reports a failure instead of throwing it, because a handover must be possible while the legacy host is down. */
+async function updateWorkerGuard(
+  to: CutoverSide,
+  { guard, commands, say, warn = say }: Pick<HandoverOptions, "guard" | "commands" | "say" | "warn">,
+): Promise<void> {
+  if (!guard) return;
+  const problems = await (to === "nomad" ? guard.install() : guard.remove().then(() => [])).catch((error: Error) => [
+    error.message,
+  ]);
+  const [done, risk] =
+    to === "nomad"
+      ? ["installed: legacy's start script starts no worker", "legacy can still start a second worker"]
+      : ["removed: legacy can start its worker", "legacy's worker may be refused"];
+  if (problems.length === 0) say?.(`the worker guard is ${done}`);
+  else
+    warn?.(`${risk}: ${problems.join("; ")}. Fix: see docs/guides/legacy-guard.md, then repeat: ${commands.give(to)}`);
 }
 
 async function changeOwner(
@@ -231,8 +264,11 @@ async function waitForHolder(
     changed,
     from,
     held,
+    guard,
+    warn,
   }: HolderWaitOptions,
 ): Promise<HandoverResult> {
+  let mustRemoveGuard = to === "legacy";
   let releasedAfterMs: number | undefined;
   let heldAfterMs: number | undefined;
   let status: LeaseStatus | undefined;
@@ -251,11 +287,15 @@ async function waitForHolder(
       if (wasLeaseAcquiredSinceOwnerChange(keys)) heldAfterMs ??= now() - began;
       // Assess the lease even if it was acquired before the owner key last changed. If the owner was switched away and
       // back before the lease holder noticed, that holder still has the lease, and no new acquisition will follow.
-      if (keys.lease.session !== undefined) {
-        status = assessLease(await readLease(sources), commands);
-        if (status.healthy)
-          return { outcome: "given", changed, from, tookMs: heldAfterMs ?? now() - began, releasedAfterMs, status };
+      if (keys.lease.session !== undefined) status = assessLease(await readLease(sources), commands);
+      const isGiven = keys.lease.session !== undefined && status?.healthy === true;
+      // Not while Nomad's worker holds the lease: a supervisor would start legacy's at once.
+      if (mustRemoveGuard && (keys.lease.session === undefined || isGiven)) {
+        mustRemoveGuard = false;
+        await updateWorkerGuard(to, { guard, commands, say, warn });
       }
+      if (isGiven && status)
+        return { outcome: "given", changed, from, tookMs: heldAfterMs ?? now() - began, releasedAfterMs, status };
       lastError = undefined;
     } catch (error) {
       // Keep polling: the error may be caused by a Consul leader election.

@@ -92,7 +92,7 @@ test.each([
       clients.planted.missingRows = Math.max(left, 30 - Math.floor(waited));
     };
     await perform(new MemoryLedger(), clients);
-    expect([waited, clients.changes[1], clients.changes[2]]).toEqual([minutes, "owner nomad", switched]);
+    expect([waited, clients.changes[2], clients.changes[4]]).toEqual([minutes, "owner nomad", switched]);
   },
 );
 

@@ -15,6 +15,8 @@ import { undoDataMove } from "../../../scripts/migration/cutover/adapters/data-m
 import { createLegacyProcessControl } from "../../../scripts/migration/cutover/adapters/legacy";
 import { listWorkerProcessesOnMachines } from "../../../scripts/migration/cutover/adapters/machines";
 import { buildCheckUrlScript } from "../../../scripts/systems/legacy/scripts";
+import { createFreshnessThresholds } from "../../../scripts/systems/app/thresholds";
+import { createWorkerGuard } from "../../../scripts/systems/legacy/worker-guard";
 import { ClientsDouble } from "./support/clients-double";
 import { MemoryLedger } from "./support/memory-ledger";
 import { all, FORWARD, perform, SETTINGS } from "./support/procedure";
@@ -40,6 +42,8 @@ const hostWithoutProcesses = createLegacyProcessControl({
   run: async () => ["free 1000000"],
   wait: doNothing,
 });
+const silentGuard = createWorkerGuard(async () => [], "gvfx");
+const noSources = createFreshnessThresholds(async () => [], { address: "", query: async () => [] }, ["BTC-USDT"]);
 const silentMachines = () =>
   listWorkerProcessesOnMachines({ machines: [{ name: "server-1", run: async () => [] }], exchange: [] });
 const noMove = () =>
@@ -71,6 +75,7 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
     (w) => (w.feeds = () => checkPreHandoverMarketDataCoverage(NO_CELLS, {} as never, {} as never, SETTINGS.commands)),
     /0 of 0/,
   ],
+  ["guard-legacy", "its test", (w) => (w.workerGuard.install = silentGuard.install), /did not finish testing/],
   ["stop-legacy-worker", "the stop", (w) => (w.legacy.stop = doNothing), /is still running/],
   ["stop-legacy-worker", "a process list", (w) => (w.legacy.worker = hostWithoutProcesses.worker), /no processes/],
   ["give-worker", "a lease holder", (w) => (w.planted.notTaken = true), /no worker acquired the lease/],
@@ -83,6 +88,7 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
     (w) => (w.planted.coverage = checkCandleAndFundingCoverage(NO_CELLS, SETTINGS.commands).outcome),
     /0 of 0/,
   ],
+  ["thresholds", "sources", (w) => (w.thresholds = noSources), /reports no source/],
   ["switch-traffic", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
   ["switch-traffic", "the switch", (w) => (w.setSwitch = doNothing), /not served by nomad/],
   ["open-sections", "checks", (w) => (w.planted.sections = NO_CHECKS), /nothing was checked/],

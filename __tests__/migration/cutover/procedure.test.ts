@@ -27,8 +27,10 @@ test("a cutover without faults finishes", async () => {
   expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
   expect(await clients.switches()).toEqual(NOMAD_SERVES);
   expect(clients.changes).toEqual([
+    "guard installed",
     "legacy worker stopped",
     "owner nomad",
+    "thresholds set",
     "traffic nomad",
     "sections open",
     "legacy frontend stopped",
@@ -92,23 +94,40 @@ describe("each step's check stops the cutover before any harm is done", () => {
     ["smoke", "the new stack answers wrong", (w) => (w.planted.smoke = FAIL), []],
     ["feeds", "a pair lacks a feed", (w) => (w.planted.feeds = FAIL), []],
     [
-      "stop-legacy-worker",
+      "guard-legacy",
       "a worker that no pid file names",
       (w) => (w.planted.legacyWorker = { foreign: ["process 9"] }),
       [],
     ],
     [
-      "stop-legacy-worker",
+      "guard-legacy",
       "the pid file names somebody else",
       (w) => (w.planted.legacyWorker = { running: "process 9 (sshd)", ours: false }),
       [],
     ],
-    ["stop-legacy-worker", "something starts it again", (w) => (w.planted.restarts = true), ["legacy worker stopped"]],
+    [
+      "guard-legacy",
+      "a start is not refused",
+      (w) => (w.planted.guardGaps = ["bunfig.toml is your own"]),
+      ["guard installed"],
+    ],
+    [
+      "thresholds",
+      "the app ignores a threshold",
+      (w) => (w.planted.ignoresThresholds = true),
+      ["guard installed", "legacy worker stopped", "owner nomad"],
+    ],
+    [
+      "stop-legacy-worker",
+      "something starts it again",
+      (w) => (w.planted.restarts = true),
+      ["guard installed", "legacy worker stopped"],
+    ],
     [
       "give-worker",
       "nobody takes the lease",
       (w) => (w.planted.notTaken = true),
-      ["legacy worker stopped", "owner nomad"],
+      ["guard installed", "legacy worker stopped", "owner nomad"],
     ],
     [
       "one-writer",
@@ -120,56 +139,61 @@ describe("each step's check stops the cutover before any harm is done", () => {
             { side: "legacy", where: "legacy", exchangeSockets: 1 },
           ],
         }),
-      ["legacy worker stopped", "owner nomad"],
+      ["guard installed", "legacy worker stopped", "owner nomad"],
     ],
     [
       "one-writer",
       "a machine is not seen",
       (w) => (w.planted.writers = { hidden: ["server-2: no route"] }),
-      ["legacy worker stopped", "owner nomad"],
+      ["guard installed", "legacy worker stopped", "owner nomad"],
     ],
-    ["coverage", "a gap stays", (w) => (w.planted.coverage = FAIL), ["legacy worker stopped", "owner nomad"]],
+    [
+      "coverage",
+      "a gap stays",
+      (w) => (w.planted.coverage = FAIL),
+      ["guard installed", "legacy worker stopped", "owner nomad"],
+    ],
     [
       "switch-traffic",
       "requests land elsewhere",
       (w) => (w.planted.traffic = { requests: 200, failed: 0, bySide: { nomad: 100, legacy: 100 } }),
-      ["legacy worker stopped", "owner nomad", "traffic nomad"],
+      ["guard installed", "legacy worker stopped", "owner nomad", "thresholds set", "traffic nomad"],
     ],
     [
       "switch-traffic",
       "requests fail",
       (w) => (w.planted.traffic = { requests: 200, failed: 1, bySide: { nomad: 199, legacy: 0 } }),
-      ["legacy worker stopped", "owner nomad", "traffic nomad"],
+      ["guard installed", "legacy worker stopped", "owner nomad", "thresholds set", "traffic nomad"],
     ],
     [
       "switch-traffic",
       "none was made",
       (w) => (w.planted.traffic = { requests: 0, failed: 0, bySide: { nomad: 0, legacy: 0 } }),
-      ["legacy worker stopped", "owner nomad", "traffic nomad"],
+      ["guard installed", "legacy worker stopped", "owner nomad", "thresholds set", "traffic nomad"],
     ],
     [
       "open-sections",
       "a pair is missing",
       (w) => (w.planted.sections = FAIL),
-      ["legacy worker stopped", "owner nomad", "traffic nomad", "sections open"],
+      ["guard installed", "legacy worker stopped", "owner nomad", "thresholds set", "traffic nomad", "sections open"],
     ],
     [
       "watch",
       "a trigger fails meanwhile",
       (w) => (w.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" }),
-      ["legacy worker stopped", "owner nomad", "traffic nomad", "sections open"],
+      ["guard installed", "legacy worker stopped", "owner nomad", "thresholds set", "traffic nomad", "sections open"],
     ],
     [
       "watch",
       "the guardian is silent",
       (w) => (w.planted.guardian = { at: new Date(w.now - 901_000).toISOString() }),
-      ["legacy worker stopped", "owner nomad", "traffic nomad", "sections open"],
+      ["guard installed", "legacy worker stopped", "owner nomad", "thresholds set", "traffic nomad", "sections open"],
     ],
     [
       "watch",
       "not everything could be judged",
       (w) => (w.planted.guardian = { rlErrorRatio: "inconclusive: no samples" }),
-      ["legacy worker stopped", "owner nomad", "traffic nomad", "sections open"],
+      ["guard installed", "legacy worker stopped", "owner nomad", "thresholds set", "traffic nomad", "sections open"],
     ],
   ];
 
@@ -248,8 +272,10 @@ test("a cutover killed at any call to an external system can be either finished 
       break;
     }
     const [kept, running, state] = [[...ledger.texts], [...clients.running], await clients.switches()];
+    const { isGuarded } = clients;
     expect([nth, await perform(ledger, clients)]).toEqual([nth, { outcome: "finished" }]);
     expect([nth, await clients.switches(), clients.most]).toEqual([nth, NOMAD_SERVES, 1]);
+    expect([nth, clients.isGuarded, clients.wasExposed]).toEqual([nth, true, false]);
 
     ledger = new MemoryLedger();
     ledger.texts.push(...kept);
@@ -257,7 +283,9 @@ test("a cutover killed at any call to an external system can be either finished 
     clients.running.clear();
     for (const name of running) clients.running.add(name);
     [clients.owner, clients.traffic_, clients.sections_] = [state.owner!, state.traffic!, state.sections!];
+    clients.isGuarded = isGuarded;
     expect([nth, await perform(ledger, clients, "roll-back")]).toEqual([nth, { outcome: "finished" }]);
+    expect([nth, clients.isGuarded, clients.wasExposed]).toEqual([nth, false, false]);
     expect([nth, await clients.switches(), [...clients.running].sort(), clients.most]).toEqual([
       nth,
       LEGACY_SERVES,
@@ -278,7 +306,42 @@ test("a rollback killed at any call to an external system finishes when it is ru
     }
     expect([nth, await perform(ledger, clients, "roll-back")]).toEqual([nth, { outcome: "finished" }]);
     expect([nth, await clients.switches(), clients.most]).toEqual([nth, LEGACY_SERVES, 1]);
+    expect([nth, clients.isGuarded, clients.wasExposed]).toEqual([nth, false, false]);
   }
+});
+
+describe("a cutover of 1.3.0, which had no guard and set no thresholds", () => {
+  const without = ["guard-legacy", "thresholds"];
+  const UPKEEP = ["guard installed", "thresholds set"];
+
+  test("gets both when it is resumed in its watch", async () => {
+    clients.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" };
+    await perform(ledger, clients, "forward", { without });
+    clients.planted.guardian = undefined;
+    clients.changes.length = 0;
+    expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
+    expect(clients.changes).toEqual([...UPKEEP, "legacy frontend stopped", "legacy api stopped"]);
+  });
+
+  test("gets both, as its plan shows, when it is run again after its end", async () => {
+    await perform(ledger, clients, "forward", { without });
+    const [operator, entries] = [new Operator(clients, ledger), [...ledger.texts]];
+    clients.changes.length = 0;
+    await operator.reads("finished by an earlier release", "plan");
+    expect(clients.changes).toEqual([]);
+    expect(await operator.types("run")).toMatchObject({ status: 0 });
+    expect([clients.changes, ledger.texts, operator.kv.value]).toEqual([UPKEEP, entries, undefined]);
+    clients.planted.guardGaps = ["bunfig.toml is your own"];
+    expect(await operator.types("run")).toMatchObject({ status: 3 });
+    expect(await operator.types("run", "--accept", "guard-legacy=unused")).toMatchObject({ status: 0 });
+  });
+});
+
+test("a cutover that stopped after installing the guard repeats its checks when it is resumed", async () => {
+  clients.planted.restarts = true;
+  await perform(ledger, clients);
+  clients.planted.smoke = FAIL;
+  expect(await perform(ledger, clients)).toMatchObject({ outcome: "stopped", step: "smoke" });
 });
 
 test("a cutover resumed after a failed rollback trigger has recovered runs the full 48-hour observation period again", async () => {

@@ -23,6 +23,9 @@ export class Operator {
   readonly consul = new ConsulDouble();
   /** Workers that run on the legacy host without the lease. */
   unleased: string[] = [];
+  /** Each call of the worker guard's double, with the owner at that moment. */
+  readonly guardCalls: string[] = [];
+  guardError: Error | undefined;
   env!: Environment;
   variables!: Record<string, string>;
   private readonly nomad = new NomadDouble();
@@ -54,8 +57,16 @@ export class Operator {
   async gives(...args: readonly string[]): Promise<{ readonly said: string; readonly code: unknown }> {
     const said: string[] = [];
     const say = (text: string): void => void said.push(text);
+    const callGuard = (call: string): void => {
+      if (this.guardError) throw this.guardError;
+      this.guardCalls.push(`${call} under ${this.owner}`);
+    };
     const command = createLeaseCommand(() => this.env, {
       unleased: async () => this.unleased,
+      guard: () => ({
+        install: async () => (callGuard("install"), []),
+        remove: async () => callGuard("remove"),
+      }),
       variables: this.variables,
       readFile: () => "authority",
       write: say,

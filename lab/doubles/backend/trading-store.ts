@@ -88,7 +88,17 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     started_at: WRITE_TIME_COLUMN,
     stopped_at: "timestamptz",
   },
+  data_source_configs: {
+    ...COMMON_COLUMNS,
+    pair: "text NOT NULL",
+    source_type: "text NOT NULL",
+    enabled: "boolean NOT NULL",
+    freshness_threshold_seconds: "integer NOT NULL",
+  },
 };
+
+/** The columns of each table's unique constraint, on which an upsert conflicts. */
+const UNIQUE_COLUMNS: Readonly<Record<string, string>> = { data_source_configs: "pair, source_type" };
 
 /** The arguments of `data:query` and `data:write`, as store.ts sends them. */
 interface DataCallArguments {
@@ -120,6 +130,7 @@ export class PostgresTradingStore implements BackendStore {
   async mutation<T>(path: string, args: object): Promise<T> {
     const { table = "", action, filters, payload } = args as DataCallArguments;
     if (!(table in TABLES)) return this.fallback.mutation(path, args);
+    if (action === "upsert") return this.upsert(table, [payload ?? []].flat());
     const now = new Date().toISOString();
     const row = { ...(action === "insert" && { id: randomUUID(), created_at: now }), updated_at: now, ...payload };
     const columns = Object.keys(row).filter((column) => column in TABLES[table]);
@@ -132,13 +143,25 @@ export class PostgresTradingStore implements BackendStore {
     return this.run(`${write} RETURNING row_to_json(t)::text AS json`, [...values, JSON.stringify(row)]);
   }
 
+  private upsert<T>(table: string, rows: readonly StoredRow[]): Promise<T> {
+    const now = new Date().toISOString();
+    const columns = Object.keys(TABLES[table]);
+    return this.run(
+      `INSERT INTO ${table} AS t (${columns.join()}) ` +
+        `SELECT ${columns.join()} FROM json_populate_recordset(NULL::${table}, $1::text::json) ` +
+        `ON CONFLICT (${UNIQUE_COLUMNS[table]}) DO UPDATE SET ${columns.map((name) => `${name} = excluded.${name}`).join()} ` +
+        "RETURNING row_to_json(t)::text AS json",
+      [JSON.stringify(rows.map((row) => ({ id: randomUUID(), created_at: now, updated_at: now, ...row })))],
+    );
+  }
+
   private async run<T>(statement: string, values: readonly SqlParameter[]): Promise<T> {
     if (!this.tablesCreated) {
       const definitions = Object.entries(TABLES).map(
         ([name, columns]) =>
           `CREATE TABLE IF NOT EXISTS ${name} (${Object.entries(columns)
             .map((column) => column.join(" "))
-            .join()})`,
+            .join()}${name in UNIQUE_COLUMNS ? `, UNIQUE (${UNIQUE_COLUMNS[name]})` : ""})`,
       );
       // Without the lock, two replicas that start together would collide in Postgres' catalog.
       await this.sql.all(["SELECT pg_advisory_xact_lock(hashtext('trading tables'))", ...definitions].join(";"));

@@ -5,6 +5,8 @@
 import type { CheckOutcome } from "../../command/outcome";
 import type { MarketDataReportOrError } from "../../data/backfill/worker-report";
 import type { HandoverResult } from "../../worker/handover";
+import type { FreshnessThresholds } from "../../systems/app/thresholds";
+import type { WorkerGuard } from "../../systems/legacy/worker-guard";
 import type { CutoverSide } from "../../systems/sides";
 import type { PlannedDowntimeAnnouncer } from "../downtime";
 import type { GuardianLedgerEntry } from "./guardian-entry";
@@ -36,7 +38,7 @@ export interface LegacyProcessControl {
    */
   stop(process: LegacyProcess): Promise<void>;
   /**
-   * Starts the process unless it is already running.
+   * Starts the process unless it is already running. For the worker, first removes the worker guard.
    * @throws Error if it is not running afterwards
    */
   start(process: LegacyProcess): Promise<void>;
@@ -127,7 +129,10 @@ export interface CandleAndFundingCoverage {
 
 export interface CutoverClients {
   readonly legacy: LegacyProcessControl;
+  readonly workerGuard: Pick<WorkerGuard, "install">;
   readonly lease: CutoverLeaseClient;
+  /** Undefined if the app stores no agent in Postgres, and so has none. */
+  readonly thresholds: FreshnessThresholds | undefined;
   switches(): Promise<CutoverConsulKeyValues>;
   /**
    * Sets a Consul key by check-and-set: "traffic" (whether the gateways route to legacy or Nomad) or "sections"

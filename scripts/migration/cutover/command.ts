@@ -13,6 +13,7 @@ import { declareModes } from "../../command/modes";
 import { DOCTOR_EXIT_CODE_BY_VERDICT } from "../../health/doctor/report";
 import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
+import { withLocks } from "../../procedure/lock-lifetime";
 import { isDisposableEnvironment } from "../../systems/connect";
 import { replaceFile } from "../../systems/replace-file";
 import { listCutoverWarnings } from "../checklist/progress";
@@ -33,8 +34,9 @@ import {
   readWorkerAndTrafficState,
 } from "./live-state";
 import { buildCutoverSettings, type CutoverSettings } from "./settings";
-import { buildAllCutoverSteps } from "./steps/all";
-import { computeCutoverStatus, formatCutoverResult, formatPlan, formatStatus } from "./format";
+import { buildAllCutoverSteps, type CutoverSteps } from "./steps/all";
+import { computeCutoverStatus, formatCutoverResult, formatPlan, formatStatus, formatUpkeepPlan } from "./format";
+import { previewSteps, repeatUpkeepSteps } from "./upkeep";
 import type { CutoverClients } from "./clients";
 
 interface CutoverDependencies extends CommandIo {
@@ -146,15 +148,22 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         ? await createPlan(task, session, direction, data)
         : { plan: readPlan(file, direction, settings), done: [] };
     const plan = await requireSafeguards(session, direction, planned);
+    const { all } = buildAllCutoverSteps(settings);
     if ("problems" in plan) {
       logError(plan.problems.join("\n"));
-      if (plan.atItsEnd) await session.endClaim();
-      return plan.atItsEnd ? EXIT_CODE.ok : EXIT_CODE.failed;
+      if (!plan.atItsEnd) return EXIT_CODE.failed;
+      await session.endClaim();
+      if (direction === "roll-back") return EXIT_CODE.ok;
+      const verdict = await withLocks(
+        { claim: () => session.claim(direction) },
+        (scope) => repeatUpkeepSteps(all, accept, { clients: session.clients(), say: logError, signal: scope.signal }),
+        signal,
+      );
+      return DOCTOR_EXIT_CODE_BY_VERDICT[verdict];
     }
-    const { all } = buildAllCutoverSteps(settings);
     warnBeforeCutover(task, direction);
     const clients = session.clients();
-    logError(formatPlan(plan, all));
+    logError(formatPlan(plan, all, await previewSteps(selectSteps(all, plan.plan), () => clients)));
     const execution = await runCutover({
       plan: plan.plan,
       ledger,
@@ -190,15 +199,20 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         const session = openSession(task);
         const direction = rollBack ? "roll-back" : "forward";
         const plan = await requireSafeguards(session, direction, await createPlan(task, session, direction, data));
+        const { all } = buildAllCutoverSteps(session.settings);
         if ("problems" in plan) {
-          if (json) write(formatJson(plan));
-          else logError(plan.problems.join("\n"));
+          const upkeep = plan.atItsEnd && !rollBack ? all.filter((step) => step.upkeep) : [];
+          const changes = await previewSteps(upkeep, session.clients);
+          if (json) write(formatJson({ ...plan, ...(upkeep.length > 0 && { changes }) }));
+          else
+            logError([...plan.problems, ...(upkeep.length > 0 ? [formatUpkeepPlan(upkeep, changes)] : [])].join("\n"));
           return EXIT_CODE.failed;
         }
         warnBeforeCutover(task, plan.plan.direction);
         if (save !== undefined)
           allowInDryRun("requested", () => replaceFile(save, `${JSON.stringify(plan.plan, null, 2)}\n`));
-        task.printResult(plan, () => formatPlan(plan, buildAllCutoverSteps(session.settings).all));
+        const changes = await previewSteps(selectSteps(all, plan.plan), session.clients);
+        task.printResult({ ...plan, changes }, () => formatPlan(plan, all, changes));
         return EXIT_CODE.ok;
       }),
     );
@@ -287,6 +301,8 @@ function warnBeforeCutover({ env, logError }: CommandContext, direction: Cutover
     for (const warning of listCutoverWarnings(env)) logError(warning);
 }
 
+const selectSteps = (all: CutoverSteps["all"], { steps }: CutoverPlan) => all.filter(({ id }) => steps.includes(id));
+
 function openCutover(connection: Connection, access: CutoverClientsOptions): CutoverSession {
   return {
     ledger: openCutoverLedger(connection),
@@ -371,7 +387,7 @@ function parseAcceptOption(text: string, before: ReadonlyMap<string, string>): R
 
 const RUN_HELP = `
 Safe to interrupt, kill and rerun: every step is idempotent, and the ledger in Nomad records the progress.
-Only one operator can run it at a time.
+Only one operator can run it at a time. After a finished cutover, run only rechecks legacy's worker guard and the app's thresholds.
 Exit status: 0 on success, 1 when a gate or trigger fails or the run is refused, 2 on an error,
 3 when a gate is inconclusive, 130 when interrupted or its lock is lost.`;
 const CREDENTIALS_HELP = `

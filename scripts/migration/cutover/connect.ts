@@ -5,7 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { Duration } from "../../../contracts/units";
-import { isProcessAlive } from "../../procedure/lock";
+import { isProcessAlive } from "../../procedure/process-identity";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadVariablesClient } from "../../systems/nomad/variables";
 import { runScript, type SshTarget } from "../../systems/ssh";
@@ -25,7 +25,7 @@ import { listStoredDataMoves } from "../data-move/stored-moves";
 import { createCachingSnapshotValidator } from "../data-move/adapters/snapshot-validator";
 import type { DataMoveConsulClient } from "../data-move/clients";
 import { createDataMoveConsulClient } from "../data-move/adapters/keys";
-import { buildLegacyProcessSettings } from "../../systems/legacy/connect";
+import { buildLegacyProcessSettings, connectToWorkerGuard } from "../../systems/legacy/connect";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { silentProgress } from "../../command/progress";
 import { combineCheckResults, type CheckResult } from "../../health/acceptance/result";
@@ -56,7 +56,10 @@ import { runPreflightChecks } from "./adapters/preflight";
 import { listGatewayCheckUrls, countLegacyAndNomadResponses } from "./adapters/traffic";
 import { createCutoverLeaseClient } from "./adapters/worker-lease";
 import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
+import { ingestedPairs } from "../../../contracts/markets";
 import { createAppApiReader } from "../../systems/app/reader";
+import { createFreshnessThresholds } from "../../systems/app/thresholds";
+import { connectToPlatformDatabase } from "../../systems/platform-postgres";
 
 /**
  * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a
@@ -155,6 +158,14 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     });
   return {
     legacy: legacyHost,
+    workerGuard: connectToWorkerGuard(connection, signal),
+    thresholds: isStoredInPostgres(env.tuning.api, POSTGRES_STORAGE_FLAGS.trading)
+      ? createFreshnessThresholds(
+          createAppApiReader(connection, "nomad"),
+          connectToPlatformDatabase(connection, signal),
+          ingestedPairs(env.markets),
+        )
+      : undefined,
     lease: {
       ...lease,
       async give(to, ...rest) {

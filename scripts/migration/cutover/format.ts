@@ -7,6 +7,7 @@ import type { CutoverSettings } from "./settings";
 import type { CutoverStepDefinition } from "./step";
 import type { CutoverSteps } from "./steps/all";
 import type { CutoverClients } from "./clients";
+import type { StepPreviews } from "./upkeep";
 
 type SuccessfulPlanResult = Extract<PlanResult, { plan: CutoverPlan }>;
 type CutoverStep = CutoverStepDefinition<CutoverClients>;
@@ -16,7 +17,11 @@ const shortHash = (hash: string): string => hash.slice(0, 12);
 const describeDirection = (direction: CutoverDirection): string =>
   direction === "forward" ? "cutover to Nomad" : "rollback to legacy";
 
-export function formatPlan({ plan, done }: SuccessfulPlanResult, steps: readonly CutoverStep[]): string {
+export function formatPlan(
+  { plan, done }: SuccessfulPlanResult,
+  steps: readonly CutoverStep[],
+  previews: StepPreviews = {},
+): string {
   const of = (id: string): CutoverStep | undefined => steps.find((step) => step.id === id);
   const line = (id: string, mark: string): string =>
     `  ${mark} ${id.padEnd(20)}${of(id)?.title ?? id}${of(id)?.kind === "change" ? "" : " (read-only)"}`;
@@ -24,9 +29,18 @@ export function formatPlan({ plan, done }: SuccessfulPlanResult, steps: readonly
     `Steps of the ${describeDirection(plan.direction)} in "${plan.environment}"${plan.data ? ", with --data" : ""}: ` +
       `plan ${shortHash(plan.hash)}, based on ${plan.parent === "none" ? "an empty ledger" : `ledger entry ${shortHash(plan.parent)}`}`,
     ...done.map((id) => line(id, "✓")),
-    ...plan.steps.map((id) => line(id, " ")),
+    ...plan.steps.flatMap((id) => [line(id, " "), ...formatPreview(previews[id])]),
   ].join("\n");
 }
+
+const formatPreview = (changes: readonly string[] = []): string[] => changes.map((change) => `        ${change}`);
+
+/** Formats what `cutover run` would still do after a finished cutover. */
+export const formatUpkeepPlan = (steps: readonly CutoverStep[], previews: StepPreviews): string =>
+  [
+    "Another run only rechecks these steps:",
+    ...steps.flatMap(({ id, title }) => [`    ${id.padEnd(20)}${title}`, ...formatPreview(previews[id])]),
+  ].join("\n");
 
 export function formatCutoverResult(
   execution: CutoverRunResult,

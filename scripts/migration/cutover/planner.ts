@@ -9,6 +9,7 @@ import type { StepKind } from "./step";
 interface PlannedStep {
   readonly id: string;
   readonly kind: StepKind;
+  readonly upkeep?: boolean;
 }
 
 /** All steps of the cutover and of the rollback, each in execution order. */
@@ -137,14 +138,16 @@ function findPlanProblems(inputs: PlanInputs, state: LedgerState): string[] {
  * Returns the steps that a resumed cutover or rollback must run: its first step (for a cutover, the preflight), and
  * every step after the last completed step that changes the system. Read-only checks are repeated, because their
  * results may be hours old. If a changing step was interrupted, the checks before it are skipped, because they expect
- * new rows from the legacy worker, which may already be stopped.
+ * new rows from the legacy worker, which may already be stopped. An upkeep step does not move that point, and runs
+ * until it has passed, because the ledger may come from a release without it.
  */
 function remainingSteps(
   all: readonly PlannedStep[],
   { passed, interrupted: midway }: LedgerState,
 ): readonly PlannedStep[] {
-  const lastChange = all.findLastIndex(({ id, kind }) => kind === "change" && passed.has(id));
-  const begunChange = all.findLastIndex(({ id, kind }) => kind === "change" && midway.has(id));
+  const findLastChange = (ids: ReadonlySet<string>): number =>
+    all.findLastIndex(({ id, kind, upkeep }) => kind === "change" && !upkeep && ids.has(id));
+  const [lastChange, begunChange] = [findLastChange(passed), findLastChange(midway)];
   const from = Math.max(lastChange + 1, begunChange);
-  return all.filter((_, index) => index >= from || index === 0);
+  return all.filter(({ id, upkeep }, index) => index >= from || index === 0 || (upkeep && !passed.has(id)));
 }

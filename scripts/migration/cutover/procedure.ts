@@ -169,7 +169,7 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
  * Runs a step, and converts an exception to an inconclusive outcome.
  * @throws Interrupted if an interrupt or a lost lock aborted the step, which then has no verdict
  */
-async function evaluateStep<Clients>(
+export async function evaluateStep<Clients>(
   step: CutoverStepDefinition<Clients>,
   context: CutoverStepContext<Clients>,
 ): Promise<StepOutcome> {

@@ -22,6 +22,8 @@ const MAX_WATCH_POLL_INTERVAL = Duration.minutes(1);
 
 export interface CutoverSettings {
   readonly environment: string;
+  /** The app's checkout on the legacy host. */
+  readonly legacyCheckout: string;
   /** How long the platform must stay healthy after the traffic switch before legacy may be retired. */
   readonly watch: Duration;
   /**
@@ -77,6 +79,7 @@ export function buildCutoverSettings(env: Environment): CutoverSettings {
   const summaries = guardianSummaryInterval(env);
   return {
     environment: env.name,
+    legacyCheckout: env.legacy.checkout,
     watch: env.cutover.watch,
     watchPollInterval:
       summaries.milliseconds < MAX_WATCH_POLL_INTERVAL.milliseconds ? summaries : MAX_WATCH_POLL_INTERVAL,

@@ -43,6 +43,17 @@ export interface CutoverStepDefinition<Clients, Id extends string = string> exte
    * @default false
    */
   readonly restoresLegacy?: boolean;
+  /**
+   * Whether the step's change is independent of the handover. A resumed cutover runs such a step until it has passed,
+   * wherever it resumes, and a finished one repeats it.
+   * @default false
+   */
+  readonly upkeep?: boolean;
+  /**
+   * Returns the changes that the plan lists below the step. Changes nothing.
+   * @default the title says it all
+   */
+  readonly preview?: (clients: () => Clients) => Promise<readonly string[]>;
   perform(context: CutoverStepContext<Clients>): Promise<StepOutcome>;
 }
 

@@ -1,4 +1,5 @@
 /** Connects to an environment's legacy host and its database over SSH. */
+import { gvfxInvocation } from "../../command/invocation";
 import { omitCredentialVariables } from "../credentials";
 import type { Connection } from "../connection";
 import { LEGACY_MACHINE_NAME } from "../machines";
@@ -8,6 +9,7 @@ import { createCheckoutScriptRunner, type ScriptRunner } from "./shell";
 import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "./variables";
 import type { LegacyHost } from "./types";
 import { createLegacyHostClient, type LegacyProcessSettings } from "./host";
+import { createWorkerGuard, type WorkerGuard } from "./worker-guard";
 
 /** Command-line substring of the wrapper that runs the worker under its Consul lock (docs/guides/legacy-lease.md). */
 export const WORKER_LEASE_WRAPPER_NAME = "worker-lease";
@@ -36,6 +38,13 @@ export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal
 /** Returns a runner for scripts in the legacy host's checkout, as its login user. */
 export const createLegacyCheckoutScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner =>
   createCheckoutScriptRunner(createScriptRunner(connection, signal), connection.env.legacy.checkout);
+
+/** Returns the worker guard of legacy's checkout. Connects only when a method is called. */
+export const connectToWorkerGuard = (connection: Connection, signal?: AbortSignal): WorkerGuard =>
+  createWorkerGuard(
+    async (script) => createLegacyCheckoutScriptRunner(connection, signal)(script),
+    gvfxInvocation(connection.env.name),
+  );
 
 /** Returns a client for the Postgres database that the legacy app's TIMESCALE_URL variable points to. */
 export function connectToLegacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {

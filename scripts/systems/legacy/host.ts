@@ -25,7 +25,8 @@ import {
   buildStopProcessScript,
   buildReadEnvValuesScript,
 } from "./scripts";
-import { createCheckoutScriptRunner, type ScriptRunner } from "./shell";
+import { createCheckoutScriptRunner, markReadOnly, type ScriptRunner } from "./shell";
+import { buildRemoveWorkerGuardScript } from "./worker-guard";
 
 /** Time allowed for a started process to appear. That normally takes under a second, but longer on a busy host. */
 const START_TIMEOUT_MS = 30_000;
@@ -46,9 +47,10 @@ export interface LegacyProcessSettings {
 export function createLegacyHostClient(commands: LegacyProcessSettings, run: ScriptRunner): LegacyHost {
   const { checkout, pidFiles, stop, start, grace } = commands;
   const runInCheckout = createCheckoutScriptRunner(run, checkout);
+  const readInCheckout = markReadOnly(runInCheckout);
   const inspect = async (): Promise<HostStatus> =>
     parseHostStatus(
-      await runInCheckout(
+      await readInCheckout(
         buildHostInspectionScript(
           DATABASE_WRITER_PROCESSES.map((name) => ({
             name,
@@ -67,9 +69,9 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
         commands: [...DATABASE_WRITER_PROCESSES.flatMap((name) => [start[name], stop[name] ?? []].flat()), ...others],
         files,
       }),
-    reaches: async (url) => (await runInCheckout(buildCheckUrlScript(url))).includes("yes"),
+    reaches: async (url) => (await readInCheckout(buildCheckUrlScript(url))).includes("yes"),
     async readFile(path): Promise<LegacyFileContent | undefined> {
-      const bytes = findFileContent(await runInCheckout(buildReadFileScript(path)));
+      const bytes = findFileContent(await readInCheckout(buildReadFileScript(path)));
       if (bytes === undefined) return undefined;
       return {
         text: bytes.toString(BYTE_PRESERVING_ENCODING),
@@ -79,7 +81,7 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
     replaceFile: async (path, text, options) =>
       void (await runInCheckout(buildReplaceFileScript(path, Buffer.from(text, BYTE_PRESERVING_ENCODING), options))),
     async envValues(path, keys) {
-      const lines = await runInCheckout(`${buildReadFileScript(path)}\n${buildReadEnvValuesScript(path, keys)}`);
+      const lines = await readInCheckout(`${buildReadFileScript(path)}\n${buildReadEnvValuesScript(path, keys)}`);
       const bytes = findFileContent(lines) ?? Buffer.alloc(0);
       const parsed = Object.entries(dotenvVariables(parseDotenv(decodeTextBytes(bytes)))).filter(([key]) =>
         keys.includes(key),
@@ -101,6 +103,7 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
         }),
       )),
     async start(writers) {
+      if (writers.includes("worker")) await runInCheckout(buildRemoveWorkerGuardScript());
       // Start the worker before the API. The API's start script launches every stopped process of the app, so it would
       // otherwise launch a worker that does not hold the lease (a Consul lock).
       for (const writer of DATABASE_WRITER_PROCESSES.filter((name) => writers.includes(name))) {

@@ -89,7 +89,8 @@ export interface LegacyHost {
    */
   stop(writer: DatabaseWriterProcess): Promise<void>;
   /**
-   * Starts the given legacy processes unless they are running, the worker before the API.
+   * Starts the given legacy processes unless they are running, the worker before the API. For the worker, first
+   * removes the worker guard, so the caller must have made legacy its owner.
    * @throws Error when one fails to start
    */
   start(writers: readonly DatabaseWriterProcess[]): Promise<void>;

@@ -16,6 +16,7 @@ import type {
   TrafficCheckResult,
   WorkerInventory,
 } from "../../../../scripts/migration/cutover/clients";
+import type { FeedThreshold, FreshnessThresholds } from "../../../../scripts/systems/app/thresholds";
 import { reportAt } from "../../../health/acceptance/support/worker-report";
 
 export const CONVEX = "http://100.64.0.21:3210";
@@ -28,6 +29,13 @@ export class ClientsDouble implements CutoverClients {
   sections_ = "closed";
   readonly running = new Set<LegacyProcess>(["worker", "api", "frontend"]);
   watchEvidence = "none";
+  isGuarded = false;
+  /** Whether Nomad has ever owned the worker while legacy's start script could start one. */
+  wasExposed = false;
+  feedThresholds: readonly FeedThreshold[] = [
+    { pair: "BTC-USDT", source: "bingx_trades", enabled: true, seconds: 120, wantedSeconds: 300, state: "default" },
+    { pair: "ETH-USDT", source: "bingx_trades", enabled: true, seconds: 200, wantedSeconds: 300, state: "stored" },
+  ];
   now = Date.parse("2026-01-01T12:00:00.000Z");
   /** Each thing that was changed, in order. */
   readonly changes: string[] = [];
@@ -47,6 +55,9 @@ export class ClientsDouble implements CutoverClients {
     workerReport: MarketDataReportOrError;
     sections: CheckOutcome;
     legacyWorker: Partial<LegacyWorkerStatus>;
+    guardGaps: readonly string[];
+    /** The app does not apply a stored threshold. */
+    ignoresThresholds: boolean;
     /** The legacy worker is started again. */
     restarts: boolean;
     /** Nomad's worker never takes the lease. */
@@ -69,6 +80,7 @@ export class ClientsDouble implements CutoverClients {
   }
   private changed(what: string): void {
     this.changes.push(what);
+    this.wasExposed ||= this.owner === "nomad" && !this.isGuarded;
     this.most = Math.max(this.most, Number(this.nomadRuns) + Number(this.running.has("worker")));
   }
 
@@ -85,6 +97,10 @@ export class ClientsDouble implements CutoverClients {
     },
     start: async (process: LegacyProcess): Promise<void> => {
       await this.before(`legacy.start ${process}`);
+      if (process === "worker" && this.isGuarded) {
+        this.isGuarded = false;
+        this.changed("guard removed");
+      }
       if (this.running.has(process)) return;
       this.running.add(process);
       this.changed(`legacy ${process} started`);
@@ -95,6 +111,29 @@ export class ClientsDouble implements CutoverClients {
         this.planted.convexUrls ??
         new Map([...this.running].filter((name) => name !== "frontend").map((name) => [name, CONVEX]))
       );
+    },
+  };
+
+  readonly workerGuard = {
+    install: async (): Promise<readonly string[]> => {
+      await this.before("guard.install");
+      if (!this.isGuarded) {
+        this.isGuarded = true;
+        this.changed("guard installed");
+      }
+      return this.planted.guardGaps ?? [];
+    },
+  };
+
+  thresholds: FreshnessThresholds | undefined = {
+    read: async () => this.feedThresholds,
+    store: async (feeds) => {
+      await this.before("thresholds.store");
+      if (feeds.length === 0 || this.planted.ignoresThresholds) return;
+      this.feedThresholds = this.feedThresholds.map((feed) =>
+        feeds.includes(feed) ? { ...feed, seconds: feed.wantedSeconds, state: "stored" } : feed,
+      );
+      this.changed("thresholds set");
     },
   };
 

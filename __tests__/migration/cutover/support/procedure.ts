@@ -14,6 +14,7 @@ import type { MemoryLedger } from "./memory-ledger";
 
 export const SETTINGS: CutoverSettings = {
   environment: "production",
+  legacyCheckout: "/home/trader/app",
   watch: Duration.hours(48),
   watchPollInterval: Duration.hours(12),
   guardianSilentAfter: Duration.hours(36),
@@ -53,6 +54,7 @@ export async function perform(
     data = false,
     accept = {},
     lines = [],
+    without = [],
     beforeStep,
     signal = new AbortController().signal,
     claims = claimsIn(new MemoryKv()),
@@ -62,11 +64,14 @@ export async function perform(
     /** Called with the id of each step as it begins. */
     readonly beforeStep?: (id: string) => unknown;
     readonly data?: boolean;
+    /** Forward steps to omit, as a release without them would. */
+    readonly without?: readonly string[];
     readonly accept?: Readonly<Record<string, string>>;
     readonly lines?: string[];
   } = {},
 ): Promise<CutoverRunResult> {
-  const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { order, data })));
+  const forward = order.forward.filter(({ id }) => !without.includes(id));
+  const plan = planOf(planCutover(inputs(await ledger.entries(), direction, { order: { ...order, forward }, data })));
   return runCutover({
     plan,
     claim: () => claims.take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),

@@ -1,13 +1,20 @@
 /** The steps of the cutover from legacy to Nomad, in execution order. */
 import { STACK_IDS } from "../../../../contracts/stacks";
-import { failedOutcome, inconclusiveOutcome } from "../../../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../../../command/outcome";
 import { pollUntil } from "../../../command/poll";
+import { WORKER_GUARD_FILES } from "../../../systems/legacy/worker-guard";
 import type { CutoverSettings } from "../settings";
-import { markStepAsHavingChangedNothing, type CutoverStepDefinition, type CutoverStepContext } from "../step";
+import {
+  markStepAsHavingChangedNothing,
+  type CutoverStepDefinition,
+  type CutoverStepContext,
+  type StepOutcome,
+} from "../step";
 import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
-import type { CutoverClients } from "../clients";
+import type { CutoverClients, LegacyWorkerStatus } from "../clients";
 import { BACKFILL_STALL_TIMEOUT, waitForMarketDataBackfill } from "./coverage";
 import { convertHandoverResultToOutcome, checkExactlyOneWorkerRuns } from "./outcomes";
+import { buildThresholdsStep } from "./thresholds";
 import { checkSingleWorkerAndDataFreshness, checkWorkerMarketDataReport, watchPlatformHealth } from "./watch";
 
 type CutoverStep = CutoverStepDefinition<CutoverClients>;
@@ -91,6 +98,20 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       perform: ({ clients, signal }) => clients.feeds(signal),
     },
     {
+      id: "guard-legacy",
+      kind: "change",
+      upkeep: true,
+      title: "legacy's start script starts no worker",
+      proves: "neither the script nor Bun starts a second worker in legacy's checkout",
+      normal: "the [worker guard](../guides/legacy-guard.md) is installed, and refuses a stand-in for the worker",
+      checkCommands: [commands.seeLegacyWorker],
+      otherwise: ["Follow the guide for the kind of start that is not refused.", commands.run, orRollBack],
+      acceptable: true,
+      preview: async () =>
+        Object.entries(WORKER_GUARD_FILES).map(([path, what]) => `+ ${settings.legacyCheckout}/${path}: ${what}`),
+      perform: (context) => guardLegacyWorker(context, settings),
+    },
+    {
       id: "stop-legacy-worker",
       kind: "change",
       title: "the legacy worker is stopped",
@@ -138,6 +159,7 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       acceptable: true,
       perform: waitForMarketDataBackfill,
     },
+    buildThresholdsStep(settings),
     {
       id: "switch-traffic",
       kind: "change",
@@ -221,7 +243,7 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
               ...outcome,
               detail:
                 `${outcome.detail}. Rollback is still possible: ${commands.rollBack}. ` +
-                "Keep it until the acceptance has passed. Then retire legacy: docs/migrate.md#14-retire-legacy",
+                "Keep it until the acceptance has passed. Then retire legacy: docs/migrate.md#15-retire-legacy",
             }
           : outcome;
       },
@@ -266,7 +288,11 @@ async function checkDataMoved({ clients }: Context, { commands }: CutoverSetting
   };
 }
 
-async function stopLegacyWorker({ clients, say }: Context, { commands }: CutoverSettings) {
+/** Returns the legacy worker's status, or the outcome of a step that must not touch that worker. */
+async function inspectLegacyWorker(
+  clients: CutoverClients,
+  { commands }: CutoverSettings,
+): Promise<LegacyWorkerStatus | StepOutcome> {
   const before = await clients.legacy.worker().catch((error: Error) => error);
   if (before instanceof Error)
     return markStepAsHavingChangedNothing(
@@ -286,6 +312,22 @@ async function stopLegacyWorker({ clients, say }: Context, { commands }: Cutover
         `check which worker runs: ${commands.seeLegacyWorker}; if none does, remove the pid file`,
       ),
     );
+  return before;
+}
+
+async function guardLegacyWorker({ clients }: Context, settings: CutoverSettings): Promise<StepOutcome> {
+  // A worker that the next step would refuse to stop must stay restartable.
+  const worker = await inspectLegacyWorker(clients, settings);
+  if ("verdict" in worker) return worker;
+  const gaps = await clients.workerGuard.install();
+  return gaps.length > 0
+    ? inconclusiveOutcome(gaps.join("; "), "see docs/guides/legacy-guard.md#if-a-start-is-not-refused")
+    : passedOutcome("the guard refuses the worker, and not the API");
+}
+
+async function stopLegacyWorker({ clients, say }: Context, settings: CutoverSettings): Promise<StepOutcome> {
+  const before = await inspectLegacyWorker(clients, settings);
+  if ("verdict" in before) return before;
   if (before.running !== undefined) {
     say(`stopping ${before.running}`);
     await clients.legacy.stop("worker");

@@ -4,6 +4,7 @@
  * stopped.
  */
 import { failedOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
+import { WORKER_GUARD_FILES } from "../../../systems/legacy/worker-guard";
 import { UNDO_DATA_MOVE_STEP } from "../planner";
 import type { CutoverSettings } from "../settings";
 import { markStepAsHavingChangedNothing, type CutoverStepDefinition } from "../step";
@@ -42,10 +43,14 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
       restoresLegacy: true,
       title: "the legacy worker runs",
       proves: "legacy ingests data and reconciles orders again",
-      normal: "its process appears within seconds",
+      normal:
+        "the [worker guard](../guides/legacy-guard.md) is removed, and the worker's process appears within seconds",
       checkCommands: [commands.seeLegacyWorker, commands.lease],
       otherwise: ["Check its log on the legacy host.", commands.rollBack],
       downtime: settings.handoverDowntime,
+      preview: async () => [
+        `- the worker guard in ${settings.legacyCheckout}: its additions to ${Object.keys(WORKER_GUARD_FILES).join(", ")}`,
+      ],
       async perform({ clients, signal }) {
         // Assign the worker to legacy in Consul before starting the legacy worker, which could otherwise run at the
         // same time as Nomad's.

@@ -3,10 +3,8 @@
 # Like the original, it ignores the worker lease, "stop" does not wait, and "status" always exits with 0.
 set -eu
 cd "$(dirname "$0")/.."
+ROOT_DIR=$PWD
 mkdir -p .pids
-set -a && . backend/.env && set +a
-port=$(sed -nE 's#^[a-z]+://[^/]*:([0-9]+).*#\1#p' <<<"${RL_SERVICE_URL:-}")
-port=${port:-${RL_SERVICE_PORT:-9101}}
 
 control() { # VERB LABEL NAME COMMAND...
   local verb=$1 label=$2 name=$3 pid state=down
@@ -27,10 +25,19 @@ control() { # VERB LABEL NAME COMMAND...
   esac
 }
 
+# As in the original, this function is defined before backend/.env is sourced. The worker guard relies on that.
+start_jobs() {
+  control start Worker backend-jobs bun run "$ROOT_DIR/backend/src/jobs/worker.ts"
+}
+
+set -a && . backend/.env && set +a
+port=$(sed -nE 's#^[a-z]+://[^/]*:([0-9]+).*#\1#p' <<<"${RL_SERVICE_URL:-}")
+port=${port:-${RL_SERVICE_PORT:-9101}}
+
 verbs=${1:-none}
 for verb in ${verbs/restart/stop start}; do
   control "$verb" API backend-api bun run "$PWD/backend/src/api/server.ts"
-  control "$verb" Worker backend-jobs bun run "$PWD/backend/src/jobs/worker.ts"
+  if [ "$verb" = start ]; then start_jobs; else control "$verb" Worker backend-jobs; fi
   suffix=" on port $port" control "$verb" "RL service" rl-service \
     env -C backend/rl-service uv run uvicorn server:app --host 0.0.0.0 --port "$port"
 done
