@@ -17,6 +17,44 @@ export const REFERENCE_WRITE_RATES: WriteRates = {
   compression: { data: 0.13, wal: 0.27 },
 };
 
+/** The number of pairs and the stream's flush interval with which REFERENCE_WRITE_RATES were measured. */
+const REFERENCE_INGESTION: IngestionSettings = { pairs: 8, flushInterval: Duration.seconds(1) };
+/** The part of the reference growth that no trim deletes, and that hardly depends on the pairs: mostly Convex's logs. */
+const UNTRIMMED_GROWTH_PER_DAY = Size.mebibytes(100);
+/** Share of trades in the market data. The rest is order books, tickers and mark prices, stored once per flush. */
+const TRADES_SHARE = 0.4;
+/** Period for which disks are sized, if nothing limits the data's growth. */
+export const FORECAST_HORIZON_DAYS = 365;
+
+export interface IngestionSettings {
+  readonly pairs: number;
+  /** The worker's BINGX_WS_FLUSH_INTERVAL_MS. */
+  readonly flushInterval: Duration;
+}
+
+/** Returns the reference rates, scaled to an environment's pairs and feeds. */
+export function scaleWriteRates({ pairs, flushInterval }: IngestionSettings): WriteRates {
+  const { growthPerDay, walPerDay, compression } = REFERENCE_WRITE_RATES;
+  const flushes = REFERENCE_INGESTION.flushInterval.milliseconds / flushInterval.milliseconds;
+  const load = (pairs / REFERENCE_INGESTION.pairs) * (TRADES_SHARE + (1 - TRADES_SHARE) * flushes);
+  const growth = UNTRIMMED_GROWTH_PER_DAY.mib + (growthPerDay.mib - UNTRIMMED_GROWTH_PER_DAY.mib) * load;
+  return {
+    growthPerDay: Size.mebibytes(Math.round(growth)),
+    walPerDay: Size.mebibytes(Math.round((walPerDay.mib * growth) / growthPerDay.mib)),
+    compression,
+  };
+}
+
+/**
+ * Returns how many days of growth the disks must hold: the whole horizon without a retention, and otherwise the trimmed
+ * data's peak, plus what no trim deletes during the rest of the horizon.
+ */
+export function estimateGrowthDays(retention: Duration | undefined, { growthPerDay }: WriteRates): number {
+  if (!retention) return FORECAST_HORIZON_DAYS;
+  const peak = estimatePeakSizeToDailyGrowthRatio(retention);
+  return peak + (Math.max(0, FORECAST_HORIZON_DAYS - peak) * UNTRIMMED_GROWTH_PER_DAY.mib) / growthPerDay.mib;
+}
+
 /**
  * Peak size of market data with a 30-day retention, as a multiple of its daily growth. It exceeds 30, because indexes
  * are slow to reuse freed space.

@@ -1,6 +1,6 @@
 import { loadEnvironment } from "../../../environments/load";
 import { forecastDisk } from "../../../contracts/disk-forecast";
-import { Duration } from "../../../contracts/units";
+import { Duration, Size } from "../../../contracts/units";
 import type { FileFacts } from "../../../scripts/health/doctor/probe/facts";
 import type { X509Certificate } from "node:crypto";
 /** Verdicts on a node's facts, on both sides of every threshold. */
@@ -153,7 +153,7 @@ describe("disk space", () => {
   ] as const)(
     "the %s gets a warning if its free space is below the forecast disk usage; after a deploy, space already used counts as available",
     (role, node) => {
-      const forecast = 36 + forecastDisk(5 * 2 ** 30, env.dataPlane.backup)[role].total / 2 ** 30;
+      const forecast = 36 + forecastDisk(5 * 2 ** 30, env.dataPlane.backup, undefined, 365)[role].total / 2 ** 30;
       const outcome = (free: number, marked: boolean) => {
         const disks = [...needed.keys()].map((path) => ({ ...disk(path, free, "/"), usedBytes: 2 ** 30 }));
         return checkNodeDiskSpace(env, node, facts({ disks, marked }));
@@ -164,6 +164,34 @@ describe("disk space", () => {
       expect([outcome(forecast - 0.1, false), outcome(forecast - 1.1, true)]).toMatchObject([warned, warned]);
     },
   );
+
+  const withSharedDisk = (changes: Partial<typeof env>, free: number) =>
+    checkNodeDiskSpace(
+      { ...env, ...changes },
+      dataNode,
+      facts({ disks: [...needed.keys()].map((path) => disk(path, free, "/")) }),
+    );
+
+  test("without marketDataRetention, a disk that holds 40 days is too small, and the warning names the horizon and both fixes", () => {
+    expect(withSharedDisk({}, 95)).toMatchObject({
+      warning: true,
+      detail: expect.stringMatching(
+        /need 475.7 GiB \(room for 40 days.*365 days of 8 pairs without marketDataRetention/,
+      ),
+      fix: expect.stringMatching(/Enlarge the disk.*set marketDataRetention once legacy is retired/),
+    });
+  });
+
+  test.each<[string, Partial<typeof env>, number]>([
+    ["a retention of 30 days", { marketDataRetention: Duration.days(30) }, 127],
+    ["a retention of two years", { marketDataRetention: Duration.days(730) }, 916],
+    ["one pair", { markets: { ...env.markets, bingxOverride: ["BTC-USDT"] } }, 133],
+    ["twice the flushes", { tuning: { ...env.tuning, worker: { BINGX_WS_FLUSH_INTERVAL_MS: "500" } } }, 711],
+    ["100 GiB of initial data", { dataPlane: { ...env.dataPlane, expectedSize: Size.gibibytes(100) } }, 666],
+  ])("the forecast follows %s", (_, changes, gibibytes) => {
+    expect(withSharedDisk(changes, gibibytes)).not.toHaveProperty("warning");
+    expect(withSharedDisk(changes, gibibytes - 1)).toMatchObject({ verdict: "pass", warning: true });
+  });
 
   test.each([
     [0.1, "pass"],

@@ -62,7 +62,7 @@ export function fakeNodeState(number: number): FakeNodeState {
       'tcp LISTEN 0 4096 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=500,fd=13))',
     ],
     docker: "27.3.1",
-    freeGiB: 500,
+    freeGiB: 2_000,
     writes: [0.001],
     architecture: "x86_64",
     routes: {},

@@ -1,14 +1,18 @@
 /** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
 import {
+  estimateGrowthDays,
+  FORECAST_HORIZON_DAYS,
   forecastDisk,
-  REFERENCE_WRITE_RATES,
-  estimatePeakSizeToDailyGrowthRatio,
+  scaleWriteRates,
+  type WriteRates,
 } from "../../../../contracts/disk-forecast";
-import { Size, type Duration } from "../../../../contracts/units";
+import { ingestedPairs } from "../../../../contracts/markets";
+import { Duration, Size } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
+import { readNumericWorkerSetting } from "../../../../environments/worker-tuning";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
-import { formatBytes } from "../../../command/format";
+import { formatBytes, pluralize } from "../../../command/format";
 import type { DiskFacts, DockerFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
@@ -56,16 +60,35 @@ export function requiredFreeSpace(
   ]);
 }
 
-/** Returns the bytes that each path of a node is forecast to need at the app's measured write rates. */
-function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap<string, Size>): Map<string, number> {
+function estimateWriteRates(env: Environment): WriteRates {
+  const flushInterval = Duration.ms(readNumericWorkerSetting(env, "BINGX_WS_FLUSH_INTERVAL_MS"));
+  return scaleWriteRates({ pairs: ingestedPairs(env.markets).length, flushInterval });
+}
+
+/** Returns what the forecast assumes, such as "365 days of 8 pairs without marketDataRetention". */
+function describeForecast({ markets, marketDataRetention: retention, binance }: Environment): string {
+  const pairs = pluralize(ingestedPairs(markets).length, "pair");
+  const basis = retention
+    ? `${pairs} with a marketDataRetention of ${pluralize(Math.ceil(retention.hours / 24), "day")}`
+    : `${FORECAST_HORIZON_DAYS} days of ${pairs} without marketDataRetention`;
+  return binance ? `${basis}, not counting Binance's data` : basis;
+}
+
+/** Returns the bytes that each path of a node is forecast to need once the data has grown for `growthDays`. */
+function forecastSpace(
+  env: Environment,
+  node: ProbedNode,
+  required: ReadonlyMap<string, Size>,
+  growthDays: number,
+): Map<string, number> {
   const space = new Map([...required].map(([path, { bytes }]) => [path, bytes]));
   const volumes = volumesRoot(env, node);
   if (!volumes) return space;
   const { dataNode, backupNode } = forecastDisk(
     expectedDataSize(env).bytes,
     env.dataPlane.backup,
-    REFERENCE_WRITE_RATES,
-    estimatePeakSizeToDailyGrowthRatio(env.marketDataRetention),
+    estimateWriteRates(env),
+    growthDays,
   );
   if (node.holdsData) return space.set(volumes, dataNode.total);
   // Backup runs and restore rehearsals write their temporary copies to Nomad's data directory, not to the volumes.
@@ -118,23 +141,36 @@ export function checkNodeDiskSpace(env: Environment, node: ProbedNode, facts: No
       `the disk of ${unseen.join(", ")} could not be measured`,
       `On ${node.name}: df -h ${unseen.join(" ")}`,
     );
-  const forecast = forecastSpace(env, node, needed);
+  const growthDays = estimateGrowthDays(env.marketDataRetention, estimateWriteRates(env));
   const outgrown = measured.flatMap(({ disk, paths }) => {
-    const bytes = paths.reduce((sum, path) => sum + forecast.get(path)!, 0);
+    const needAfter = (days: number): number => {
+      const forecast = forecastSpace(env, node, needed, days);
+      return paths.reduce((sum, path) => sum + forecast.get(path)!, 0);
+    };
     // If the platform is already deployed on the node, count used space as available, because the forecast includes the
     // data that is already stored.
     const available = disk.freeBytes + (facts.marked ? disk.usedBytes : 0);
     const has = `${formatBytes(available)} ${facts.marked ? "in total" : "free"}`;
-    return available < bytes ? `${has} for ${paths.join(", ")}, forecast to need ${formatBytes(bytes)}` : [];
-  });
-  if (outgrown.length > 0)
-    return passWithWarning(
-      outgrown.join("; "),
-      `Enlarge the disk of ${node.name}, or keep less market data and fewer backups: docs/guides/maintenance.md#disk-space`,
+    if (available >= needAfter(growthDays)) return [];
+    let days = 0;
+    while (needAfter(days + 1) <= available) days += 1;
+    return (
+      `${has} for ${paths.join(", ")}, forecast to need ${formatBytes(needAfter(growthDays))} ` +
+      `(room for ${pluralize(days, "day")} of market data)`
     );
-  return passedOutcome(
-    measured.map(({ disk, paths }) => `${formatBytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),
-  );
+  });
+  const basis = volumesRoot(env, node) ? [`sized for ${describeForecast(env)}`] : [];
+  if (outgrown.length > 0) {
+    const trim = env.marketDataRetention
+      ? "shorten marketDataRetention"
+      : `set marketDataRetention${env.legacy.retired ? "" : " once legacy is retired"}`;
+    return passWithWarning(
+      [...outgrown, ...basis].join("; "),
+      `Enlarge the disk of ${node.name}, or ${trim}, which deletes old market data permanently: docs/guides/maintenance.md#disk-space`,
+    );
+  }
+  const free = measured.map(({ disk, paths }) => `${formatBytes(disk.freeBytes)} free for ${paths.join(", ")}`);
+  return passedOutcome([...free, ...basis].join("; "));
 }
 
 export function checkDiskSyncWriteLatency(
