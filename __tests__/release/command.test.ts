@@ -33,7 +33,7 @@ async function gvfx(
     logError: (text) => errorOutput.push(text),
     now: () => new Date("2026-03-01T12:00:00Z"),
     ask: undefined,
-    createOperations: (_, { ask }) => platform.operations(ask),
+    createOperations: (_, { consent }) => platform.operations(consent.accepted ? undefined : consent.ask),
     ...io,
   });
   await parsed(command, args, (text) => void errorOutput.push(text));

@@ -106,6 +106,7 @@ test("a halt never requests the exchange's positions", async () => {
 });
 
 describe("resume", () => {
+  const ACCEPT = "--accept-unmatched-positions";
   beforeEach(async () => void (await trading(["halt"])));
 
   test("does not prompt if the positions match the exchange's, or an order is in flight", async () => {
@@ -130,16 +131,26 @@ describe("resume", () => {
     },
   );
 
-  test("without a terminal, warns about a position difference and resumes trading", async () => {
-    answerWith(DIFFERING);
-    const result = await trading(["resume"]);
-    expect([result.status, isHalted()]).toEqual([0, [false, false]]);
-    expectTranscript("trading resume", [], result, [], "a difference, in a script");
+  test.each([
+    ["a difference", DIFFERING],
+    ["an unreachable exchange", UNREACHABLE],
+    ["a rejected key", REJECTED],
+  ])("without a terminal or with --json, %s keeps the halt unless a flag accepts it", async (_, body) => {
+    answerWith(body);
+    expect((await trading(["resume"])).status).toBe(1);
+    expect((await trading(["resume", "--json"], { ask: async () => "y" })).status).toBe(1);
+    expect(isHalted()).toEqual([true, true]);
+    expect([(await trading(["resume", ACCEPT])).status, isHalted()]).toEqual([0, [false, false]]);
   });
 
-  test("with --json, prints the warning about a position difference to standard error and includes the difference in the JSON", async () => {
+  test("without a terminal, the refusal shows the difference and names the flag", async () => {
     answerWith(DIFFERING);
-    const { written, errorOutput } = await trading(["resume", "--json"], { ask: async () => "n" });
+    expectTranscript("trading resume", [], await trading(["resume"]), [], "a difference, in a script");
+  });
+
+  test("with --json, an accepted difference is a warning on standard error, and part of the JSON", async () => {
+    answerWith(DIFFERING);
+    const { written, errorOutput } = await trading(["resume", "--json", ACCEPT]);
     expect(JSON.parse(written)).toMatchObject({ verdict: "open", positions: { unsettled: [{ tradeId: "t1" }] } });
     expect(errorOutput).toContain("Warning");
   });

@@ -21,7 +21,3 @@ export function promptLine(question: string): Promise<string> {
     });
   });
 }
-
-export function isYes(answer: string = ""): boolean {
-  return /^y(es)?$/i.test(answer.trim());
-}

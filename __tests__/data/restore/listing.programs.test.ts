@@ -210,7 +210,7 @@ jest.setTimeout(120_000);
     ["2024-11-26 03:05"],
     ["2024-02-30T03:05Z"],
     ["2999-01-01T00:00Z"],
-    [UNTIL, "--undo"],
+    [UNTIL, "--rehearse"],
     [UNTIL, "--at", "1h"],
     [UNTIL, "--time", "2024-11-26T03:01Z"],
     [UNTIL, "--node", "witness"],

@@ -29,8 +29,8 @@ export interface Text {
 }
 
 /** @param wanted selects the pages and the string literals */
-export function everyText(wanted = NAMES_A_COMMAND): Text[] {
-  return PLACES.flatMap(filesOf).flatMap((file) => {
+export function everyText(wanted = NAMES_A_COMMAND, places = PLACES): Text[] {
+  return places.flatMap(filesOf).flatMap((file) => {
     const source = readFileSync(join(ROOT, file), "utf8");
     if (!wanted.test(source)) return [];
     return file.endsWith(".md") ? textsOfPage(file, source) : textsOfSource(file, source, wanted);

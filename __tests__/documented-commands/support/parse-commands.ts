@@ -1,5 +1,6 @@
 /** Checks written commands by parsing them with gvfx's own CLI, with all actions disabled. */
 import type { Command, CommanderError } from "commander";
+import { ProblemError } from "../../../contracts/problem";
 import { loadEnvironment } from "../../../environments/load";
 import { scripts } from "../../../package.json";
 import { createProgram } from "../../../scripts/registry";
@@ -90,5 +91,17 @@ function parsed(words: readonly string[]): string | undefined {
     // A command group without a subcommand prints its help.
     if (/^commander\.(help|helpDisplayed|version)$/.test(code)) return undefined;
     return /^commander\.(missing|optionMissing)/.test(code) ? INCOMPLETE + message : message;
+  }
+}
+
+/**
+ * Returns why a mode refuses the words, if they are a gvfx command at all.
+ */
+export function modeRefusal(words: readonly string[]): string | undefined {
+  try {
+    program.parse(words, { from: "user" });
+  } catch (error) {
+    const { cause } = error as Error;
+    if (cause instanceof ProblemError && cause.id === "unread-flag") return cause.message;
   }
 }

@@ -232,12 +232,16 @@ describe("put", () => {
     ["one that follows from others", "TIMESCALE_URL"],
     ["nobody to ask", "ALERT_TOKEN"],
     ["nothing given", "ALERT_TOKEN", "--file", "-"],
-    ["two ways at once", "ALERT_TOKEN", "--file", "-", "--from-vault", "https://a", "--from", "a/b"],
     ["another Vault without a place in it", "ALERT_TOKEN", "--from-vault", "https://a"],
     ["a place that is none", "ALERT_TOKEN", "--from-vault", "https://a", "--from", "b"],
     ["another Vault without its token", "ALERT_TOKEN", "--from-vault", "https://a", "--from", "b/c"],
   ])("secrets put refuses an invalid invocation and writes nothing: %s", async (title, ...args) => {
     expect([await scene(title, ["put", ...args], { readInput: () => "\n" }), vault.writes]).toEqual([2, []]);
+  });
+
+  test("refuses a file together with another Vault", async () => {
+    const args = ["put", "ALERT_TOKEN", "--file", "-", "--from-vault", "https://a", "--from", "a/b"];
+    expect([await scene("two ways at once", args), vault.writes]).toEqual([1, []]);
   });
 
   test("replaces an existing value only with --overwrite", async () => {

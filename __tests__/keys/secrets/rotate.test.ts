@@ -136,13 +136,13 @@ test("rotate --dotenv reads several new values from one file with comments and q
 });
 
 test.each([
-  ["a file that lacks one", "BINGX_API_KEY", "ALERT_TOKEN", "BINGX_SECRET_KEY"],
-  ["a file that comes with --file", "BINGX_API_KEY", "--file", "-"],
-])("rotate --dotenv refuses %s, and neither writes a secret nor restarts a job", async (title, ...args) => {
+  ["a file that lacks one", 2, "BINGX_API_KEY", "ALERT_TOKEN", "BINGX_SECRET_KEY"],
+  ["a file that comes with --file", 1, "BINGX_API_KEY", "--file", "-"],
+])("rotate --dotenv refuses %s, and neither writes a secret nor restarts a job", async (title, expected, ...args) => {
   const before = vault.values();
   const readInput = () => "BINGX_API_KEY=other\nBINGX_SECRET_KEY=\n";
   const status = await scene(title, ["rotate", ...args, "--dotenv", "-"], { readInput });
-  expect([status, jobs.stopped, vault.values()]).toEqual([2, [], before]);
+  expect([status, jobs.stopped, vault.values()]).toEqual([expected, [], before]);
 });
 
 test("rotating a secret also regenerates the secrets derived from it, such as the Convex admin key", async () => {

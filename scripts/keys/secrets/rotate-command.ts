@@ -40,7 +40,7 @@ export function addRotateCommand(
 Needs NOMAD_TOKEN (the operator's), CONSUL_HTTP_TOKEN (the cutover operator's) and, with Vault, VAULT_TOKEN.
 While old and new replicas overlap, each rejects the other's API_TOKEN. A new Postgres or object store password interrupts
 the data plane for a restart. Ctrl-C stops after the current restart, and prints the command to resume.
-Exit status: 0 done, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`,
+Exit status: 0 done, 1 conflicting options, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`,
     )
     .action(
       run(async (task, fields: readonly string[], flags: RotateFlags) => {

@@ -55,7 +55,6 @@ export class SecretValueSource {
    * @throws Error if the value is empty
    */
   async value(field: string, { file, fromVault, from }: SecretValueSourceFlags = {}): Promise<string> {
-    if (file !== undefined && fromVault !== undefined) throw new Error("--file cannot be used with --from-vault");
     if ((fromVault === undefined) !== (from === undefined))
       throw new Error(
         "--from-vault and --from must be used together, for example --from-vault https://vault.example.com --from secret/goldviewfx#BINGX_API_KEY",

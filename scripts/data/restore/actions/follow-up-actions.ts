@@ -214,9 +214,10 @@ function defineStartStep(
 /** Starts the data plane, halts trading, and then starts the app's stopped jobs. */
 export async function startJobsAfterRestore(
   context: RestoreCommandContext,
-  { plan }: FollowUpFlags = {},
+  { plan, confirm }: FollowUpFlags = {},
 ): Promise<number> {
   const { env, access, write, gvfx } = context;
+  if (confirm !== undefined) requireConfirmed(context, confirm, `This starts the jobs of "${env.name}".`);
   const { volumesRoot, on } = dataNodeRunner(context);
   const half = await allowInDryRun("read", () => on(buildListUnfinishedVolumeSwapsScript(volumesRoot)));
   if (half.length > 0)
