@@ -35,6 +35,7 @@ import { environment as example } from "../../jobs/support/example-environment";
 import { describeWithBun, Process, until } from "../../lab/convex/support/processes";
 import { claimsIn, MemoryKv } from "../../procedure/support/memory-kv";
 import { MACOS_PATH, runLegacyScript } from "../support/macos-tools";
+import { runGuardedWrite, withDryRun } from "../../../scripts/command/write-guard";
 
 jest.setTimeout(300_000);
 
@@ -51,7 +52,7 @@ async function freePort(): Promise<number> {
 
 /** @param home a home directory whose profile puts bun on the PATH, as on a real host */
 const runAt = (home: string) => (script: string) =>
-  runLegacyScript(script, { ...process.env, HOME: home, PATH: MACOS_PATH });
+  runGuardedWrite(() => runLegacyScript(script, { ...process.env, HOME: home, PATH: MACOS_PATH }));
 
 /** Serves only the exchange double's REST API. Without a stream, the worker polls. */
 async function serveExchange(): Promise<Server> {
@@ -208,6 +209,7 @@ describeWithBun("a move between two doubles of Convex", () => {
         run: runAt(folder),
       }),
       announce: async () => undefined,
+      missingSafeguards: async () => [],
       clock: { now: () => new Date(), wait: (ms) => new Promise((done) => setTimeout(done, ms)) },
     };
     settings = {
@@ -277,14 +279,16 @@ describeWithBun("a move between two doubles of Convex", () => {
   };
   const killSwitch = async () => (await clients.api.killSwitch()).enabled;
 
-  test("the data move's preflight finds no blockers on a healthy legacy host and an empty target Convex", async () => {
+  test("the data move's preflight, as a dry run, finds no blockers on a healthy legacy host and an empty target Convex", async () => {
     expect(
       (
-        await runPreflight({
-          clients,
-          settings,
-          options: { replaceEverything: false, appCannotTrade: false, app: "" },
-        })
+        await withDryRun(() =>
+          runPreflight({
+            clients,
+            settings,
+            options: { replaceEverything: false, appCannotTrade: false, app: "" },
+          }),
+        )
       ).problems,
     ).toEqual([]);
   });
