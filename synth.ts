@@ -4,14 +4,16 @@ import { basename, dirname, join } from "node:path";
 import { App } from "cdktf";
 import { RESOURCE_RULES, findSecretsInStackJson } from "./constructs/guardrails/guardrails";
 import { JOB_RULES } from "./constructs/guardrails/rules";
+import { guardCdktfCli, requireJsonOutput } from "./constructs/state/cdktf-cli";
 import { clearForeignBackendCache } from "./constructs/state/initialization";
 import { findMissingState, syncMissingStateGuardFile } from "./constructs/state/missing-state";
-import { stackFiles, synthesizeToOutputFolder } from "./constructs/state/output-folder";
+import { resolveOutputFolder, stackFiles, synthesizeToOutputFolder } from "./constructs/state/output-folder";
 import { danglingReferences } from "./constructs/state/platform-stack";
 import { makeStatesPrivate } from "./constructs/state/privacy";
 import { writeStatePathOverride } from "./constructs/state/relocated-output";
+import { syncStateGuardFile } from "./constructs/state/stack-guard";
 import { STACK_IDS } from "./contracts/stacks";
-import { otherEnvironmentsTerraformBackends } from "./environments/load";
+import { otherEnvironmentsTerraformBackends, requireOwnMachines } from "./environments/load";
 import type { Environment } from "./environments/schema";
 import { declareStacks } from "./stacks/platform";
 
@@ -36,6 +38,7 @@ export function guardrailCount(): number {
  * @throws Error if a guardrail is violated, after removing the written stacks
  */
 export function synthesize(environment: Environment, outdir?: string, declare: DeclareStacks = declareStacks): void {
+  requireJsonOutput(process.env);
   const app = new App({ outdir, stackTraces: false });
   declare(app, environment);
   synthesizeGuarded(app);
@@ -44,20 +47,37 @@ export function synthesize(environment: Environment, outdir?: string, declare: D
 /**
  * Writes an environment's stacks to its own output directory, and prepares their Terraform working directories.
  * @param cdktfOutdir the directory in which cdktf expects the stacks; omit it when cdktf is not the caller
+ * @param inspect receives a private directory with the new stacks, before they are moved into place
  * @returns the environment's output directory
  * @throws Error if a guardrail is violated, in which case no stack is left in the directory
  */
-export function synthesizeInPlace(environment: Environment, cdktfOutdir?: string, declare?: DeclareStacks): string {
+export function synthesizeInPlace(
+  environment: Environment,
+  cdktfOutdir?: string,
+  declare?: DeclareStacks,
+  inspect?: (outdir: string) => void,
+): string {
+  // Refuse these first, because a synth that fails removes the previous stacks.
+  requireJsonOutput(process.env);
+  requireOwnMachines(environment, "synth");
+  if (cdktfOutdir !== undefined)
+    guardCdktfCli(environment, resolveOutputFolder(environment.name, cdktfOutdir), process.env);
   const folder = synthesizeToOutputFolder(
     environment.name,
-    (outdir) => synthesize(environment, outdir, declare),
+    (outdir) => {
+      synthesize(environment, outdir, declare);
+      inspect?.(outdir);
+    },
     cdktfOutdir,
   );
   clearForeignBackendCache(folder, STACK_IDS, otherEnvironmentsTerraformBackends(environment.name));
-  for (const file of stackFiles(folder)) writeStatePathOverride(environment, join(folder, dirname(file)));
+  for (const file of stackFiles(folder)) {
+    writeStatePathOverride(environment, join(folder, dirname(file)));
+    syncStateGuardFile(environment, join(folder, dirname(file)));
+  }
   makeStatesPrivate(environment, folder);
   for (const stack of STACK_IDS)
-    syncMissingStateGuardFile(join(folder, "stacks", stack), findMissingState(environment, stack));
+    syncMissingStateGuardFile(join(folder, "stacks", stack), findMissingState(environment, stack, folder));
   return folder;
 }
 

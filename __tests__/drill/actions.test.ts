@@ -221,7 +221,7 @@ describe("operator actions that the drill applies to the leased worker job and i
     expect(at.done.sort()).toEqual([
       "deregister gvfx-worker-plain true",
       "register gvfx-worker-plain x1",
-      'terraform ["app",{"replace":["nomad_job.gvfx-worker"]}]',
+      'terraform ["app",{"replace":["nomad_job.gvfx-worker"],"targets":["nomad_job.gvfx-worker"]}]',
     ]);
   });
 

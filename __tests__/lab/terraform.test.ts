@@ -15,7 +15,10 @@ beforeAll(() => {
   mkdirSync(join(stack, ".terraform"), { recursive: true });
   writeFileSync(join(stack, "cdk.tf.json"), '{"terraform":{}}');
   const program = join(folder, "terraform");
-  writeFileSync(program, `#!/bin/sh\necho "$1 $$ $(ps -o pgid= -p $$) $* $DOCKER_HOST" >> ${said}\n`);
+  writeFileSync(
+    program,
+    `#!/bin/sh\necho "$1 $$ $(ps -o pgid= -p $$) $* $DOCKER_HOST" >> ${said}\ncase $1 in plan) exit 2;; show) echo '{}';; esac\n`,
+  );
   const context = { Name: "colima", Endpoints: { docker: { Host: "unix:///colima.sock" } }, Storage: { TLSPath: "" } };
   writeFileSync(join(folder, "docker"), `#!/bin/sh\necho '${JSON.stringify([context])}'\n`, { mode: 0o755 });
   chmodSync(program, 0o755);
@@ -28,18 +31,17 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
-test("every terraform apply runs in its own process group, so that Ctrl-C in the terminal does not reach it", async () => {
+test("an apply and its plan run in their own process groups, so that Ctrl-C in the terminal does not reach them", async () => {
   const terraform = new Terraform(loadEnvironment("lab"));
-  await terraform.apply("lab");
   await terraform.apply("lab", { replace: ["nomad_job.one"] });
   const applied = readFileSync(said, "utf8")
     .trim()
     .split("\n")
     .map((line) => line.split(/\s+/))
-    .filter(([what]) => what === "apply");
+    .filter(([what]) => what === "plan" || what === "apply");
   expect(applied.map(([, pid, group, ...args]) => [pid === group, args.includes("-replace=nomad_job.one")])).toEqual([
-    [true, false],
     [true, true],
+    [true, false],
   ]);
 });
 

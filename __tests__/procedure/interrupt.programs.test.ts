@@ -198,7 +198,12 @@ function rotation(...what: string[]): Scenario {
   return {
     start,
     async recover() {
-      const error = await start();
+      let error = await start();
+      // The rotation ended after it wrote a step, and before it recorded that step's configuration.
+      if (error.includes("completes the current step")) {
+        await deployer.apply("foundation");
+        error = await start();
+      }
       if (error.includes("interrupted in its last deploy")) await deployer.apply("foundation");
       else expect(error).toBe("");
       const { authority, managementToken } = file.rotation;

@@ -74,8 +74,12 @@ test("synth blocks Terraform plans until a lost state file is restored, and make
   for (const file of files) writeFileSync(file, DEPLOYED, { mode: 0o644 });
   chmodSync("states", 0o755);
   synthesizeInPlace(env);
-  expect(existsSync(join(stack, "missing-state.tf.json"))).toBe(false);
   expect(["states", ...files].map(modeOf)).toEqual([0o700, 0o600, 0o600, 0o600]);
+  // errored.tfstate may be newer than the restored state.
+  expect(existsSync(join(stack, "missing-state.tf.json"))).toBe(true);
+  rmSync(files[2]);
+  synthesizeInPlace(env);
+  expect(existsSync(join(stack, "missing-state.tf.json"))).toBe(false);
 });
 
 test("a state folder that also holds other files keeps its permissions, while its state files get mode 0600", () => {

@@ -2,10 +2,13 @@
  * Detects a lost Terraform state. If Nomad's CA file exists, the foundation stack has been deployed, so an empty state
  * means that the state was lost.
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ProblemError } from "../../contracts/problem";
+import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
+import { STACK_FILES, syncPlanConditions } from "./stack-guard";
+import { findUnsavedState } from "./unsaved-state";
 
 /**
  * Returns the error for a deployed environment whose foundation stack has no Terraform state.
@@ -22,10 +25,17 @@ export function missingStateError({ name, nomad: { caFile } }: Environment, stat
 }
 
 /**
- * Returns an error if a deployed environment's local Terraform state is missing. The state counts as missing only if
- * the states of both `stack` and the foundation stack are empty.
+ * Returns an error if Terraform failed to save a stack's state, or if a deployed environment's local state is missing.
+ * The state counts as missing only if the states of both `stack` and the foundation stack are empty.
+ * @param outdir the environment's output directory
  */
-export function findMissingState(env: Environment, stack: string): ProblemError | undefined {
+export function findMissingState(
+  env: Environment,
+  stack: string,
+  outdir = outputFolder(env.name),
+): ProblemError | undefined {
+  const unsaved = findUnsavedState(env, stack, join(outdir, "stacks", stack));
+  if (unsaved) return unsaved;
   const { backend, nomad } = env;
   if (backend.kind !== "local" || stack === "lab" || !existsSync(nomad.caFile)) return undefined;
   const files = ["foundation", stack].map((id) => join(backend.folder, `${id}.tfstate`));
@@ -45,15 +55,12 @@ export function isStateEmpty(file: string): boolean {
 
 /**
  * Writes a file that makes Terraform refuse to plan a stack, or removes it if there is no problem. Failing the synth is
- * not an option: it also runs without a deploy, and must work in a fresh clone, which has no state. A separate file
- * keeps cdk.tf.json the same on every machine.
+ * not an option: it also runs without a deploy, and must work in a fresh clone, which has no state.
  * @param folder directory of the synthesized stack
  */
 export function syncMissingStateGuardFile(folder: string, problem: Error | undefined): void {
-  const file = join(folder, "missing-state.tf.json");
-  if (!problem) return rmSync(file, { force: true });
-  const validation = { condition: "${var.state_exists}", error_message: problem.message };
-  writeFileSync(file, JSON.stringify({ variable: { state_exists: { default: false, validation } } }, null, 2));
+  const conditions = problem ? [{ condition: "false", message: problem.message }] : [];
+  syncPlanConditions(join(folder, STACK_FILES.missingState), "state_exists", conditions);
 }
 
 /** @deprecated Use {@link syncMissingStateGuardFile}. */

@@ -1,16 +1,7 @@
 /** Manages an environment's output directory, which contains its synthesized stacks and Terraform's working files. */
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmdirSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
+import { writeFileAtomically } from "../../contracts/atomic-file";
 import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
 
 /**
@@ -27,12 +18,7 @@ export function synthesizeToOutputFolder(
   synthesize: (outdir: string) => void,
   cdktfOutdir?: string,
 ): string {
-  const own =
-    cdktfOutdir === undefined
-      ? outputFolder(environment)
-      : basename(cdktfOutdir) === CDKTF_FOLDER
-        ? join(dirname(cdktfOutdir), outputFolder(environment))
-        : cdktfOutdir;
+  const own = resolveOutputFolder(environment, cdktfOutdir);
   mkdirSync(own, { recursive: true });
   const tempDir = mkdtempSync(join(own, ".synth-"));
   try {
@@ -47,6 +33,12 @@ export function synthesizeToOutputFolder(
   }
   if (cdktfOutdir !== undefined && join(own) !== join(cdktfOutdir)) writeRedirectManifest(own, cdktfOutdir);
   return own;
+}
+
+/** Returns the directory that receives the stacks; see {@link synthesizeToOutputFolder}. */
+export function resolveOutputFolder(environment: string, cdktfOutdir?: string): string {
+  if (cdktfOutdir === undefined) return outputFolder(environment);
+  return basename(cdktfOutdir) === CDKTF_FOLDER ? join(dirname(cdktfOutdir), outputFolder(environment)) : cdktfOutdir;
 }
 
 /**
@@ -85,8 +77,7 @@ function writeRedirectManifest(own: string, cdktfOutdir: string): void {
   for (const stack of Object.values(manifest.stacks)) {
     for (const path of STACK_PATHS) stack[path] = join(relative(cdktfOutdir, own), stack[path]);
   }
-  mkdirSync(cdktfOutdir, { recursive: true });
-  writeFileSync(join(cdktfOutdir, MANIFEST), `${JSON.stringify(manifest, null, 2)}\n`);
+  writeFileAtomically(join(cdktfOutdir, MANIFEST), `${JSON.stringify(manifest, null, 2)}\n`);
 }
 
 /** @deprecated Use {@link synthesizeToOutputFolder}. */

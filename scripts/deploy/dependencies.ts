@@ -2,7 +2,7 @@
 import type { Environment } from "../../environments/schema";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
-import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
+import { planFilePath, withTemporaryPlanFolder } from "../systems/terraform/plan-files";
 import { isOnlyCertificateRenewal } from "../systems/terraform/certificate-renewal";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 

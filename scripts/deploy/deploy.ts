@@ -1,7 +1,8 @@
 /** Deploys one stack by applying exactly one saved plan. Used by `gvfx deploy`, the lab and the pipeline. */
 import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
-import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
+import { planFilePath, withTemporaryPlanFolder } from "../systems/terraform/plan-files";
+import type { TerraformJson } from "../systems/terraform/manifest";
 import { connect } from "../systems/connect";
 import { NomadOperatorClient } from "../systems/nomad/operator";
 import { connectToNomadWithDeployToken } from "../systems/terraform/nomad";
@@ -16,6 +17,8 @@ interface DeployOptions {
   readonly terraform: Pick<Terraform, "plan" | "show" | "applyPlan">;
   /** Path of a saved plan that was already reviewed. @default a new plan is created */
   readonly reviewed?: string;
+  /** The configuration that the new plan must have. @default whichever is in the stack's folder */
+  readonly synthesized?: TerraformJson;
   /** Receives the plan, as printed by `terraform show -json`, and returns whether to apply it. @default always apply */
   readonly confirm?: (plan: unknown) => Promise<boolean>;
   /**
@@ -59,13 +62,13 @@ async function planAndApply(
   stack: PlatformOrLabStackId,
   options: DeployOptions,
 ): Promise<DeployOutcome> {
-  const { terraform, reviewed, say, notify, warn = say } = options;
+  const { terraform, reviewed, synthesized, say, notify, warn = say } = options;
   if (stack === "app") for (const { what, fix } of listEnvironmentWarnings(env)) warn(`Warning: ${what}.\nFix: ${fix}`);
   if (reviewed !== undefined)
     return confirmAndApply(env, stack, await terraform.show(stack, reviewed), reviewed, options);
   return withTemporaryPlanFolder(env, async (folder) => {
     const file = planFilePath(folder, stack);
-    const plan = await terraform.plan(stack, file, { say, notify });
+    const plan = await terraform.plan(stack, file, { synthesized, say, notify });
     return plan === undefined ? "unchanged" : confirmAndApply(env, stack, plan, file, options);
   });
 }

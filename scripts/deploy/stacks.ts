@@ -5,7 +5,7 @@ import { findMissingState, missingStateError } from "../../constructs/state/miss
 import { STATEFUL_JOBS } from "../../contracts/volumes";
 import { readEnvironmentImageLock } from "../../environments/files";
 import type { Environment } from "../../environments/schema";
-import { isYes } from "../command/terminal";
+import { confirm as confirmWithOperator, type Consent } from "../command/confirm";
 import { describePlan } from "./diff/describe";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan } from "./diff/plan";
@@ -47,8 +47,8 @@ export interface DeployStacksOptions {
    * @default does nothing
    */
   readonly permitFirstBoot?: () => Promise<void>;
-  /** Prompts the operator for confirmation. @default plans are applied without confirmation */
-  readonly ask?: (question: string) => Promise<string>;
+  /** How the operator confirms each plan. */
+  readonly consent: Consent;
   readonly underClaim?: LockedApplyRunner;
   /** Path of a saved plan that an operator has reviewed. Valid only when deploying a single stack. */
   readonly reviewed?: string;
@@ -119,7 +119,7 @@ async function planAndApply(
   ids: readonly StackId[],
   options: DeployStacksOptions,
 ): Promise<boolean> {
-  const { terraform, lackedSecrets, ask, underClaim, reviewed, alone, write, signal } = options;
+  const { terraform, lackedSecrets, consent, underClaim, reviewed, alone, write, signal } = options;
   const gvfx = gvfxInvocation(env.name);
   const before = made.stacks[stack].dependencies.filter(
     (id) => id !== "lab" && !ids.includes(id as StackId),
@@ -160,7 +160,7 @@ async function planAndApply(
       write(await options.reviewPostgresImage(imageChange));
     }
     const dangers = listDestructiveChanges({ environment: env.name, stacks: [outcome], guardrails: { held: 0 } });
-    if (ask && !(await promptForConfirmation(stack, dangers.length > 0, ask))) return false;
+    if (!(await confirmPlan(stack, dangers.length > 0, consent))) return false;
     if (createsStatefulJob(stack, plan)) await options.permitFirstBoot?.();
     return true;
   };
@@ -170,6 +170,7 @@ async function planAndApply(
     const outcome = await deployStack(env, stack, {
       terraform,
       reviewed,
+      synthesized: made.stacks[stack].terraform,
       confirm,
       underClaim,
       say: (line) => write(`[${seconds().padStart(4)} s] ${line}`),
@@ -194,21 +195,17 @@ async function planAndApply(
  * Asks for confirmation. A destructive deploy requires typing the stack's name, because "y" can be pressed out of
  * habit.
  */
-async function promptForConfirmation(
-  stack: string,
-  dangerous: boolean,
-  ask: (question: string) => Promise<string>,
-): Promise<boolean> {
-  const answer = (
-    await ask(
-      dangerous
-        ? `The destructive changes listed above can cause an outage or permanent data loss. To apply them, type the stack's name (${stack}): `
-        : `Deploy ${stack}? [y/N] `,
-    )
-  )
-    .trim()
-    .toLowerCase();
-  return dangerous ? answer === stack : isYes(answer);
+function confirmPlan(stack: string, dangerous: boolean, consent: Consent): Promise<boolean> {
+  return confirmWithOperator(consent, {
+    refusal: `${stack} was not deployed`,
+    flag: "--yes",
+    ...(dangerous
+      ? {
+          question: `The destructive changes listed above can cause an outage or permanent data loss. To apply them, type the stack's name (${stack}):`,
+          word: stack,
+        }
+      : { question: `Deploy ${stack}?` }),
+  });
 }
 
 function createsStatefulJob(stack: StackId, plan: unknown): boolean {

@@ -73,9 +73,10 @@ export class WorkerJobOperatorActions {
   async replace(mark: TimelineEventRecorder): Promise<DrillStepResult> {
     const { jobs, terraform } = this.at;
     const plain = await jobs.operator.job(WORKER_WITHOUT_LEASE_JOB_ID);
+    const worker = [`nomad_job.${JOBS.worker}`];
     mark("action", `terraform apply -replace=nomad_job.${JOBS.worker}`);
     await settleAllOrThrow([
-      terraform.apply("app", { replace: [`nomad_job.${JOBS.worker}`] }),
+      terraform.apply("app", { replace: worker, targets: worker }),
       plain ? this.stopAndReregister(plain, true) : undefined,
     ]);
     return {};

@@ -1,6 +1,7 @@
 /** `gvfx lab down`: removes all of the lab's resources, even after a partial or failed start. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { ERRORED_STATE_FILE } from "../../constructs/state/unsaved-state";
 import { getGvfxEnvValue } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
@@ -99,6 +100,7 @@ async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
   ]);
   if (networks.length > 0) await engine.text(["network", "rm", ...networks]);
   if (env.backend.kind === "local") rmSync(env.backend.folder, { recursive: true, force: true });
+  for (const stack of LAB_STACKS) rmSync(join(new Terraform(env).folder(stack), ERRORED_STATE_FILE), { force: true });
   for (const file of [env.images.lockFile, env.nomad.rotationFile, env.nomad.caFile])
     if (file) rmSync(file, { force: true });
   // Delete the local files that refer to the removed machines. Data exports and records of past runs are kept.

@@ -13,8 +13,11 @@ import type { Environment } from "../../../environments/schema";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { HcpClient } from "../../../scripts/systems/hcp";
 import { hcpCommand } from "../../../scripts/deploy/hcp/command";
+import { buildTerraformCredentialEnv } from "../../../scripts/systems/connect";
+import { run } from "../../../scripts/systems/run";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { environment } from "../../jobs/support/example-environment";
+import { applyFolder } from "../../systems/terraform/support/apply-folder";
 import { describeUnless, hasTerraform } from "../../systems/terraform/support/terraform";
 
 /** A stack that needs no provider. */
@@ -63,7 +66,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     await start();
     const local: Environment = { ...env, backend: { kind: "local", folder: "states" } };
     synthesize(local, "one");
-    await new Terraform(local).apply("app");
+    await applyFolder(new Terraform(local), "app");
     synthesize(env, "one");
     const terraform = new Terraform(env);
     await expect(terraform.plan("app", "app.tfplan")).rejects.toThrow(/states\/app\.tfstate [^]*Fix: .*hcp move-state/);
@@ -99,7 +102,7 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     synthesize(env, "two");
     expect(await terraform.hasChanges("app")).toBe(true);
     await terraform.apply("app", { replace: ["terraform_data.thing"], targets: ["terraform_data.thing"] });
-    await terraform.apply("app");
+    await applyFolder(terraform, "app");
     expect([await terraform.outputs("app"), await terraform.plan("app", "app.tfplan")]).toEqual([
       { secret: "secret of two" },
       undefined,
@@ -110,8 +113,12 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     await start(true);
     synthesize(env, "one");
     const terraform = new Terraform(env);
-    await terraform.apply("app");
-    const taint = (...flags: string[]) => terraform.runReadOnly("app", ["taint", ...flags, "terraform_data.thing"]);
+    await applyFolder(terraform, "app");
+    const taint = (...flags: string[]) =>
+      run("terraform", ["taint", ...flags, "terraform_data.thing"], {
+        cwd: terraform.folder("app"),
+        env: buildTerraformCredentialEnv(env, "app"),
+      });
     double.organization.workspace("gvfx-elsewhere-app")!.attributes["terraform-version"] = "~> 1.3.0";
     await expect(taint()).rejects.toThrow(/Incompatible Terraform version/);
     await taint("-ignore-remote-version");

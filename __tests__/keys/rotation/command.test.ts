@@ -111,6 +111,19 @@ describe("CA and gossip key", () => {
     expect([deployer.applies, file.rotation]).toEqual([[], INITIAL_KEY_ROTATION_STATE]);
   });
 
+  test.each([
+    ["ca", "deploy foundation"],
+    ["management-token", "revert the edit"],
+  ])("an interrupted rotation of %s does not deploy an edit that was made since", async (what, fix) => {
+    deployer.failAt = 1;
+    expect(await rotate(what, ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
+    deployer.pending = true;
+    expect(await rotate(what, ...CONFIRMED)).toMatchObject({ status: 1, errorOutput: expect.stringContaining(fix) });
+    expect(deployer.applies).toHaveLength(1);
+    deployer.pending = false;
+    expect((await rotate(what, ...CONFIRMED)).status ?? 0).toBe(0);
+  });
+
   test("a gossip key rotation is refused while a CA rotation is unfinished", async () => {
     deployer.failAt = 1;
     expect(await rotate("ca", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);

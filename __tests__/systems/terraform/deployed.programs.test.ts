@@ -6,6 +6,7 @@ import { production } from "../../../environments/example";
 import { outputFolder } from "../../../environments/output";
 import { parseEnvironment } from "../../../environments/parse";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
+import { applyFolder } from "./support/apply-folder";
 import { describeUnless, hasTerraform } from "./support/terraform";
 
 describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack", () => {
@@ -29,7 +30,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack",
       }),
     );
     expect(await terraform.deployed("foundation")).toEqual([]);
-    await terraform.apply("foundation");
+    await applyFolder(terraform, "foundation");
     expect(await terraform.deployed("foundation")).toEqual(["terraform_data.first"]);
   }, 60_000);
 });

@@ -7,6 +7,7 @@ import { run } from "../../../scripts/systems/run";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { problem } from "../../command/support/problem";
 import { environment } from "../../jobs/support/example-environment";
+import { applyFolder } from "./support/apply-folder";
 import { describeUnless, hasTerraform, TerraformFolder } from "./support/terraform";
 
 describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack with a local Terraform state", () => {
@@ -31,10 +32,10 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack w
   });
 
   test("cannot be applied while its state file is missing; once the file is restored, it can be planned and repeatedly destroyed", async () => {
-    await terraform.apply("foundation");
+    await applyFolder(terraform, "foundation");
     writeFileSync("ca.pem", "");
     renameSync(state, "backup");
-    await expect(terraform.apply("foundation")).rejects.toThrow(problem("state-missing"));
+    await expect(applyFolder(terraform, "foundation")).rejects.toThrow(problem("state-missing"));
 
     syncMissingStateGuardFile(stack, findMissingState(env, "foundation"));
     await run("terraform", ["validate"], { cwd: stack });

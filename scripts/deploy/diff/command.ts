@@ -8,7 +8,8 @@ import { synthesizeCached, type SynthResult } from "../../systems/terraform/synt
 import { Terraform, type StackId } from "../../systems/terraform/terraform";
 import { errorMessage } from "../../command/format";
 import { createSavedPlanReader } from "./folder-planner";
-import { planFilePath, planAndDescribeStack, withTemporaryPlanFolder, type StackPlanner } from "./planner";
+import { planFilePath, withTemporaryPlanFolder } from "../../systems/terraform/plan-files";
+import { planAndDescribeStack, type StackPlanner } from "./planner";
 import { formatDiffComment, formatDiffText, diffExitCode, type EnvironmentDiff, type StackPlanOutcome } from "./report";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";

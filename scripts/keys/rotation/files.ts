@@ -1,5 +1,6 @@
 /** Reads and writes the files that a key rotation updates: the key versions in use, and Nomad's CA certificate. */
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { INITIAL_KEY_ROTATION_STATE, parseRotation, normalizePem } from "../../../contracts/rotation";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
@@ -8,11 +9,17 @@ import { replaceFile } from "../../systems/replace-file";
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
 import type { KeyRotationStateFile } from "./shared-keys";
 
-export function openKeyRotationStateFile({ nomad: { rotationFile: path } }: Environment): KeyRotationStateFile {
+export function openKeyRotationStateFile({ name, nomad: { rotationFile: path } }: Environment): KeyRotationStateFile {
+  const checked = join(".gvfx", name, "rotation-configuration");
   return {
     path,
     read: () => (existsSync(path) ? parseRotation(readText(path), path) : INITIAL_KEY_ROTATION_STATE),
     write: (rotation) => replaceFile(path, `${JSON.stringify(rotation, null, 2)}\n`),
+    checked: {
+      path: checked,
+      read: () => (existsSync(checked) && readText(checked)) || undefined,
+      write: (digest = "") => replaceFile(checked, digest),
+    },
   };
 }
 

@@ -3,10 +3,11 @@
  * `acl-bootstrap-reset` exists on its leader. The new token is deployed first, because Terraform needs it to plan the
  * other resources.
  */
+import { ProblemError } from "../../../contracts/problem";
 import type { Rotation } from "../../../contracts/rotation";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
-import { requireNoUndeployedChanges, type KeyRotationStateFile } from "./shared-keys";
+import { requireNoUndeployedChanges, synthesizeRotationStep, type KeyRotationStateFile } from "./shared-keys";
 
 /** The cluster operations needed to install a new Nomad management token. */
 export interface AclBootstrapClient {
@@ -54,12 +55,25 @@ export async function planManagementTokenRotation({
   ];
 
   async function writeGeneration(): Promise<void> {
-    if (await wasInterrupted(deployer))
-      return say(`resuming the interrupted rotation with management token generation ${file.read().managementToken}`);
+    if (await wasInterrupted(deployer)) return resume();
     await requireNoUndeployedChanges(deployer, "foundation");
     const rotation: Rotation = file.read();
-    file.write({ ...rotation, managementToken: rotation.managementToken + 1 });
-    await deployer.synthesize();
+    await synthesizeRotationStep(deployer, file, () =>
+      file.write({ ...rotation, managementToken: rotation.managementToken + 1 }),
+    );
+  }
+
+  function resume(): void {
+    // No plan can be reviewed instead: Nomad may not accept the configuration's token yet.
+    if (![undefined, deployer.configurationDigest("foundation")].includes(file.checked.read()))
+      throw new ProblemError(
+        "rotation-unchecked",
+        {},
+        `foundation's configuration has changed since the rotation was interrupted. ` +
+          `Resuming would deploy that edit without review, so nothing was done.\n` +
+          `Fix: revert the edit, and repeat this command. To deploy it with the rotation, first delete ${file.checked.path}`,
+      );
+    say(`resuming the interrupted rotation with management token generation ${file.read().managementToken}`);
   }
 
   async function bootstrap(): Promise<void> {

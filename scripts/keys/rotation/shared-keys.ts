@@ -3,6 +3,7 @@
  * so that a node only ever uses a key that all other nodes already accept. Progress is saved in the rotation file, so
  * the same command resumes after a crash, or after another operator's deploy.
  */
+import { ProblemError } from "../../../contracts/problem";
 import {
   planNextRotationStep,
   CLUSTER_WIDE_KEY_NAMES,
@@ -18,6 +19,27 @@ export interface KeyRotationStateFile {
   readonly path: string;
   read(): Rotation;
   write(rotation: Rotation): void;
+  /**
+   * This machine's record of the foundation configuration that the rotation last set out to deploy. It tells a resumed
+   * rotation whether anything was edited in between.
+   */
+  readonly checked: {
+    readonly path: string;
+    read(): string | undefined;
+    write(digest: string | undefined): void;
+  };
+}
+
+/** Changes the rotation file through `write`, synthesizes the stacks, and records foundation's new configuration. */
+export async function synthesizeRotationStep(
+  deployer: Pick<TerraformDeployOperations, "synthesize" | "configurationDigest">,
+  { checked }: KeyRotationStateFile,
+  write: () => void,
+): Promise<void> {
+  checked.write(undefined);
+  write();
+  await deployer.synthesize();
+  checked.write(deployer.configurationDigest("foundation"));
 }
 
 interface SharedKeyRotationOptions {
@@ -66,6 +88,14 @@ export async function planCaOrGossipKeyRotation(
     await requireNoUndeployedChanges(deployer, "foundation");
     return planDeploys(rotating);
   }
+  if (file.checked.read() !== deployer.configurationDigest("foundation") && (await deployer.hasChanges("foundation")))
+    throw new ProblemError(
+      "rotation-unchecked",
+      {},
+      `foundation has changes that are not deployed, and its configuration is not one that this machine's rotation checked. ` +
+        `Resuming could deploy an edit without review, so nothing was done.\n` +
+        `Fix: ${deployer.gvfx} deploy foundation, which shows the plan and completes the current step; then repeat this command`,
+    );
   say(
     `resuming ${inProgress.map((key) => `${formatCaOrGossipKeyCliName(key)} (${currentRotationStep(file.read()[key])})`).join(", ")}`,
   );
@@ -79,8 +109,7 @@ export async function planCaOrGossipKeyRotation(
   function planDeploys(remaining: readonly ClusterWideKeyName[]): ProcedureStepSequence {
     if (remaining.length === 0) return [{ title: "verify foundation", uninterruptible: true, run: verify }];
     const run = async (): Promise<void> => {
-      writeNextStep(remaining);
-      await deployer.synthesize();
+      await synthesizeRotationStep(deployer, file, () => writeNextStep(remaining));
       await deploy();
     };
     return [{ title: "deploy the next step", run }, () => planDeploys(remaining.filter(isRotating))];

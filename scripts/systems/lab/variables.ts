@@ -2,6 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Environment } from "../../../environments/schema";
+import { allowInDryRun } from "../../command/write-guard";
 import { readDockerContextVariables } from "../docker-context";
 import { replaceFile } from "../replace-file";
 import { readHeadscaleApiKey, readLabEndpointsAndCredentials } from "./credentials";
@@ -60,6 +61,6 @@ export function readLabProviderCredentials(env: Environment, stack: string): Rec
 /** Writes a CA certificate for programs that require a file, and returns its path. */
 export function writeCaCertificateFile(name: string, pem: string): string {
   const file = resolve(".gvfx/lab/ca", `${name}.pem`);
-  replaceFile(file, pem);
+  allowInDryRun("cache", () => replaceFile(file, pem));
   return file;
 }

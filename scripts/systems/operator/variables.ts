@@ -24,7 +24,6 @@ const BASE_TERRAFORM_VARIABLES: ChildProcessEnvOverrides = {
   NOMAD_ADDR: undefined,
   NOMAD_CACERT: undefined,
   NOMAD_CAPATH: undefined,
-  NOMAD_NAMESPACE: undefined,
 };
 
 /**

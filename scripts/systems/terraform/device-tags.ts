@@ -3,10 +3,13 @@
  * of tags, which Tailscale refuses: only a new login on the device removes its last tag. The resource is removed from
  * the state instead, and the device keeps its tags.
  */
-import { rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { STACK_FILES } from "../../../constructs/state/stack-guard";
 import { ProblemError } from "../../../contracts/problem";
+import { allowInDryRun } from "../../command/write-guard";
+import { replaceFile } from "../replace-file";
 
 export const isDeviceTagsAddress = (address: string): boolean => address.startsWith("tailscale_device_tags.");
 
@@ -61,7 +64,7 @@ export async function planKeepingDeviceTags({ folder, plan, notify }: PlanKeepin
   // A saved plan contains its configuration, so the file is needed only while planning.
   const file = removedBlocksPath(folder);
   const removed = deletions.map(({ address }) => ({ from: address, lifecycle: { destroy: false } }));
-  writeFileSync(file, JSON.stringify({ removed }));
+  allowInDryRun("temporary", () => replaceFile(file, JSON.stringify({ removed })));
   notify(describeKeptTags(`device ${deletions.map(({ device }) => device).join(", ")}`));
   return plan().finally(() => clearRemovedBlocks(folder));
 }
@@ -71,4 +74,4 @@ export function clearRemovedBlocks(folder: string): void {
   rmSync(removedBlocksPath(folder), { force: true });
 }
 
-const removedBlocksPath = (folder: string): string => join(folder, "removed-device-tags.tf.json");
+const removedBlocksPath = (folder: string): string => join(folder, STACK_FILES.removedTags);

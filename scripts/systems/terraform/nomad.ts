@@ -1,5 +1,6 @@
 /** Queries Nomad during a deploy, using the deploy's own token and CA. */
 import { existsSync } from "node:fs";
+import { findMissingState } from "../../../constructs/state/missing-state";
 import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { formatFailedDeployment, findFailedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
@@ -7,6 +8,8 @@ import { createCommandHints, buildTerraformCredentialEnv } from "../connect";
 import { readStackOutputs } from "./state-outputs";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
+
+const STATE_NOT_PERSISTED = "Error: Failed to persist state to backend";
 
 /**
  * Returns a Nomad client with the stack's deploy token; undefined if the token or the CA is unavailable, in which case
@@ -28,7 +31,8 @@ function findNomadCa(env: Environment): string | undefined {
 
 /**
  * Extends the error of a failed `terraform apply`. For a failed Nomad deployment, adds the cause, which the provider
- * omits. For a locked state, adds safe advice, because Terraform suggests only disabling the lock.
+ * omits. For a locked state, adds safe advice, because Terraform suggests only disabling the lock. For a state
+ * that Terraform could not save, says what became of it.
  * @param began start of the apply in epoch milliseconds; older deployments are ignored
  */
 export async function explainApplyError(
@@ -44,6 +48,13 @@ export async function explainApplyError(
         "Fix: let that run finish or interrupt it, then repeat this command. Do not disable the lock",
       { cause: error },
     );
+  if (error.transcript.includes(STATE_NOT_PERSISTED)) {
+    // Omit Terraform's own advice, which refers to a state that it printed, and that the supervisor has stored since.
+    const outcome =
+      findMissingState(env, stack)?.message ??
+      `The apply stopped, but the state of ${stack} was recovered, with every change that it made.\nFix: free disk space, and repeat this command`;
+    return new Error(`${error.message.split(STATE_NOT_PERSISTED)[0].trimEnd()}\n${outcome}`, { cause: error });
+  }
   const jobs = parseFailedJobs(error.transcript);
   const nomad = jobs.length > 0 ? connectToNomadWithDeployToken(env, stack) : undefined;
   if (!nomad) return error;

@@ -3,8 +3,10 @@
  * lock) in a synthesized stack's folder.
  */
 import { createHash } from "node:crypto";
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { chmodSync, existsSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { allowInDryRun } from "../../command/write-guard";
+import { replaceFile } from "../replace-file";
 import type { RunResult } from "../run";
 import { terraformBinary } from "./binary";
 
@@ -20,7 +22,6 @@ export const INIT_ARGUMENTS = ["init", "-input=false", "-no-color", "-upgrade"] 
  * Arguments of `terraform plan`. It takes no state lock, because a plan changes nothing and must not block a deploy.
  */
 export const PLAN_ARGUMENTS = ["plan", "-detailed-exitcode", "-input=false", "-no-color", "-lock=false"] as const;
-export const APPLY_ARGUMENTS = ["apply", "-auto-approve", "-input=false", "-no-color"] as const;
 
 export interface ApplyOptions {
   /** Addresses of resources that are destroyed and recreated, as if they were tainted. @default none */
@@ -29,7 +30,7 @@ export interface ApplyOptions {
   readonly targets?: readonly string[];
 }
 
-/** Returns the `-replace` and `-target` arguments for an apply. */
+/** Returns the `-replace` and `-target` arguments for a plan. */
 export function buildReplaceAndTargetArguments({ replace = [], targets = [] }: ApplyOptions): string[] {
   return [...replace.map((address) => `-replace=${address}`), ...targets.map((address) => `-target=${address}`)];
 }
@@ -50,8 +51,7 @@ export async function ensureInitialized(folder: string, init: () => Promise<unkn
   const marker = initMarkerPath(folder);
   if (existsSync(marker) && readFileSync(marker, "utf8") === wanted) return;
   await init();
-  mkdirSync(dirname(marker), { recursive: true });
-  writeFileSync(marker, wanted);
+  allowInDryRun("cache", () => replaceFile(marker, wanted));
 }
 
 function initMarkerPath(folder: string): string {
@@ -71,10 +71,8 @@ export async function savePlan(
   options: readonly string[] = [],
 ): Promise<unknown> {
   const path = resolve(file);
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  rmSync(path, { force: true });
   // Create the file with mode 0600 before Terraform writes to it, so that it is never readable by others.
-  writeFileSync(path, "", { mode: 0o600 });
+  allowInDryRun("temporary", () => replaceFile(path, "", { secret: true }));
   const { status } = await terraform([...PLAN_ARGUMENTS, ...options, `-out=${path}`], [0, PLAN_HAS_CHANGES_STATUS]);
   chmodSync(path, 0o600);
   if (status !== PLAN_HAS_CHANGES_STATUS) return undefined;

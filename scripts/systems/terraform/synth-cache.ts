@@ -2,14 +2,15 @@
  * Synthesizes an environment's stacks into its output folder, reusing the previous output if the inputs are unchanged.
  */
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { SOURCE_ROOT } from "../../../environments/source-root";
 import { parseJson } from "../../command/json";
+import { allowInDryRun } from "../../command/write-guard";
+import { replaceFile } from "../replace-file";
 import { readSynthesizedStacks, type SynthesizedStack } from "./manifest";
 
 export interface SynthResult {
@@ -40,31 +41,35 @@ export async function synthesizeCached(
       JSON.stringify(environment),
       ...readFileContents(synthInputFiles(environment)),
     ]);
-  const texts = (): string =>
-    hashParts(
-      readFileContents(
-        ["manifest.json", ...STACK_IDS.map((stack) => join("stacks", stack, "cdk.tf.json"))].map((file) =>
-          join(folder, file),
-        ),
-      ),
-    );
   const known =
     inputs !== undefined && existsSync(record)
       ? recordSchema.safeParse(parseJson(readFileSync(record, "utf8"))).data
       : undefined;
-  if (known && known.inputs === inputs && known.texts === texts())
-    return { stacks: readSynthesizedStacks(folder), held: known.held };
+  if (known && known.inputs === inputs) {
+    const stacks = readStacksIfComplete(folder);
+    if (stacks && hashStacks(stacks) === known.texts) return { stacks, held: known.held };
+  }
 
   // Import lazily: cdktf takes longer to load than everything else combined.
   const { guardrailCount, synthesizeInPlace } = await import("../../../synth");
-  synthesizeInPlace(environment);
+  // Read the stacks before they reach the output folder, where another command may replace them.
+  let stacks: SynthResult["stacks"] = {};
+  synthesizeInPlace(environment, undefined, undefined, (outdir) => (stacks = readSynthesizedStacks(outdir)));
   const held = guardrailCount();
-  if (inputs !== undefined) {
-    mkdirSync(".gvfx", { recursive: true });
-    writeFileSync(record, JSON.stringify({ inputs, texts: texts(), held }));
-  }
-  return { stacks: readSynthesizedStacks(folder), held };
+  if (inputs !== undefined)
+    allowInDryRun("cache", () => replaceFile(record, JSON.stringify({ inputs, texts: hashStacks(stacks), held })));
+  return { stacks, held };
 }
+
+function readStacksIfComplete(folder: string): SynthResult["stacks"] | undefined {
+  try {
+    return readSynthesizedStacks(folder);
+  } catch {
+    return undefined;
+  }
+}
+
+const hashStacks = (stacks: SynthResult["stacks"]): string => hashParts([JSON.stringify(stacks)]);
 
 /** Returns the files that a synth reads besides the sources and the environment. */
 function synthInputFiles({ nomad, images }: Environment): string[] {

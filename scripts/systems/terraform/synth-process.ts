@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { getGvfxEnvValue } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import { SOURCE_ROOT } from "../../../environments/source-root";
+import { allowInDryRun } from "../../command/write-guard";
 import { run, RunFailed } from "../run";
 
 /**
@@ -15,9 +16,11 @@ import { run, RunFailed } from "../run";
  */
 export async function synthesizeInChildProcess(name: string): Promise<void> {
   try {
-    await run(process.execPath, [join(SOURCE_ROOT, "scripts", "synth.cjs")], {
-      env: { GVFX_ENV: getGvfxEnvValue(name), CDKTF_OUTDIR: outputFolder(name) },
-    });
+    await allowInDryRun("cache", () =>
+      run(process.execPath, [join(SOURCE_ROOT, "scripts", "synth.cjs")], {
+        env: { GVFX_ENV: getGvfxEnvValue(name), CDKTF_OUTDIR: outputFolder(name) },
+      }),
+    );
   } catch (error) {
     const message = error instanceof RunFailed && error.transcript.trim();
     throw message ? new Error(message, { cause: error }) : error;

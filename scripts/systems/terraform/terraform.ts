@@ -1,12 +1,21 @@
-/** Runs Terraform on the synthesized stacks of a real environment or a lab. */
+/**
+ * Runs Terraform on the synthesized stacks of a real environment or a lab. It only ever applies a saved plan, which the
+ * caller has seen or which was checked here (docs/decisions/0038-saved-plans-only.md).
+ */
+import { createHash } from "node:crypto";
+import { readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { z } from "zod";
 import { findMissingState, syncMissingStateGuardFile } from "../../../constructs/state/missing-state";
 import { makeStatesPrivate } from "../../../constructs/state/privacy";
+import { overrideShellSettings } from "../../../constructs/state/shell-settings";
+import { requireNoStrayFiles } from "../../../constructs/state/stack-guard";
+import { ProblemError } from "../../../contracts/problem";
 import type { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { terraformBinary } from "./binary";
+import { planConfiguration } from "./configuration";
 import { clearRemovedBlocks, describeKeptTags, isDeviceTagsAddress, planKeepingDeviceTags } from "./device-tags";
 import { requireExistingState } from "../../../constructs/state/former-states";
 import { createHcpRunWaitReasonLogger } from "./hcp-run-waits";
@@ -14,14 +23,16 @@ import { withInterruptSignal } from "../../command/interrupt";
 import { CommandInterrupted } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { showNotice } from "../../command/notices";
+import { allowInDryRun } from "../../command/write-guard";
 import { buildNoProxyEnv } from "../proxy";
+import { replaceFile } from "../replace-file";
 import { run, RunFailed, type RunResult, type RunOptions } from "../run";
 import { pruneLogsAndGetNewLogPath } from "./log-files";
-import { readSynthesizedStacks } from "./manifest";
+import { readSynthesizedStacks, type TerraformJson } from "./manifest";
 import { explainApplyError } from "./nomad";
 import { TerraformOutputSummarizer, type TerraformSummaryCallbacks } from "./output-summary";
+import { planFilePath, withTemporaryPlanFolder } from "./plan-files";
 import {
-  APPLY_ARGUMENTS,
   PLAN_HAS_CHANGES_STATUS,
   buildReplaceAndTargetArguments,
   INIT_ARGUMENTS,
@@ -31,7 +42,8 @@ import {
   type ApplyOptions,
   type TerraformRunner,
 } from "./stack";
-import { synthesizeCached } from "./synth-cache";
+import { runSupervised, type Supervision } from "./supervised-run";
+import { synthesizeCached, type SynthResult } from "./synth-cache";
 import { buildTerraformCredentialEnv } from "../connect";
 
 export type StackId = (typeof STACK_IDS)[number];
@@ -42,20 +54,50 @@ export type PlatformOrLabStackId = StackId | "lab";
 const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
 
 const outputsSchema = z.record(z.string(), z.object({ value: z.unknown() }));
+const changesSchema = z.object({
+  resource_changes: z
+    .array(z.object({ address: z.string(), change: z.object({ actions: z.array(z.string()) }) }))
+    .default([]),
+});
+
+interface PlanOptions extends TerraformSummaryCallbacks {
+  /** Whether to read the real resources; if not, the configuration is compared only with the state. @default true */
+  readonly refresh?: boolean;
+  /** The configuration that the plan must have. @default that of {@link Terraform.synthesize}, if it was called */
+  readonly synthesized?: TerraformJson;
+}
 
 /** Options of an apply or destroy. `onLine` receives Terraform's full output; `say` and `notify` get a summary. */
 type ChangeOptions = Pick<RunOptions, "onLine" | "signal"> & TerraformSummaryCallbacks;
 
+type LaunchOptions = Omit<RunOptions, "cwd" | "env"> & { readonly supervision?: Supervision };
+
+const applyArguments = (plan: string): string[] => ["apply", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG, plan];
+const planKey = (stack: string, file: string): string => `${stack} ${resolve(file)}`;
+
 /** The Terraform operations needed by a command that deploys stacks itself. */
 export type TerraformDeployOperations = Pick<
   Terraform,
-  "synthesize" | "hasChanges" | "plan" | "apply" | "addresses" | "deployed" | "outputs" | "commandIn" | "gvfx"
+  | "synthesize"
+  | "configurationDigest"
+  | "hasChanges"
+  | "plan"
+  | "apply"
+  | "addresses"
+  | "deployed"
+  | "outputs"
+  | "commandIn"
+  | "gvfx"
 >;
 
 export class Terraform {
   /** The command line that invokes gvfx for this environment, for messages. */
   readonly gvfx: string;
   private readonly shownWarnings = new Set<string>();
+  /** The result of the last {@link synthesize}. */
+  private synthesized: SynthResult["stacks"] | undefined;
+  /** The content of each plan file as {@link plan} or {@link show} returned it, by stack and path. */
+  private readonly seenPlans = new Map<string, Buffer>();
 
   constructor(private readonly env: Environment) {
     this.gvfx = gvfxInvocation(env.name);
@@ -70,17 +112,25 @@ export class Terraform {
     return `${terraformBinary()} -chdir=${this.folder(stack)}`;
   }
 
-  /** Synthesizes the stacks from the current environment and its files. */
+  /** Synthesizes the stacks from the current environment and its files. Later plans must have this configuration. */
   async synthesize(): Promise<void> {
-    await synthesizeCached(this.env);
+    this.synthesized = (await synthesizeCached(this.env)).stacks;
+  }
+
+  private configuration(stack: PlatformOrLabStackId): TerraformJson {
+    return (this.synthesized ?? readSynthesizedStacks(outputFolder(this.env.name)))[stack].terraform;
+  }
+
+  /** Returns a hash of a stack's synthesized configuration. */
+  configurationDigest(stack: PlatformOrLabStackId): string {
+    return createHash("sha256")
+      .update(JSON.stringify(this.configuration(stack)))
+      .digest("hex");
   }
 
   /** Returns the Terraform addresses of a stack's resources whose cdktf construct path matches `path`. */
   addresses(stack: PlatformOrLabStackId, path: RegExp): readonly string[] {
-    const resources = Object.entries(
-      readSynthesizedStacks(outputFolder(this.env.name))[stack].terraform.resource ?? {},
-    );
-    return resources
+    return Object.entries(this.configuration(stack).resource ?? {})
       .flatMap(([type, blocks]) =>
         Object.entries(blocks).flatMap(([name, block]) =>
           path.test(block["//"]?.metadata?.path ?? "") ? [`${type}.${name}`] : [],
@@ -91,9 +141,13 @@ export class Terraform {
 
   /** Runs `terraform init` for a stack, unless it is already initialized with the same providers. */
   async init(stack: PlatformOrLabStackId, output: TerraformSummaryCallbacks = {}): Promise<void> {
+    this.requireState(stack);
+    await this.prepare(stack, output);
+  }
+
+  private requireState(stack: PlatformOrLabStackId): void {
     const missing = findMissingState(this.env, stack);
     if (missing) throw missing;
-    await this.prepare(stack, output);
   }
 
   private async prepare(
@@ -101,6 +155,7 @@ export class Terraform {
     { say = showNotice, notify }: TerraformSummaryCallbacks,
   ): Promise<void> {
     requireExistingState(this.env, stack);
+    requireNoStrayFiles(this.folder(stack));
     // If the stack's state was missing during synthesis, the synthesized stack makes `terraform plan` fail. Remove that
     // safeguard, because the state may have been restored since.
     syncMissingStateGuardFile(this.folder(stack), undefined);
@@ -111,64 +166,140 @@ export class Terraform {
   }
 
   /** Runs a read-only command. Its output is not logged: it may hold secrets. */
-  async runReadOnly(
-    stack: PlatformOrLabStackId,
-    args: readonly string[],
-    accept: readonly number[] = [0],
-  ): Promise<RunResult> {
+  async runReadOnly(stack: PlatformOrLabStackId, args: readonly ["show" | "output", ...string[]]): Promise<RunResult> {
     await this.init(stack);
-    return this.terraform(stack, args, { accept });
+    return this.terraform(stack, args, {});
   }
 
   /** Whether a deploy would change anything. */
-  async hasChanges(stack: PlatformOrLabStackId): Promise<boolean> {
-    return (
-      (await this.runReadOnly(stack, PLAN_ARGUMENTS, [0, PLAN_HAS_CHANGES_STATUS])).status === PLAN_HAS_CHANGES_STATUS
-    );
+  hasChanges(stack: PlatformOrLabStackId): Promise<boolean> {
+    return planConfiguration(this.folder(stack), this.synthesized?.[stack].terraform, async () => {
+      await this.init(stack);
+      const { status } = await this.terraform(stack, PLAN_ARGUMENTS, { accept: [0, PLAN_HAS_CHANGES_STATUS] });
+      return status === PLAN_HAS_CHANGES_STATUS;
+    });
   }
 
   /**
    * Saves a stack's plan to a file, for {@link applyPlan}.
-   * @param options.refresh whether to read the real resources; if not, the configuration is compared only with the
-   * state.
-   * @default true
    * @returns the plan as printed by `terraform show -json`; undefined if there are no changes
    */
-  async plan(
+  plan(
     stack: PlatformOrLabStackId,
     file: string,
-    { refresh = true, ...output }: { readonly refresh?: boolean } & TerraformSummaryCallbacks = {},
+    { refresh = true, synthesized = this.synthesized?.[stack].terraform, ...output }: PlanOptions = {},
   ): Promise<unknown> {
-    await this.init(stack, output);
     // Never log `terraform show -json`, which prints sensitive values.
     const terraform: TerraformRunner = (args, accept) =>
       args[0] === "plan" ? this.runLogged(stack, args, { accept, ...output }) : this.terraform(stack, args, { accept });
-    const plan = (): Promise<unknown> => savePlan(terraform, file, refresh ? [] : ["-refresh=false"]);
-    // Without a refresh, the state may still list a device that has left the tailnet.
-    if (stack !== "foundation" || !refresh) return plan();
-    return planKeepingDeviceTags({ folder: this.folder(stack), plan, notify: output.notify ?? showNotice });
-  }
-
-  /** Returns a saved plan as printed by `terraform show -json`. */
-  async show(stack: PlatformOrLabStackId, file: string): Promise<unknown> {
-    return JSON.parse((await this.runReadOnly(stack, ["show", "-json", resolve(file)])).output) as unknown;
-  }
-
-  /** Applies a saved plan. Terraform refuses it when the state has changed since. */
-  async applyPlan(stack: PlatformOrLabStackId, file: string, options: ChangeOptions = {}): Promise<void> {
-    await this.init(stack, options);
-    await this.change(stack, ["apply", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG, resolve(file)], options);
-  }
-
-  /** Applies a stack without showing a plan for review. For commands whose changes are known in advance. */
-  async apply(stack: PlatformOrLabStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
-    await this.init(stack);
-    // Let the apply finish despite an interrupt: stopping could leave a replaced resource destroyed but not yet
-    // recreated.
-    await this.change(stack, [...APPLY_ARGUMENTS, LOCK_TIMEOUT_FLAG, ...buildReplaceAndTargetArguments(options)], {
-      onLine: options.onLine,
-      finish: true,
+    return this.withPrivatePlanFile(stack, async (own) => {
+      const save = (): Promise<unknown> => savePlan(terraform, own, refresh ? [] : ["-refresh=false"]);
+      const plan = await planConfiguration(this.folder(stack), synthesized, async () => {
+        await this.init(stack, output);
+        // If planning fails, an earlier plan must not pass for its result.
+        rmSync(file, { force: true });
+        // Without a refresh, the state may still list a device that has left the tailnet.
+        if (stack !== "foundation" || !refresh) return save();
+        return planKeepingDeviceTags({ folder: this.folder(stack), plan: save, notify: output.notify ?? showNotice });
+      });
+      const content = readFileSync(own);
+      allowInDryRun("requested", () => replaceFile(file, content, { secret: true }));
+      this.seenPlans.set(planKey(stack, file), content);
+      return plan;
     });
+  }
+
+  /** Returns a saved plan as printed by `terraform show -json`, for {@link applyPlan}. */
+  show(stack: PlatformOrLabStackId, file: string): Promise<unknown> {
+    return this.withPrivatePlanFile(stack, async (own) => {
+      const content = readFileSync(file);
+      allowInDryRun("temporary", () => replaceFile(own, content, { secret: true }));
+      const { output } = await this.runReadOnly(stack, ["show", "-json", own]);
+      this.seenPlans.set(planKey(stack, file), content);
+      return JSON.parse(output) as unknown;
+    });
+  }
+
+  /**
+   * Applies the plan that {@link plan} or {@link show} last returned for `file`, whatever the file or the stack's
+   * folder holds by now. Terraform refuses the plan if the state has changed since.
+   */
+  async applyPlan(stack: PlatformOrLabStackId, file: string, options: ChangeOptions = {}): Promise<void> {
+    const content = this.seenPlans.get(planKey(stack, file));
+    if (!content) throw new Error(`${file} was neither planned nor shown for ${stack}, so it was not applied`);
+    this.requireState(stack);
+    await this.withPrivatePlanFile(stack, async (own) => {
+      replaceFile(own, content, { secret: true });
+      await this.change(stack, applyArguments(own), options);
+    });
+  }
+
+  /**
+   * Plans and applies without review, for commands whose changes are known in advance. The plan must have the
+   * configuration of {@link synthesize}. If that was not called, it may change only the resources in `replace`.
+   * @throws ProblemError "stack-resynthesized" or "unexpected-changes", before any change
+   */
+  async apply(stack: PlatformOrLabStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
+    const synthesized = this.synthesized?.[stack].terraform;
+    // Plan and apply to the end despite an interrupt: stopping could leave a replaced resource destroyed but not yet
+    // recreated.
+    const finish = { onLine: options.onLine, finish: true };
+    await withInterruptSignal(() =>
+      this.withPrivatePlanFile(stack, async (own) => {
+        const hasChanges = await planConfiguration(this.folder(stack), synthesized, async () => {
+          await this.init(stack);
+          return this.planUnderLock(stack, own, buildReplaceAndTargetArguments(options), finish);
+        });
+        if (!hasChanges) return;
+        if (!synthesized) await this.requireOnlyReplacements(stack, own, options.replace ?? []);
+        await this.change(stack, applyArguments(own), finish);
+      }),
+    );
+  }
+
+  private async requireOnlyReplacements(
+    stack: PlatformOrLabStackId,
+    file: string,
+    replace: readonly string[],
+  ): Promise<void> {
+    const { output } = await this.terraform(stack, ["show", "-json", file], { ownGroup: true });
+    const addresses = changesSchema
+      .parse(JSON.parse(output))
+      .resource_changes.filter(({ change }) => !["no-op", "read"].includes(change.actions.join()))
+      .map(({ address }) => address)
+      .filter((address) => !replace.includes(address));
+    if (addresses.length === 0) return;
+    throw new ProblemError(
+      "unexpected-changes",
+      { stack, addresses },
+      `The plan of ${stack} also changes ${addresses.join(", ")}, so it was not applied.\n` +
+        `Fix: review and deploy those changes first: ${this.gvfx} deploy ${stack}`,
+    );
+  }
+
+  /** Saves a plan once no other run holds the state lock, and returns whether it has changes. */
+  private async planUnderLock(
+    stack: PlatformOrLabStackId,
+    file: string,
+    args: readonly string[],
+    options: ChangeOptions & { readonly finish?: boolean },
+  ): Promise<boolean> {
+    const plan = [
+      "plan",
+      "-detailed-exitcode",
+      "-input=false",
+      "-no-color",
+      LOCK_TIMEOUT_FLAG,
+      ...args,
+      `-out=${file}`,
+    ];
+    const { status } = await this.change(stack, plan, { ...options, accept: [0, PLAN_HAS_CHANGES_STATUS] });
+    return status === PLAN_HAS_CHANGES_STATUS;
+  }
+
+  /** Calls `use` with the absolute path for a plan file that no other command reads or writes. */
+  private withPrivatePlanFile<T>(stack: PlatformOrLabStackId, use: (file: string) => Promise<T>): Promise<T> {
+    return withTemporaryPlanFolder(this.env, (folder) => use(resolve(planFilePath(folder, stack))));
   }
 
   /** Runs `terraform untaint`, so the next apply keeps a resource whose creation failed instead of replacing it. */
@@ -179,11 +310,15 @@ export class Terraform {
     });
   }
 
+  /** Applies a destroy plan, which can only delete what the state lists. */
   async destroy(stack: PlatformOrLabStackId, say?: (line: string) => void): Promise<void> {
     // Skip the check for a missing Terraform state: destroying an empty state is harmless, and normal on a second run.
     await this.prepare(stack, { say });
     if (stack === "foundation") await this.forgetDeviceTags(say);
-    await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG], { say });
+    await this.withPrivatePlanFile(stack, async (own) => {
+      if (await this.planUnderLock(stack, own, ["-destroy"], { say }))
+        await this.change(stack, applyArguments(own), { say });
+    });
   }
 
   /** Removes the nodes' tags from foundation's state, because Tailscale would refuse to delete them. */
@@ -220,9 +355,9 @@ export class Terraform {
   }
 
   /**
-   * Runs an apply or a destroy. SIGHUP, a second SIGINT or a closed pipe would end Terraform before it writes its state
-   * and releases its lock. So Terraform runs in its own process group; on an interrupt, this method sends it one SIGINT
-   * and waits for it to exit.
+   * Runs a command that locks the state. SIGHUP, a second SIGINT or a closed pipe would end Terraform before it writes
+   * its state and releases its lock, so it runs under a supervisor. On an interrupt, this method sends Terraform one
+   * SIGINT and waits for it to exit.
    * @param options.signal interrupts Terraform, in place of this process's own interrupt signals
    * @param options.finish let Terraform run to its end after an interrupt.
    * @default false
@@ -230,14 +365,21 @@ export class Terraform {
   private change(
     stack: PlatformOrLabStackId,
     args: readonly string[],
-    { finish, ...options }: ChangeOptions & { readonly finish?: boolean },
-  ): Promise<void> {
+    { finish = false, ...options }: ChangeOptions & Pick<RunOptions, "accept"> & { readonly finish?: boolean },
+  ): Promise<RunResult> {
     return withInterruptSignal(async (interrupt) => {
       const signal = finish ? undefined : (options.signal ?? interrupt);
       if (signal?.aborted) throw new CommandInterrupted(`interrupted before ${stack} was changed`);
       const began = Date.now();
+      const { backend } = this.env;
+      const supervision = {
+        state: backend.kind === "local" ? join(backend.folder, `${stack}.tfstate`) : undefined,
+        finish,
+        notify: options.notify ?? options.say ?? showNotice,
+      };
+      let result: RunResult;
       try {
-        await this.runLogged(stack, args, { ...options, signal, ownGroup: true });
+        result = await this.runLogged(stack, args, { ...options, signal, supervision });
       } catch (error) {
         if (!signal?.aborted) throw await explainApplyError(this.env, stack, error, began);
         throw new CommandInterrupted(
@@ -252,6 +394,7 @@ export class Terraform {
       // next stack.
       if (signal?.aborted && !options.signal)
         throw new CommandInterrupted(`interrupted after Terraform finished ${stack}`);
+      return result;
     });
   }
 
@@ -259,12 +402,12 @@ export class Terraform {
   private async runLogged(
     stack: PlatformOrLabStackId,
     args: readonly string[],
-    { say, notify, onLine, ...options }: ChangeOptions & Pick<RunOptions, "accept" | "ownGroup">,
+    { say, notify, onLine, ...options }: ChangeOptions & Pick<LaunchOptions, "accept" | "supervision">,
   ): Promise<RunResult> {
     const [command] = args;
     const log = pruneLogsAndGetNewLogPath(this.env.name, stack, command);
     const summary = new TerraformOutputSummarizer(`${stack} ${command}`, { say, notify }, this.shownWarnings);
-    if (command === "apply" || command === "destroy") summary.notify(`Terraform's full log: ${log}`);
+    if (command === "apply") summary.notify(`Terraform's full log: ${log}`);
     try {
       const read = (line: string): void => {
         onLine?.(line);
@@ -280,19 +423,29 @@ export class Terraform {
     }
   }
 
-  /** @param onWait receives the reason for which a run waits in HCP Terraform */
+  /**
+   * Starts Terraform; nothing else does. Every command that locks the state has `supervision`, and no dry run may run
+   * one. The others only read, or fill the provider cache.
+   * @param onWait receives the reason for which a run waits in HCP Terraform
+   */
   private terraform(
     stack: PlatformOrLabStackId,
     args: readonly string[],
-    { onLine, ...options }: Omit<RunOptions, "cwd" | "env">,
+    { onLine, supervision, ...options }: LaunchOptions,
     onWait: (line: string) => void = showNotice,
   ): Promise<RunResult> {
     const waits = this.env.backend.kind === "hcp" ? createHcpRunWaitReasonLogger(stack, onWait) : undefined;
-    return run(terraformBinary(), args, {
+    const launch = () => ({
       ...options,
       onLine: waits === undefined ? onLine : (line: string): void => (onLine?.(line), waits(line)),
       cwd: this.folder(stack),
-      env: { ...buildNoProxyEnv(), ...buildTerraformCredentialEnv(this.env, stack) },
+      env: {
+        ...overrideShellSettings(this.env, process.env),
+        ...buildNoProxyEnv(),
+        ...buildTerraformCredentialEnv(this.env, stack),
+      },
     });
+    if (supervision) return runSupervised(terraformBinary(), args, launch(), supervision);
+    return allowInDryRun("read", () => run(terraformBinary(), args, launch()));
   }
 }

@@ -14,6 +14,12 @@ export class FileDouble implements KeyRotationStateFile {
   write(rotation: Rotation): void {
     this.rotation = rotation;
   }
+  digest: string | undefined;
+  readonly checked = {
+    path: ".gvfx/production/rotation-configuration",
+    read: (): string | undefined => this.digest,
+    write: (digest: string | undefined): void => void (this.digest = digest),
+  };
 }
 
 /** Double of Nomad's management tokens, and of whether another may be created. */
@@ -68,6 +74,9 @@ export class DeployerDouble implements TerraformDeployOperations {
 
   async synthesize(): Promise<void> {
     this.synthesized = this.file.read();
+  }
+  configurationDigest(): string {
+    return JSON.stringify([this.synthesized, this.pending]);
   }
   async hasChanges(): Promise<boolean> {
     return this.pending || JSON.stringify(this.synthesized) !== JSON.stringify(this.deployedRotation);

@@ -17,7 +17,8 @@ const frame = createCommandActionFactory(
 const command = new Command().action(
   frame(async ({ env, write: onLine, signal }) => {
     const terraform = new Terraform(env);
-    if (mode === "rotate") return terraform.apply("foundation", { onLine });
+    const replace = ["first", "slow", "last"].map((name) => `terraform_data.${name}`);
+    if (mode === "rotate") return terraform.apply("foundation", { onLine, replace });
     await terraform.plan("foundation", "plan");
     if (mode === "prompt" && (await promptLine("waiting-2? ")) === "") return 130;
     await terraform.applyPlan("foundation", "plan", { onLine, signal: mode === "lab up" ? undefined : signal });
