@@ -15,6 +15,7 @@ test.each([
 
 test("findUnwritableConsulKeys lists a key for which Consul returns 403, and throws when Consul returns 500", async () => {
   const kv = {
+    mayWrite: () => Promise.reject(new Error("only a dry run queries the authorizer")),
     compareAndSet: (key: string): Promise<boolean> =>
       key === "open" ? Promise.resolve(false) : Promise.reject(new UnexpectedResponse(Number(key), "Consul")),
   };
