@@ -67,7 +67,8 @@ export const dataMoveSchema = z.strictObject({
   ),
   /**
    * Archives Convex's `bingx_*` tables on the app nodes instead of importing them, which shortens the data move's
-   * downtime. Requires market data in Postgres. If omitted, everything is imported.
+   * downtime. Requires market data in Postgres. If omitted, they are archived if the app reads market data from Postgres
+   * on both the legacy host and the platform.
    */
   archiveMarketData: z.boolean().optional(),
   /**

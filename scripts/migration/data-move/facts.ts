@@ -28,7 +28,7 @@ export interface DataMoveStepResults {
     /** The data move verdict and JSON report that Consul held before this move. */
     readonly evidence: { readonly verdict: string | null; readonly record: string | null };
     readonly timescale: boolean;
-    /** Set if `dataMove.archiveMarketData` was enabled at the preflight. Changing it later does not affect the move. */
+    /** Set if the preflight decided to archive the market tables. Later changes of settings do not affect the move. */
     readonly archive?: true;
     /** Timescale's continuous aggregates and policies, which are not moved. */
     readonly leftBehind?: readonly string[];
@@ -72,9 +72,9 @@ export interface DataMoveStepResults {
   readonly stop: Record<string, never>;
   readonly quiet: { readonly counts: Readonly<Record<string, number>>; readonly newestRun: string | null };
   readonly export: ExportedSnapshot & {
-    /** The snapshot without market data rows. Set only with `dataMove.archiveMarketData`. */
+    /** The snapshot without market data rows. Set only if they are archived. */
     readonly imported?: ExportedSnapshot;
-    /** Position in legacy Convex's change log just before the export. Set only with `dataMove.archiveMarketData`. */
+    /** Position in legacy Convex's change log just before the export. Set only if tables are archived. */
     readonly legacyMarker?: ChangeLogCheckpoint;
   };
   readonly import: Record<string, never>;

@@ -3,6 +3,7 @@ import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { formatPostImportBackupResult, type ImportBackupResult } from "../../data/convex/import-backup";
 import { formatDuration } from "../../command/format";
 import type { TradingHaltEstimate } from "./estimate";
+import type { DataMoveStepResults } from "./facts";
 import type { JournalEntry } from "./journal";
 import { selectLatestTradingHaltEstimate } from "./measurements";
 import { HALT_TRADING_FOR_UNDO_STEP_ID, replayJournal, hasLegacyRestartBegun, type JournalState } from "./state";
@@ -35,6 +36,8 @@ export interface DataMoveStatusSummary {
   readonly estimate: TradingHaltEstimate | undefined;
   /** The state of the backups after the import, once the move has checked it. */
   readonly backup: ImportBackupResult | undefined;
+  /** The verified copies of the complete export, if the market tables were archived. */
+  readonly archive?: readonly string[];
   /**
    * The trading halt left by undoing the move after legacy had restarted on the platform's Convex. It may have ended
    * since: the journal does not record that.
@@ -76,6 +79,7 @@ export function computeDataMoveStatus(
   };
   const isOngoing = state === "open" || state === "undoing";
   const open = isOngoing ? now.toISOString() : entries.at(-1)!.at;
+  const copies = (done.get("archive") as DataMoveStepResults["archive"] | undefined)?.copies ?? [];
   return {
     move: start.move,
     state,
@@ -104,6 +108,7 @@ export function computeDataMoveStatus(
     stoppedSeconds: secondsBetween(from.stopped, until.stopped ?? open),
     estimate: selectLatestTradingHaltEstimate(Object.fromEntries(done)),
     backup: done.get("backup") as ImportBackupResult | undefined,
+    ...(copies.length > 0 && { archive: copies }),
     halt: rewindHalt,
     next: nextCommands(journalState, commands),
   };
@@ -138,6 +143,7 @@ export function formatStatus(status: DataMoveStatusSummary): string {
           `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatDuration(took * 1_000)}`}`,
       ),
     ...formatTradingHaltDurations(status),
+    ...(status.archive ?? []).map((copy) => `  market tables archived in ${copy}`),
     ...(status.backup && status.state === "finished" ? formatPostImportBackupResult(status.backup) : []).map(
       (line) => `  ${line}`,
     ),

@@ -1,5 +1,5 @@
 /**
- * Implements `dataMove.archiveMarketData`: imports a snapshot without the market data rows, and archives the complete
+ * Archives the market tables (../archive-decision.ts): imports a snapshot without their rows, and keeps the complete
  * snapshot on the app nodes.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -41,7 +41,7 @@ export async function createSnapshotWithoutMarketData(
  */
 export const copyFullSnapshotToNodesStep: DataMoveStep<"archive"> = {
   id: "archive",
-  title: "With archiveMarketData, copy the complete export to both app nodes",
+  title: "If market tables are archived, copy the complete export to both app nodes",
   phase: "thaw",
   async run({ clients, fact, move, say }) {
     const copies = fact("export").imported ? await clients.storage.keepArchive(fact("export"), `${move}.zip`) : [];

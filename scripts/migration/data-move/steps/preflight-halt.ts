@@ -2,6 +2,12 @@
 import { POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import { describeSqliteExport, type SqliteExportPlan } from "../../../data/convex/sqlite-export";
 import { formatDuration } from "../../../command/format";
+import {
+  decideArchive,
+  describeArchiveDecision,
+  type ArchiveDecision,
+  type ArchiveEvidence,
+} from "../archive-decision";
 import { ARCHIVED_MARKET_DATA_TABLES, estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-format";
 import {
@@ -21,10 +27,8 @@ import { measureDataSize } from "./capacity";
  */
 export interface TradingHaltForecast {
   readonly estimate?: TradingHaltEstimate;
-  /**
-   * Estimated halt without and with `dataMove.archiveMarketData`. Set only if Convex has market data rows that the app
-   * does not read.
-   */
+  readonly archive?: ArchiveDecision;
+  /** Estimated halt without and with the archive. Set only if Convex has market data rows that the app does not read. */
   readonly alternatives?: { readonly fullSeconds: number; readonly archiveSeconds: number };
   readonly risk?: TradingHaltRisk;
   readonly unreadRows?: ObsoleteConvexTableRowCounts;
@@ -34,8 +38,7 @@ export interface TradingHaltForecast {
   readonly estimateError?: string;
 }
 
-interface LegacyData {
-  readonly counts: ReadonlyMap<string, number>;
+interface LegacyData extends ArchiveEvidence {
   readonly sqlite: SqliteExportPlan | undefined;
   readonly movesPostgres: boolean;
 }
@@ -47,30 +50,36 @@ export async function forecastTradingHalt(
     options,
     measurements = [],
   }: Pick<DataMoveStepContext, "clients" | "settings" | "options" | "measurements">,
-  { counts, sqlite, movesPostgres }: LegacyData,
+  legacy: LegacyData,
 ): Promise<TradingHaltForecast> {
+  const { counts, sqlite, movesPostgres } = legacy;
+  const archive = decideArchive(settings, legacy);
   const size = {
     ...(await measureDataSize(clients, counts, movesPostgres)),
     ...(sqlite && { reloadedRows: sqlite.reloadedRows }),
   };
   const full = estimateTradingHalt(size, settings.quietFor, measurements);
   const unreadRows = countObsoleteConvexTableRows(counts, settings.switchesOn);
-  const findings = { sqlite, unreadRows, risk: await assessTradingHaltRisk(clients.api, options.appCannotTrade) };
-  if (!settings.archiveMarketData && !unreadRows[POSTGRES_STORAGE_FLAGS.marketData])
-    return { ...findings, estimate: full };
+  const findings = {
+    archive,
+    sqlite,
+    unreadRows,
+    risk: await assessTradingHaltRisk(clients.api, options.appCannotTrade),
+  };
+  if (!archive.archived && !unreadRows[POSTGRES_STORAGE_FLAGS.marketData]) return { ...findings, estimate: full };
   const imported = await clients.source.size(
     new Map([...counts].filter(([table]) => !ARCHIVED_MARKET_DATA_TABLES.includes(table))),
   );
-  const archive = estimateTradingHalt({ ...size, imported }, settings.quietFor, measurements);
+  const reduced = estimateTradingHalt({ ...size, imported }, settings.quietFor, measurements);
   return {
     ...findings,
-    estimate: settings.archiveMarketData ? archive : full,
-    alternatives: { fullSeconds: full.seconds, archiveSeconds: archive.seconds },
+    estimate: archive.archived ? reduced : full,
+    alternatives: { fullSeconds: full.seconds, archiveSeconds: reduced.seconds },
   };
 }
 
 export function describeHaltEstimate(
-  { estimate, alternatives, risk, unreadRows = {}, sqlite, estimateError }: TradingHaltForecast,
+  { estimate, archive, alternatives, risk, unreadRows = {}, sqlite, estimateError }: TradingHaltForecast,
   settings: DataMoveSettings,
 ): string[] {
   if (!estimate)
@@ -80,9 +89,10 @@ export function describeHaltEstimate(
     ...formatEstimate(estimate, settings),
     ...(alternatives
       ? [
-          `  A full import: ${format(alternatives.fullSeconds)}. With dataMove.archiveMarketData: ${format(alternatives.archiveSeconds)}.`,
+          `  A full import: ${format(alternatives.fullSeconds)}. With the market tables archived: ${format(alternatives.archiveSeconds)}.`,
         ]
       : []),
+    ...(archive ? describeArchiveDecision(archive) : []),
     ...(sqlite ? [describeSqliteExport(sqlite)] : []),
     ...(risk ? describeTradingHaltRisk(risk) : []),
     ...describeObsoleteConvexTableRows(unreadRows),
