@@ -4,7 +4,7 @@ import { basename, dirname, join } from "node:path";
 import { App } from "cdktf";
 import { RESOURCE_RULES, findSecretsInStackJson } from "./constructs/guardrails/guardrails";
 import { JOB_RULES } from "./constructs/guardrails/rules";
-import { guardCdktfCli, requireJsonOutput } from "./constructs/state/cdktf-cli";
+import { guardCdktfCli, requireJsonOutput, requireNoFilesToLose } from "./constructs/state/cdktf-cli";
 import { clearForeignBackendCache } from "./constructs/state/initialization";
 import { findMissingState, syncMissingStateGuardFile } from "./constructs/state/missing-state";
 import { resolveOutputFolder, stackFiles, synthesizeToOutputFolder } from "./constructs/state/output-folder";
@@ -78,6 +78,7 @@ export function synthesizeInPlace(
   makeStatesPrivate(environment, folder);
   for (const stack of STACK_IDS)
     syncMissingStateGuardFile(join(folder, "stacks", stack), findMissingState(environment, stack, folder));
+  if (cdktfOutdir !== undefined) requireNoFilesToLose(cdktfOutdir, folder, process.env);
   return folder;
 }
 

@@ -84,6 +84,16 @@ test.each([
   expectRefusal(result, fix);
 });
 
+test("cdktf is stopped before it deletes the folder of a former stack that holds a state", () => {
+  const former = at("cdktf.out/stacks/former");
+  mkdirSync(former);
+  writeFileSync(join(former, "terraform.tfstate"), "a state");
+  const result = cdktf("synth");
+  expect(readdirSync(former)).toEqual(["terraform.tfstate"]);
+  rmSync(former, { recursive: true });
+  expectRefusal(result, "move what you need");
+});
+
 test("gvfx's own synth ignores TF_WORKSPACE, and every stack gets the guard for --skip-synth", () => {
   expect(node(["scripts/synth.cjs"], { TF_WORKSPACE: "left-over" })).toEqual({ status: 0, output: "" });
   expect(Object.keys(readOutput()).filter((name) => name.endsWith("state-guard.tf.json"))).toHaveLength(4);

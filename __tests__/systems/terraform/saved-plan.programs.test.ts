@@ -1,6 +1,7 @@
 /** The real Terraform applies only the plan that was shown or checked, whatever other commands write meanwhile. */
 import { copyFileSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { deployStack } from "../../../scripts/deploy/deploy";
 import { planCertificateRotation } from "../../../scripts/keys/rotation/certificates";
 import { withDryRun } from "../../../scripts/command/write-guard";
 import type { RunnableProcedureStep } from "../../../scripts/procedure/step";
@@ -38,6 +39,15 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a saved p
     writeStack(KEY);
     await rotate();
     expect(readFileSync(STATE, "utf8")).not.toBe(before);
+    expect(storedResources()).toEqual(["key"]);
+  });
+
+  test("a deploy without a prompt applies what it synthesized, and not an edit that was previewed since", async () => {
+    const options = { terraform: createTerraform(), synthesized: writeStack(KEY), say: () => undefined };
+    writeStack({ previewed: {} });
+    await expect(deployStack(localEnvironment, "foundation", options)).rejects.toThrow(problem("stack-resynthesized"));
+    writeStack(KEY);
+    await deployStack(localEnvironment, "foundation", options);
     expect(storedResources()).toEqual(["key"]);
   });
 
