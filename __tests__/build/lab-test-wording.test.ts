@@ -18,7 +18,7 @@ import { grantSwitches, loosenRules, shortenResolution } from "../e2e/support/al
 import { createSecretValues, formatDotenv } from "../e2e/support/rotation-values";
 import { findRepair } from "../e2e/support/runbook-reconcile";
 import { findFaultStatement } from "../market-data/support/fault-guide";
-import { fillInBucket, findStep } from "./docs/support/checklist-page";
+import { findStep } from "./docs/support/checklist-page";
 import { readReadmeCommands } from "./docs/support/readme-commands";
 
 const PRODUCT_FOLDERS = ["constructs", "contracts", "environments", "lab", "runtime", "scripts", "stacks"];
@@ -141,14 +141,6 @@ test.each<[string, RegExp, (first: string, second: string) => unknown]>([
   const found = [...readFileSync(`__tests__/e2e/${name}.e2e.test.ts`, "utf8").matchAll(calls)];
   expect(found).not.toEqual([]);
   for (const [, first, second] of found) expect(find(first, second)).toBeTruthy();
-});
-
-test("the lab tests fill in every placeholder of the checklist's init command", () => {
-  const [command] = findStep("init").commands;
-  // A secret's name is in capitals too, and stays.
-  const placeholder = /(?<!secret=)\b[A-Z][A-Z\d_]+\b/;
-  expect(command).toMatch(placeholder);
-  expect(fillInBucket(command, "https://s3.gold.test/backups")).not.toMatch(placeholder);
 });
 
 test("gvfx secrets accepts the .env text that the rotation test supplies", () => {

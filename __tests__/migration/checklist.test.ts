@@ -15,8 +15,13 @@ import {
   readMigrationProgress,
   type MigrationProgress,
 } from "../../scripts/migration/checklist/progress";
+import { markWorkComplete } from "../../scripts/command/completion";
+import { listStateFiles } from "../../scripts/keys/kit/files";
+import { ConsulCluster } from "../../scripts/systems/consul/cluster";
+import { put, stateText } from "../keys/kit/support/fixture";
+import { createProgram } from "../../scripts/registry";
 import { loadEnvironmentIfMigrating } from "../../scripts/migration/hooks";
-import type { MigrationMilestone } from "../../scripts/migration/checklist/steps";
+import { CHECKLIST, type MigrationMilestone } from "../../scripts/migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/support/checklist-page";
 import { colocated } from "../environments/support/colocated";
 import { withRealMachines } from "../environments/support/real-machines";
@@ -27,7 +32,7 @@ const progress = (milestones: MigrationMilestone[], passed: string[] = []) => ({
   passed,
 });
 const stepNumber = (text = "") => Number(/^Next: step (\d+) /m.exec(text)?.[1]);
-const BEFORE_CUTOVER: MigrationMilestone[] = ["deployed", "baseline", "moved", "kit"];
+const BEFORE_CUTOVER: MigrationMilestone[] = ["deployed", "baseline", "moved", "kit", "current-kit"];
 const LOCAL_CHECKS = ["alerts test", "data backfill --gold", "data backups --from s3"];
 
 test("docs/migrate.md has at most 900 words, and each step says what to expect, whether trading stops and how to undo it", () => {
@@ -40,10 +45,12 @@ test("docs/migrate.md has at most 900 words, and each step says what to expect, 
 
 test.each<[MigrationMilestone[], string[], string]>([
   [[], [], "images build"],
-  [["deployed"], [], "alerts test"],
-  [["deployed"], ["alerts test"], "perf --side legacy --record"],
-  [["deployed", "baseline", "moved"], ["alerts test"], "data backfill --gold"],
-  [["deployed", "baseline", "moved"], LOCAL_CHECKS, "kit create"],
+  [["deployed"], [], "kit create ~/gvfx-deployed.age"],
+  [["deployed", "kit"], [], "alerts test"],
+  [["deployed", "kit"], ["alerts test"], "perf --side legacy --record"],
+  [["deployed", "kit", "baseline"], ["alerts test"], "data backups --from s3"],
+  [["deployed", "kit", "baseline", "moved"], ["alerts test", "data backups --from s3"], "data backfill --gold"],
+  [["deployed", "kit", "baseline", "moved"], LOCAL_CHECKS, "kit create ~/gvfx-before-cutover.age"],
   [BEFORE_CUTOVER, LOCAL_CHECKS, "cutover run"],
   // The baseline can no longer be recorded.
   [["deployed", "moved", "kit", "cut-over"], LOCAL_CHECKS, "smoke"],
@@ -56,32 +63,80 @@ test.each<[MigrationMilestone[], string[], string]>([
   },
 );
 
-test.each([
-  ["alerts test", {}, 0, ["alerts test"]],
-  ["alerts test", {}, 1, []],
-  ["data backups", { from: "local" }, 0, []],
-  ["data backups", { from: "s3" }, 0, ["data backups --from s3"]],
-  // Before the cutover, it says nothing about the result.
-  ["smoke", {}, 0, []],
-])(
-  "the command %s with the options %j and exit status %i records the passed checks %j",
-  (name, options, exitCode, passed) => {
-    expect(recordChecklistCommandResult(progress(BEFORE_CUTOVER), { name, options, exitCode }).passed).toEqual(passed);
-  },
+/** Parses a command line with the real command tree, without running it. */
+function parse(line: string): Command {
+  let command = createProgram(() => env);
+  const words = line.split(" ");
+  for (let child; (child = command.commands.find((it) => it.name() === words[0])); words.shift()) command = child;
+  expect(command.parseOptions(words).unknown).toEqual([]);
+  return command;
+}
+const record = (run: Command, exitCode = 0, milestones: MigrationMilestone[] = [...BEFORE_CUTOVER, "cut-over"]) =>
+  recordChecklistCommandResult(progress(milestones), run, exitCode).passed;
+
+const RECORDED_LINES = CHECKLIST.flatMap(({ id, provenBy, commands }) =>
+  provenBy || id === "init" ? [] : commands.map(({ line }) => line),
 );
 
-test("a cutover rollback clears the recorded smoke test pass, but keeps the recorded alerts test pass", () => {
-  const rollback = { name: "cutover roll-back", options: {}, exitCode: 0 };
-  expect(recordChecklistCommandResult(progress(BEFORE_CUTOVER, ["alerts test", "smoke"]), rollback).passed).toEqual([
-    "alerts test",
-  ]);
+test.each(RECORDED_LINES)("%s is recorded if it succeeds, and not if it fails", (line) => {
+  expect([record(parse(line)), record(parse(line), 1), record(parse(line), 2)]).toEqual([[line], [], []]);
 });
 
-test("the cutover warns of a missing alerts test, performance baseline or recovery kit, and gives no warning once all are done", () => {
+test.each([
+  ["smoke --side nomad --json", "smoke"],
+  ["data coverage --gold", "data coverage --gold --wait 20m"],
+  ["data backups --all --from=s3", "data backups --from s3"],
+  ["images push --source /elsewhere", "images push --source ../tv-goldviewfx"],
+])("%s counts as %s", (typed, line) => expect(record(parse(typed))).toEqual([line]));
+
+test.each([
+  "smoke --side legacy",
+  "perf --side legacy",
+  "perf --record",
+  "sections --expect closed",
+  "data backups",
+  "data backups --from local",
+  "data backfill",
+  "data backfill --gold --pairs BTC-USDT",
+  "data backfill --gold --side legacy",
+  "data coverage --gold --pairs BTC-USDT",
+  "images build --source . --only backend",
+])("%s is not the run that a step names, and is not recorded", (line) => expect(record(parse(line))).toEqual([]));
+
+test("an option that the checklist does not know keeps a run from being recorded", () => {
+  const smoke = parse("smoke").option("--dry-run");
+  smoke.parseOptions(["--dry-run"]);
+  expect(record(smoke)).toEqual([]);
+});
+
+test("a backfill that loaded every pair is recorded despite remaining gaps, but not before the move", () => {
+  const backfill = parse("data backfill --gold");
+  markWorkComplete(backfill);
+  expect([record(backfill, 1), record(backfill, 1, ["deployed"])]).toEqual([["data backfill --gold"], []]);
+});
+
+test("a smoke test before the cutover is not recorded", () => {
+  expect(record(parse("smoke"), 0, BEFORE_CUTOVER)).toEqual([]);
+});
+
+test("a cutover rollback clears the recorded smoke test pass, but keeps the recorded alerts test pass", () => {
+  const before = progress(BEFORE_CUTOVER, ["alerts test", "smoke"]);
+  expect(recordChecklistCommandResult(before, parse("cutover roll-back"), 0).passed).toEqual(["alerts test"]);
+});
+
+test("the steps of a declined safeguard are skipped", () => {
+  const declining = { ...env, declined: { recoveryKit: "our reason", offSiteBackup: "our reason" } };
+  const next = (...milestones: MigrationMilestone[]) =>
+    formatNextStep(declining, progress(milestones, ["alerts test", "data backfill --gold"]));
+  expect(next("deployed", "baseline")).toContain("-- data move");
+  expect(next("deployed", "baseline", "moved")).toContain("-- cutover run");
+});
+
+test("the cutover warns of a missing alerts test or performance baseline, and gives no warning once both are done", () => {
   expect(listCutoverWarnings(env, progress(["deployed"]))).toEqual(
-    ["alerts test", "perf --side legacy --record", "kit create"].map((fix) => expect.stringContaining(fix)),
+    ["alerts test", "perf --side legacy --record"].map((fix) => expect.stringContaining(fix)),
   );
-  expect(listCutoverWarnings(env, progress(["baseline", "kit"], ["alerts test"]))).toEqual([]);
+  expect(listCutoverWarnings(env, progress(["baseline"], ["alerts test"]))).toEqual([]);
 });
 
 describe("after a command", () => {
@@ -95,7 +150,7 @@ describe("after a command", () => {
 
   const deployed = async () => ({
     ...readLocalMigrationProgress(env),
-    milestones: new Set<MigrationMilestone>(["deployed"]),
+    milestones: new Set<MigrationMilestone>(["deployed", "kit"]),
   });
   async function run(
     line: string,
@@ -116,7 +171,42 @@ describe("after a command", () => {
 
   test("when a command on the migration checklist succeeds, that is recorded, and later commands suggest the next step", async () => {
     const numbers = [await run("status"), await run("alerts test"), await run("status")].map(stepNumber);
-    expect(numbers).toEqual([5, 6, 6]);
+    expect(numbers).toEqual([6, 7, 7]);
+  });
+
+  test("the record of release 1.3.0 is read whole", () => {
+    const passed = [...LOCAL_CHECKS, "doctor", "smoke", "perf", "data coverage --gold --wait 20m"];
+    mkdirSync(".gvfx/production", { recursive: true });
+    writeFileSync(".gvfx/production/migration.json", JSON.stringify({ passed }));
+    const read = { ...readLocalMigrationProgress(env), milestones: new Set([...BEFORE_CUTOVER, "cut-over" as const]) };
+    expect(recordChecklistCommandResult(read, parse("status"), 0).passed.toSorted()).toEqual(passed.toSorted());
+  });
+
+  test.each([
+    ["legacy", true],
+    ["nomad", false],
+  ])("a latency baseline of %s completes its step: %s", (side, isReached) => {
+    const shape = { concurrency: 1, iterations: 1 };
+    const baseline = { version: 1, environment: "production", side, at: "", shape, workloads: [] };
+    mkdirSync(".gvfx/production", { recursive: true });
+    writeFileSync(".gvfx/production/perf-baseline.json", JSON.stringify(baseline));
+    expect(readLocalMigrationProgress(env).milestones.has("baseline")).toBe(isReached);
+  });
+
+  test("the deploy's step is done only once every stack has a state", async () => {
+    const consul = jest.spyOn(ConsulCluster.prototype, "readAll");
+    consul.mockImplementation(async () => [{ Value: "legacy" }] as never);
+    const isDeployed = async () =>
+      (
+        await readMigrationProgress({ env, consul: () => ({ addresses: ["http://127.0.0.1:0"], token: "" }) } as never)
+      ).milestones.has("deployed");
+    const [foundation, dataPlane, app, cutover] = listStateFiles(env);
+    for (const file of [foundation, dataPlane, cutover]) put(file, stateText(1));
+    const withoutApp = await isDeployed();
+    put(app, stateText(1));
+    const found = [withoutApp, await isDeployed()];
+    consul.mockRestore();
+    expect(found).toEqual([false, true]);
   });
 
   test("no next migration step is printed with --json, after an unrelated command, or once the migration is finished", async () => {

@@ -98,6 +98,7 @@ export class TimedMove {
           setImportMode: async (on: boolean) => void target.sql(buildImportModeSql(on)),
         }),
         announce: async () => undefined,
+        missingSafeguards: async () => [],
         importsFromHost: () => nomad.imports(),
         snapshots: {
           ...double.snapshots,
@@ -115,6 +116,7 @@ export class TimedMove {
       settings: { ...SETTINGS, criticalTables, archiveMarketData, switchesOn: [SWITCH] },
       environment: environment.name,
       move: "bench",
+      consent: {},
       options: { replaceEverything: false, appCannotTrade: false, app: APP },
       fact: (id) => facts[id],
       optionalFact: (id) => facts[id],

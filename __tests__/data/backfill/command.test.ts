@@ -13,6 +13,7 @@ import { backfillCommands, type BackfillDependencies } from "../../../scripts/da
 import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
+import { isWorkComplete } from "../../../scripts/command/completion";
 import { silentProgress } from "../../../scripts/command/progress";
 import type { MarketDataReportOrError } from "../../../scripts/data/backfill/worker-report";
 import { reportAt } from "../../health/acceptance/support/worker-report";
@@ -35,6 +36,8 @@ let now: number;
 let workerReport: MarketDataReportOrError;
 let output: string[];
 let errorLines: string[];
+/** Whether the last command marked its work as complete, which ticks its step of the checklist. */
+let isComplete: boolean;
 beforeEach(async () => {
   platform = await startPlatform();
   folder = mkdtempSync(join(tmpdir(), "gvfx-coverage-"));
@@ -114,6 +117,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
     .configureOutput({ writeErr: () => undefined });
   // This test has no Consul in which to take a claim.
   await parsed(command, name === "backfill" ? [...args, "--yes"] : args, (text) => void errorLines.push(text));
+  isComplete = isWorkComplete(command);
   return output.at(-1) ?? "";
 }
 
@@ -263,8 +267,13 @@ describe("the market data backfill command", () => {
     expect(result.coverage.cells.filter(({ verdict }) => verdict === "fail").map(({ feed }) => feed)).toEqual(
       expect.arrayContaining(["orderbook", "ticker"]),
     );
-    expect(process.exitCode).toBe(1);
+    expect([process.exitCode, isComplete]).toEqual([1, true]);
     expect(nonEmpty(output).every((text) => text.startsWith("{"))).toBe(true);
+  });
+
+  test("a pair that is not fully loaded exits 1 too, but leaves the work incomplete", async () => {
+    await gvfx("backfill --pairs BTC-USDT --max-batches 1 --max-calls 1");
+    expect([process.exitCode, isComplete]).toEqual([1, false]);
   });
 
   test("reports each pair's outcome when API requests or their responses are lost on the network", async () => {

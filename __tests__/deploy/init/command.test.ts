@@ -159,6 +159,56 @@ test("gvfx init has at most ten questions, and they can be answered interactivel
   expect(env.nomad.adopt).toBeDefined();
 });
 
+describe("safeguards", () => {
+  /** Answers the questions in order, and fails on one more. */
+  const typing = (...answers: string[]): InitCommandDependencies => ({
+    prompt: async (question) => answers.shift() ?? Promise.reject(new Error(`unexpected question: ${question}`)),
+  });
+  const BUCKET = "https://s3.gold.test/backups/production";
+  const PING = "https://ping.gold.test/private-key";
+
+  test("typed answers configure them, an invalid answer is asked again, and the switch's URL is not written", async () => {
+    const answers = ["backups", BUCKET, "eu-west-1", PING, "10.0.0.0/8", "198.51.100.7, 198.51.100.8"];
+    expect(await initialized(ALL, typing(...answers))).toMatchObject({
+      dataPlane: { backup: { s3: { repository: `s3:${BUCKET}`, region: "eu-west-1" } } },
+      alerts: { deadManUrl: { secret: "DEAD_MAN_URL" } },
+      egress: { addresses: ["198.51.100.7", "198.51.100.8"], addressServices: { length: 3 } },
+    });
+    expect(readFileSync(FILE, "utf8")).not.toMatch(/private-key|declined/);
+  });
+
+  test("declining takes a reason, which is written as text", async () => {
+    const reason = 'it\'s "${x}" {{ soon }}';
+    const env = await initialized(ALL, typing("", reason, "no", PING, "a monitor", "", "true"));
+    expect(env.declined).toEqual({ offSiteBackup: reason, deadManSwitch: "a monitor", exchangeAllowlist: "true" });
+  });
+
+  test.each([
+    ["without a terminal", { prompt: undefined }],
+    ["with empty answers", { prompt: async () => " " }],
+  ])("%s, none is declined, and init lists all three as open", async (_, more) => {
+    const { status, written } = await init(ALL, more);
+    expect([status, written.match(/declined\.\w+/g)?.length]).toEqual([0, 3]);
+    expect(readFileSync(FILE, "utf8")).not.toContain("declined");
+  });
+
+  test("--set answers a question, only the rest is asked, and the switch's URL is not written", async () => {
+    const fields = [
+      `dataPlane.backup.s3.repository=s3:${BUCKET}`,
+      `alerts.deadManUrl=${PING}`,
+      "declined.exchangeAllowlist=dynamic addresses",
+    ];
+    const env = await initialized([...ALL, ...fields.flatMap((field) => ["--set", field])], typing("eu-west-1"));
+    expect([env.dataPlane.backup.s3?.region, env.alerts.deadManUrl]).toEqual(["eu-west-1", { secret: "DEAD_MAN_URL" }]);
+  });
+
+  test("after a failure, the printed flags repeat the answers, without the switch's URL", async () => {
+    const { errorOutput } = await init([...ALL, "--set", "replicas.api=none"], typing(BUCKET, "eu", PING, "", "none"));
+    expect(errorOutput).toMatch(/--set .*s3\.repository=.* --set .*DEAD_MAN_URL.* --set .*exchangeAllowlist/);
+    expect(errorOutput).not.toContain("private-key");
+  });
+});
+
 describe("SSH host keys", () => {
   const shown = (): string[] =>
     machines.map(({ name, keyTypes }) => hostKeyFingerprint(hostKey(keyTypes.at(-1)!, name)));

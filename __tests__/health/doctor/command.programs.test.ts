@@ -203,6 +203,9 @@ test("doctor fails and lists the placeholder values left from the example enviro
 });
 
 describe("when everything matches the environment", () => {
+  beforeEach(() => void (env = { ...env, declined: { exchangeAllowlist: "the key has none" } }));
+  afterEach(() => void (env = { ...env, declined: undefined }));
+
   test("every check passes, and doctor exits with 0", async () => {
     nodes();
     const report = await json();

@@ -428,7 +428,7 @@ describe("the command", () => {
     const kit = { state: "missing", changed: [], text: "none was created", fix: "gvfx kit create FILE" } as const;
     expect(await run(status({}, { kit }))).toEqual({
       status: 0,
-      written: expect.stringMatching(/Warning: none was created\n +Fix: gvfx kit create FILE/),
+      written: expect.stringMatching(/Warning: none was created\n[^]*^Healthy, but .*\nFix: gvfx kit create FILE$/m),
     });
   });
 

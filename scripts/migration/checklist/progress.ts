@@ -1,7 +1,7 @@
 /**
  * Determines the migration's progress from the cluster's state and from the commands that succeeded on this machine.
  */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { kvPaths } from "../../../contracts/kv";
@@ -11,6 +11,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { firstDeployMarkerPath } from "../../deploy/first-deploy/progress";
 import { latencyBaselineSchema, perfBaselinePath } from "../../health/acceptance/perf";
+import { isEmptyTerraformState, listStateFiles } from "../../keys/kit/files";
 import { listFilesChangedSinceKit } from "../../keys/kit/status";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
@@ -78,14 +79,19 @@ export async function readMigrationProgress(connection: Connection): Promise<Mig
   const [owner, traffic, move, watch] = entries.map(({ Value }) => Value);
   const { milestones, passed } = readLocalMigrationProgress(env);
   const reached = selectReached({
-    // Consul's worker-owner key shows that all stacks are deployed, because the last one, the cutover stack, creates
-    // it.
-    deployed: Boolean(owner) && !existsSync(firstDeployMarkerPath(env)),
+    // The last stack, the cutover stack, creates Consul's worker-owner key.
+    deployed: Boolean(owner) && !isPartlyDeployed(env),
     // A move records its verdict before it restarts legacy, so the verdict alone does not show that it finished.
     moved: move === "pass" && !hasHalfDoneMove(env),
     "cut-over": traffic === "nomad" && watch === "pass",
   });
   return { milestones: new Set([...milestones, ...reached]), passed };
+}
+
+/** Returns whether the first deploy is unfinished on this machine, or `deploy --alone` has skipped a stack. */
+function isPartlyDeployed(env: Environment): boolean {
+  const applied = listStateFiles(env).map((file) => existsSync(file) && !isEmptyTerraformState(readFileSync(file)));
+  return existsSync(firstDeployMarkerPath(env)) || (applied.includes(true) && applied.includes(false));
 }
 
 function hasHalfDoneMove({ name }: Environment): boolean {

@@ -58,7 +58,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 0,
     title: "Describe your machines",
     instructions:
-      "It also asks for the bucket, dead man's switch and allowlist. [Declining](reference/environment.md#declined) one needs a reason.",
+      "It also asks for the bucket, dead man's switch and allowlist. [Declining](guides/safeguards.md) one needs a reason.",
     commands: commands("init"),
     expected: "it writes `gvfx.production.ts`, and lists what is still open",
     undo: "delete that file",
@@ -96,7 +96,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "kit",
     phase: 2,
     title: "Create a recovery kit",
-    instructions: "It is the keys' only copy. Store it and its passphrase apart, off this machine.",
+    instructions: "Until you do, the keys have no copy. Store the kit and its passphrase apart, off this machine.",
     commands: commands("kit create ~/gvfx-deployed.age"),
     expected: "a verified kit",
     provenBy: "kit",
@@ -136,7 +136,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
       "Close your positions before the move. Nothing manages them during it, and its streamed market data is lost.",
     commands: commands(`data move --app-source ${APP} --dry-run`, `data move --app-source ${APP}`),
     expected: "legacy runs on the platform's databases",
-    downtime: "stops, for over an hour with several GB",
+    downtime: "stops for as long as the dry run estimates",
     undo:
       "`gvfx data move undo`, until the move restarts legacy. " +
       "Later, [copy the data back](guides/data-move.md#undo-after-the-thaw): `--give-up-new-writes` discards every write since",
