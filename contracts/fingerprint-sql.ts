@@ -18,12 +18,13 @@ set client_min_messages = warning; set timezone = 'UTC'; set datestyle = 'ISO'; 
 
 /**
  * SQL for a table's row count and content hash. The enclosing query must define gvfx_md5, each row's MD5, as a function
- * call in FROM: as a subquery's column, it would be computed twice.
+ * call in FROM: as a subquery's column, it would be computed twice. The name is qualified, because a table may have a
+ * column of any name.
  */
 const COUNT_AND_HASH_SQL =
   `'rows', count(*), 'hash', md5(concat(count(*), ` +
-  `':', coalesce(sum(('x' || left(gvfx_md5, 16))::bit(64)::bigint::numeric), 0), ` +
-  `':', coalesce(sum(('x' || right(gvfx_md5, 16))::bit(64)::bigint::numeric), 0)))`;
+  `':', coalesce(sum(('x' || left(gvfx_md5.gvfx_md5, 16))::bit(64)::bigint::numeric), 0), ` +
+  `':', coalesce(sum(('x' || right(gvfx_md5.gvfx_md5, 16))::bit(64)::bigint::numeric), 0)))`;
 
 /** Returns the server's version, system identifier and databases. Runs in the "postgres" database. */
 export const SERVER_IDENTITY_SQL =
@@ -34,7 +35,7 @@ export const SERVER_IDENTITY_SQL =
 
 /**
  * Returns each table's row count and hash. Runs in every database, through a temporary function that is dropped on
- * disconnect.
+ * disconnect. `row(gvfx_row.*)` is always the whole row, while a bare alias is a column if one has that name.
  */
 export const TABLE_FINGERPRINTS_SQL =
   `${SESSION_SETTINGS_SQL}create function pg_temp.gvfx_tables() returns setof json language plpgsql as $function$
@@ -44,7 +45,7 @@ begin
     where c.relkind = 'r' and c.relpersistence = 'p' and n.nspname !~ '^pg_' and n.nspname <> 'information_schema' order by 1, 2
   loop
     return query execute format($query$select json_build_object('kind', 'table', 'database', current_database(), ` +
-  `'table', %L, ${COUNT_AND_HASH_SQL}) from %I.%I as gvfx_row, md5(gvfx_row::text) as gvfx_md5$query$, ` +
+  `'table', %L, ${COUNT_AND_HASH_SQL}) from %I.%I as gvfx_row, md5(row(gvfx_row.*)::text) as gvfx_md5$query$, ` +
   `relation.nspname || '.' || relation.relname, relation.nspname, relation.relname);
   end loop;
 end $function$;

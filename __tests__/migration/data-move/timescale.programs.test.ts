@@ -145,6 +145,25 @@ described("with a Postgres of this machine", () => {
     expect(await database.check(false)).toEqual([]);
   });
 
+  test.each(["t", "a|b %s 'c' \\", "line\nGVFX_END_OF_SQL\nbreak"])(
+    "the comparison notices a changed row in a table that, like its first column, is named %j",
+    async (name) => {
+      sql("legacy", `CREATE TABLE "${name}" AS SELECT timestamptz '2027-01-01 00:00Z' AS "${name}", 2005 AS close`);
+      try {
+        const database = moved();
+        await database.copy();
+        const legacy = await database.fingerprint("legacy");
+        expect([legacy.get(name)?.rows, await database.fingerprint("nomad")]).toEqual([1, legacy]);
+        sql("platform", `UPDATE "${name}" SET close = 0`);
+        expect((await database.fingerprint("nomad")).get(name)?.hash).not.toBe(legacy.get(name)?.hash);
+        await database.copy();
+        expect(await database.fingerprint("nomad")).toEqual(legacy);
+      } finally {
+        for (const database of ["legacy", "platform"]) sql(database, `DROP TABLE IF EXISTS "${name}"`);
+      }
+    },
+  );
+
   test("a table that exists only in the platform's database is kept but emptied when the legacy database is copied", async () => {
     sql("platform", "CREATE TABLE ops_alerts (id text); INSERT INTO ops_alerts VALUES ('replaced')");
     const database = moved();

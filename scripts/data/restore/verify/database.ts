@@ -72,12 +72,15 @@ function fingerprintCommands(container: string, convexDatabase: string, onError?
   return (
     `complaints=$(mktemp)
 ${psqlCommand(SERVER_IDENTITY_SQL, "postgres", container)}
-for database in $(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet ` +
+databases=$(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet ` +
     `--tuples-only --no-align --command 'select datname from pg_database where datallowconn ` +
-    `and not datistemplate'); do
+    `and not datistemplate') || fail "Postgres did not list its databases"
+while IFS= read -r database; do
   ${psqlCommand(TABLE_FINGERPRINTS_SQL, '"$database"', container, onError)}
   [ "$database" != ${quoteShellWord(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container, onError)}
-done`
+done <<GVFX_END_OF_DATABASES
+$databases
+GVFX_END_OF_DATABASES`
   );
 }
 

@@ -4,6 +4,7 @@
  */
 import { quoteShellWord } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
+import { allowInDryRun, isDryRun } from "../../../command/write-guard";
 import type { CutoverSide } from "../../../systems/sides";
 import type { TimescaleMover } from "../clients";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
@@ -23,6 +24,7 @@ const REQUIRED_PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
  * waits for a lock.
  */
 const LOCK_TIMEOUT = "30s";
+const HEX_TABLE_NAME_SQL = "encode(convert_to(c.relname::text, 'UTF8'), 'hex')";
 const INSTALL_CLIENT_HINT =
   "apt-get install postgresql-client-17; on macOS: brew install libpq && brew link --force libpq";
 
@@ -53,20 +55,24 @@ export function createTimescaleMover({
   const target = async (): Promise<string> => formatLibpqEnvAssignments(await targetUrl());
   const psql = async (side: CutoverSide, sql: string): Promise<readonly string[]> =>
     bash(buildPsqlScript(side === "legacy" ? await source() : await target(), sql));
+  const read = (body: string) => allowInDryRun("read", () => bash(body));
+  const select = (side: CutoverSide, sql: string) => allowInDryRun("read", () => psql(side, sql));
   const tables = `pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = ${quoteSqlLiteral(named.schema)} AND c.relkind IN ('r', 'p') AND NOT c.relispartition`;
   const clear = async (): Promise<void> =>
     void (await psql(
       "nomad",
       `SELECT format('DROP TABLE IF EXISTS %I.%I CASCADE', n.nspname, c.relname) FROM ${tables} \\gexec`,
     ));
-  const extensionObjects = () => readTimescaleDependentObjects((sql) => psql("legacy", sql), named.schema);
+  const extensionObjects = () => readTimescaleDependentObjects((sql) => select("legacy", sql), named.schema);
   /**
    * Returns SQL that empties the target database: it drops the tables that the copy recreates, and truncates the
    * others. The others are not dropped, because a running API creates its tables only once, and fails without them.
    */
   const clearTargetSql = async (): Promise<string> => {
-    const copied = `ARRAY[${(await psql("legacy", `SELECT c.relname FROM ${tables}`)).map(quoteSqlLiteral).join(", ")}]::name[]`;
-    const verb = `CASE WHEN c.relname = ANY (${copied}) THEN 'DROP TABLE IF EXISTS' ELSE 'TRUNCATE' END`;
+    // In hex, a name is safe from the line breaks of psql's output, and from the shell's here-document.
+    const names = await psql("legacy", `SELECT ${HEX_TABLE_NAME_SQL} FROM ${tables}`);
+    const copied = `ARRAY[${names.map(quoteSqlLiteral).join(", ")}]::text[]`;
+    const verb = `CASE WHEN ${HEX_TABLE_NAME_SQL} = ANY (${copied}) THEN 'DROP TABLE IF EXISTS' ELSE 'TRUNCATE' END`;
     return `SELECT format('%s %I.%I CASCADE', ${verb}, n.nspname, c.relname) FROM ${tables} ORDER BY 1 DESC \\gexec`;
   };
   /**
@@ -109,8 +115,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
   };
   const rehearse = async (): Promise<string[]> => {
     const [[client], ...servers] = await Promise.all([
-      bash("pg_dump --version"),
-      ...(["legacy", "nomad"] as const).map((side) => psql(side, "SHOW server_version")),
+      read("pg_dump --version"),
+      ...(["legacy", "nomad"] as const).map((side) => select(side, "SHOW server_version")),
     ]);
     // pg_dump must support both servers' versions, because it also backs up the target for an undo.
     const needed = Math.max(...servers.map(([version]) => majorVersion(version)));
@@ -118,6 +124,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       return [
         `the legacy host has ${client}, which cannot dump a server of version ${needed}. Fix: ${INSTALL_CLIENT_HINT}`,
       ];
+    // The rehearsal drops and locks tables until it rolls back. The move's own preflight runs it, before the halt.
+    if (isDryRun()) return [];
     return transfer("rehearsal").then(
       () => [],
       (error: Error) => [
@@ -141,7 +149,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
             `but the environment has ${wanted} (dataMove.timescale), so the wrong database would be moved. ` +
             `Fix: correct the one that is wrong`,
         ];
-      const missing = await bash(
+      const missing = await read(
         `for program in ${REQUIRED_PROGRAMS.join(" ")}; do command -v "$program" >/dev/null || echo "$program"; done`,
       );
       if (missing.length > 0)
@@ -153,7 +161,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       // reported as an unreachable database.
       await targetUrl();
       const queryOrReport = async (side: CutoverSide, sql: string, what: string): Promise<readonly string[]> =>
-        psql(side, sql).catch((error: Error) => {
+        select(side, sql).catch((error: Error) => {
           problems.push(
             `the ${what} is unreachable from the legacy host (${error.message}). ` +
               `Fix: check its address and password${side === "nomad" ? ", and whether the tailnet lets that host reach the platform's Postgres" : ""}`,
@@ -190,7 +198,7 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
     },
     async bytes() {
       // Include `_timescaledb_internal`: a hypertable stores its rows in chunk tables in that schema.
-      const [bytes] = await psql(
+      const [bytes] = await select(
         "legacy",
         "SELECT coalesce(sum(pg_table_size(c.oid)), 0) FROM pg_class c JOIN pg_namespace n ON n.oid = " +
           `c.relnamespace WHERE n.nspname IN (${quoteSqlLiteral(named.schema)}, ` +
@@ -201,15 +209,18 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
     },
     copy: () => transfer("copy"),
     async fingerprint(side) {
+      // `t.*` is always the whole row, while a bare `t` is a column if the table has one of that name. The search path
+      // keeps the database's own functions and operators from replacing those of Postgres.
       const lines = await psql(
         side,
-        `SELECT format('SELECT %L, count(*), coalesce(sum(hashtextextended(t::text, 0)::numeric), 0) ` +
+        `SET search_path = pg_catalog;
+SELECT format('SELECT json_build_array(%L::text, count(*), coalesce(sum(hashtextextended(ROW(t.*)::text, 0)::numeric), 0)::text) ` +
           `FROM %I.%I t', c.relname, n.nspname, c.relname) FROM ${tables} ORDER BY 1 \\gexec`,
       );
       return new Map(
         lines.map((line) => {
-          const [hash, rows, ...name] = line.split("|").reverse();
-          return [name.reverse().join("|"), { rows: Number(rows), hash }];
+          const [name, rows, hash] = JSON.parse(line) as [string, number, string];
+          return [name, { rows, hash }];
         }),
       );
     },
