@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(copy, { recursive: true }));
 
-test("the linter reports each deliberately added import across layers and each misplaced API path in scripts/, and nothing else", () => {
+test("the linter reports each deliberately added import across layers, direct write and misplaced API path in scripts/, and nothing else", () => {
   const planted = [
     ["command/a.ts", 'import "../systems/http";', "layers"],
     ["systems/nomad/a.ts", 'export * from "../../lab/up";', "layers"],
@@ -39,6 +39,9 @@ test("the linter reports each deliberately added import across layers and each m
     ["program.ts", 'import "./migration/extension";', "layers"],
     ["health/c.ts", 'import "../../constructs/lab/names";', "layers"],
     ["unknown/a.ts", 'import "../command/io";', "layers"],
+    ["keys/a.ts", 'import { writeFileSync as save } from "node:fs"; save("a", "");', "whole-files"],
+    ["keys/b.ts", 'import fs from "fs"; fs.writeSync(3, "");', "whole-files"],
+    ["keys/c.mjs", 'export const { appendFile } = await import("node:fs/promises");', "whole-files"],
     ["health/a.ts", 'export const path = "/v1/jobs";', "api-paths"],
     ["health/b.ts", "export const url = (host: string) => `${host}/api/query`;", "api-paths"],
   ];

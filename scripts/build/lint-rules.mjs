@@ -4,6 +4,7 @@
  */
 import { dirname, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
+import { checkDirectWrites } from "./direct-writes.mjs";
 
 const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
 
@@ -121,5 +122,9 @@ function checkApiPaths(context) {
 
 export default {
   meta: { name: "gvfx" },
-  rules: { layers: { create: checkImports }, "api-paths": { create: checkApiPaths } },
+  rules: {
+    layers: { create: checkImports },
+    "api-paths": { create: checkApiPaths },
+    "whole-files": { create: checkDirectWrites },
+  },
 };

@@ -123,5 +123,3 @@ function succeeds(call: () => void, ...expected: string[]): boolean {
     throw error;
   }
 }
-
-export { isProcessAlive };

@@ -8,6 +8,7 @@ import {
   createMoveId,
   listMoveIds,
 } from "../../../scripts/migration/data-move/journal";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "journal-"))));
@@ -82,4 +83,20 @@ test("opening and reading a journal does not truncate a partial last line that a
   const before = readFileSync(path);
   expect(new JournalFile(join(folder, "m1")).entries()).toHaveLength(3);
   expect(readFileSync(path).equals(before)).toBe(true);
+});
+
+test("a journal in which 1.3.0 tore a step's start is continued, and the step counts as begun", () => {
+  appendFileSync(written(), '{"at":"2026","event":"beg{"at":"2026","event":"done","step":"stop","facts":{}}\n');
+  const journal = new JournalFile(join(folder, "m1"));
+  journal.append({ event: "begin", step: "quiet" });
+  expect([...replayJournal(journal.entries()).begun]).toEqual(["preflight", "stop", "quiet"]);
+});
+
+test("a journal in which 1.3.0 tore a step's result is read, but not continued: the step would run again", () => {
+  const path = written();
+  appendFileSync(path, '{"at":"2026","event":"done","step":"import","fa{"at":"2026","event":"begin","step":"start"}\n');
+  const [before, journal] = [readFileSync(path, "utf8"), new JournalFile(join(folder, "m1"))];
+  expect(journal.entries().at(-1)).toMatchObject({ event: "begin", step: "start" });
+  expect(() => journal.append({ event: "begin", step: "import" })).toThrow(/journal\.jsonl: line 4\b/);
+  expect(readFileSync(path, "utf8")).toBe(before);
 });
