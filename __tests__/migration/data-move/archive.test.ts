@@ -8,6 +8,9 @@ import { parseEnvironment } from "../../../environments/parse";
 import { copySnapshotWithEmptiedTables } from "../../../scripts/data/snapshot/reduce";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
+import { replayJournal } from "../../../scripts/migration/data-move/state";
+import { computeDataMoveStatus } from "../../../scripts/migration/data-move/status";
+import type { DataMoveSettings } from "../../../scripts/migration/data-move/step";
 import { MemoryJournal, options, problems, revive } from "./support/run-move";
 import { ClientsDouble, SETTINGS } from "./support/clients-double";
 
@@ -36,7 +39,7 @@ test.each([true, false])(
       Array(2).fill({ bingx_candles: rows.bingx_candles, trades: rows.trades }),
     );
     expect(clients.calls.filter((call) => call === "legacy.exportTo")).toHaveLength(hasChangeLog ? 2 : 3);
-    expect(clients.said.join("\n")).toMatch(/A full import: .* With dataMove.archiveMarketData[^]*bingx_candles 2/);
+    expect(clients.said.join("\n")).toMatch(/A full import: .* With the market tables archived[^]*bingx_candles 2/);
     expect(clients.nodes.importMode).toBe(false);
     await undoMove(run, true);
     expect(target.rows).toEqual({});
@@ -81,6 +84,61 @@ test.each(["resume", "undo"])(
   },
 );
 
+describe("without archiveMarketData", () => {
+  const automatic = { ...settings, archiveMarketData: undefined };
+
+  test("market data that the app reads from Postgres is archived, and the status says where", async () => {
+    const { clients, journal, run } = setUp({ settings: automatic });
+    await performMove(run);
+    expect(clients.state.target.rows.bingx_candles).toBeUndefined();
+    expect(clients.disk.get(clients.nodes.archived!)).toMatchObject({ bingx_candles: ["c1", "c2"] });
+    expect(computeDataMoveStatus(journal.entries(), settings, new Date()).archive).not.toHaveLength(0);
+    expect(replayJournal(journal.entries()).done.get("preflight")).toMatchObject({
+      estimate: { size: { imported: expect.anything() } },
+    });
+  });
+
+  test.each<[string, Partial<DataMoveSettings>, (clients: ClientsDouble) => unknown]>([
+    ["archiveMarketData is false", { archiveMarketData: false }, () => undefined],
+    ["criticalTables names a market table", { criticalTables: ["bingx_candles"] }, () => undefined],
+    ["the running processes have the flag off", {}, (clients) => (clients.processVariables[SWITCH] = "false")],
+    [
+      "only the running processes have the flag on",
+      {},
+      ({ state, processVariables }) => {
+        state.files["backend/.env"] = state.files["backend/.env"].replace(`${SWITCH}=true`, "");
+        processVariables[SWITCH] = "true";
+      },
+    ],
+    [
+      "the app reads market data from Convex",
+      { switchesOn: [] },
+      ({ state }) => (state.files["backend/.env"] = state.files["backend/.env"].replace(`${SWITCH}=true`, "")),
+    ],
+  ])("everything is imported if %s", async (_, changed, plant) => {
+    const { clients, run } = setUp({ settings: { ...automatic, ...changed } });
+    plant(clients);
+    await performMove(run);
+    expect(clients.state.target.rows.bingx_candles).toEqual(["c1", "c2"]);
+    expect(clients.nodes.archived).toBeUndefined();
+  });
+
+  test.each(["legacy.exportTo", "nomad.importFrom"])(
+    "a move that began with a full import, as in 1.3.0, and was killed at %s, resumes with one",
+    async (call) => {
+      const full = { settings: { ...settings, archiveMarketData: false } };
+      const whole = setUp(full);
+      await performMove(whole.run);
+      const { clients, journal, run } = setUp(full);
+      clients.killAt = { call: whole.clients.calls.indexOf(call) + 1, after: true };
+      await expect(performMove(run)).rejects.toThrow();
+      revive(clients, journal);
+      await performMove({ ...run, settings: automatic });
+      expect(clients.state.target.rows.bingx_candles).toEqual(["c1", "c2"]);
+    },
+  );
+});
+
 test("archiveMarketData is refused when the legacy app or the platform's app still reads market data from Convex", async () => {
   expect(await problems(() => undefined, settings)).toEqual([expect.stringContaining("Do not switch it on")]);
   const off = { [SWITCH]: "false" };
@@ -91,14 +149,15 @@ test("archiveMarketData is refused when the legacy app or the platform's app sti
 });
 
 test.each(["open", "unreadable"])(
-  "with %s positions, an interactive operator can decline the move's trading halt, and a non-interactive run gets a warning",
+  "with %s positions, the move stops before its trading halt unless the operator consents, at a terminal or by a flag",
   async (state) => {
-    const { clients, run } = setUp({ ask: async () => "" });
+    const { clients, run } = setUp({ consent: { ask: async () => "" } });
     clients.positions = [{ id: "t1", instrument: "XAUTUSDT", side: "long", size: 2 }];
     if (state === "unreadable") clients.api.livePositions = () => Promise.reject(new Error("timeout"));
     await expect(performMove(run)).rejects.toThrow("declined");
+    await expect(performMove({ ...run, consent: undefined })).rejects.toThrow("add --accept-open-positions");
     expect(clients.calls).not.toContain("api.setKillSwitch");
-    await performMove({ ...run, ask: undefined });
+    await performMove({ ...run, consent: { accepted: true } });
     expect(clients.said.find((line) => line.startsWith("data move m1"))).toMatch(
       /Estimated trading halt.*Warning: .*(XAUTUSDT long 2|timeout).*orderbook/,
     );
