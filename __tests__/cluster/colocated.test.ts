@@ -65,7 +65,7 @@ test("an adopted Nomad cluster accepts RPC without TLS only while nomad.adopt.cl
 test("during adoption, no server starts the new Nomad agent before all three have backed up their old files", () => {
   for (const { name } of all)
     expect(one(resource, "terraform_data", `nodes_start-${name}`).depends_on).toEqual(
-      all.map((node) => expect.stringContaining(`nodes_prepare-${node.name}`)),
+      ["nodes_prepare-", "ownership_"].flatMap((step) => all.map((node) => expect.stringContaining(step + node.name))),
     );
 });
 

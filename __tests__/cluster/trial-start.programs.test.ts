@@ -14,6 +14,7 @@ const missing = (): string | undefined =>
   (spawnSync("unshare", ["--net", "--mount", "true"]).status === 0 ? undefined : "namespaces cannot be created");
 
 const ADOPTED_FILE = "etc/nomad.d/adopted/101-nomad.hcl";
+const OWNER = "var/lib/gvfx-rollout/owner";
 const VAULT_CA = "etc/nomad.d/vault-ca.pem";
 
 const nodes: NodeDouble[] = [];
@@ -27,6 +28,8 @@ async function deploy(node: NodeDouble, mode: "prepare" | "turn", { vaultCa = tr
   node.write("usr/local/bin/nomad", program, 0o755);
   node.delete("bin/unshare");
   const { ca, cert, key } = makeCertificates();
+  // The bundle has a real certificate in place of the CA's double, so the node must know that too.
+  if (node.has(OWNER)) node.write(OWNER, node.read(OWNER) + cert);
   if (vaultCa) node.write(VAULT_CA, ca);
   const edit = (bundle: string): string =>
     bundle
@@ -49,7 +52,7 @@ function adopt(config: string) {
 async function adoptedNode(): Promise<NodeDouble> {
   const node = new FormerAgentDouble();
   node.set("processes", "4026 1 /sbin/init\n");
-  node.write("var/lib/gvfx-rollout/owner", "tv-goldviewfx-platform\n");
+  node.write(OWNER, "tv-goldviewfx-platform\n");
   return node.settled();
 }
 
