@@ -16,7 +16,7 @@ import { readSecrets } from "../../scripts/keys/kit/secrets";
 import { saveRecoveryKitDigests } from "../../scripts/keys/kit/status";
 import { findMissingSafeguards, type GuardedProcedure } from "../../scripts/migration/safeguards";
 import type { Connection } from "../../scripts/systems/connection";
-import type { SecretStore } from "../../scripts/systems/secret-store";
+import { SecretAccessDenied, type SecretStore } from "../../scripts/systems/secret-store";
 import { pinned } from "../jobs/support/example-environment";
 import { FOUNDATION, put, stateText, useEmptyFolder } from "../keys/kit/support/fixture";
 import { Operator as CutoverOperator } from "./cutover/support/operator";
@@ -25,6 +25,7 @@ import { Operator as MoveOperator } from "./data-move/support/operator";
 const SAFE: EnvironmentInput = {
   ...production,
   backend: { kind: "local", folder: ".gvfx/state/production" },
+  vault: undefined,
   alerts: { ...production.alerts, deadManUrl: { secret: "DEAD_MAN_URL" } },
   egress: { addresses: ["198.51.100.7"], addressServices: ["https://ip.gold.test"] },
 };
@@ -57,6 +58,8 @@ describe("on a double of the cluster", () => {
     pages: string[];
     secrets: Record<string, string> | Error;
     denied?: boolean;
+    /** The secret variables that the token may list, with the minutes since their last write. */
+    listed?: Record<string, number>;
   };
 
   /** A double of the Nomad endpoints that the checks read. */
@@ -66,7 +69,12 @@ describe("on a double of the cluster", () => {
     const body = {
       [`/v1/var/${BACKUP_STATUS_VARIABLE}`]: { Path: BACKUP_STATUS_VARIABLE, Items: cluster.backup, ModifyIndex: 1 },
       [`/v1/job/${JOBS.guardian}`]: cluster.guardian,
-      "/v1/vars": cluster.ledger.map((Path) => ({ Path, ModifyIndex: 1 })),
+      "/v1/vars": url.includes("prefix=secrets/")
+        ? Object.entries(cluster.listed ?? {}).map(([Path, age]) => ({
+            Path,
+            ModifyTime: Date.parse(minutesAgo(age)) * 1e6,
+          }))
+        : cluster.ledger.map((Path) => ({ Path, ModifyIndex: 1 })),
       "/v1/allocations": [{ JobID: JOBS.guardian, ...running }],
     }[url.split("?")[0]];
     if (cluster.denied) response.writeHead(403).end("Permission denied");
@@ -76,7 +84,8 @@ describe("on a double of the cluster", () => {
   afterAll(() => void nomad.close());
 
   const store = {
-    async read() {
+    async read(path: string) {
+      if (cluster.listed && path !== "ops/alert") throw new SecretAccessDenied({}, path, "read");
       if (cluster.secrets instanceof Error) throw cluster.secrets;
       return { fields: cluster.secrets, version: 1 };
     },
@@ -137,6 +146,9 @@ describe("on a double of the cluster", () => {
     ["a move begins", () => put(".gvfx/production/data/move/1/journal.jsonl", "{}"), [], KIT],
     ["a cutover fails a check", () => cluster.ledger.push("cutover/ledger/000001"), []],
     ["the secrets cannot be read", () => (cluster.secrets = new Error("403")), ["deadManSwitch", ...KIT]],
+    ["the token only lists the secrets", () => (cluster.listed = { "secrets/ops/backup": 9 }), []],
+    ["a listed secret is newer", () => (cluster.listed = { "secrets/ops/backup": 9, "secrets/app/x": -1 }), KIT],
+    ["the token lists only some secrets", () => (cluster.listed = { "secrets/ops/alert": 9 }), KIT],
     ["Nomad refuses the token", () => (cluster.denied = true), ["offSiteBackup", "deadManSwitch", ...KIT]],
   ])("after a kit is created, when %s", async (_, change, forMove, ...[forCutover = forMove]) => {
     await createKit();

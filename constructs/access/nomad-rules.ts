@@ -198,7 +198,9 @@ export function cutoverOperatorRules(
         capabilities: [...READ_CAPABILITIES, "read-logs"],
         variables: {
           path: {
-            ...variableRules([...CATALOG_VARIABLES, ...secrets], ["read"]).path,
+            ...variableRules([...CATALOG_VARIABLES, BACKUP_STATUS_VARIABLE, ...secrets], ["read"]).path,
+            // A listing shows when a secret changed, and so whether the recovery kit has it, but no value.
+            ...variableRules(secrets.length > 0 ? [ALL_SECRETS] : [], ["list"]).path,
             ...variableRules([LEDGER_GLOB], ["read", "write"]).path,
           },
         },

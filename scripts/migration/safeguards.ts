@@ -30,8 +30,8 @@ type Gap = readonly [what: string, fix: string];
 type Check = (connection: Connection, procedure: GuardedProcedure) => Promise<Gap | undefined>;
 
 const CREDENTIALS_FIX =
-  "check that the cluster is reachable, and that the tokens may read every secret: " +
-  "unset NOMAD_TOKEN to use the local state's, or set the management token; with Vault, set VAULT_TOKEN";
+  "check that the cluster is reachable, that the cutover stack is deployed, and that NOMAD_TOKEN is unset or the " +
+  "cutover operator's; with Vault, VAULT_TOKEN must read every secret";
 const GUARDIAN_TIMEOUT_MS = 20_000;
 
 /** The kit comes last, because each of the other fixes outdates it. */

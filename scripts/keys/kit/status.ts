@@ -4,8 +4,10 @@
  */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { z } from "zod";
+import { secretVariables } from "../../../constructs/access/secret-rights";
+import { getSecretVariablePath } from "../../../contracts/secrets";
 import { readText } from "../../../contracts/text-file";
 import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import type { Environment } from "../../../environments/schema";
@@ -13,7 +15,9 @@ import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import type { Connection } from "../../systems/connection";
+import { NomadVariablesClient } from "../../systems/nomad/variables";
 import { replaceFile } from "../../systems/replace-file";
+import { SecretAccessDenied } from "../../systems/secret-store";
 import type { RecoveryKit, RecoveryKitSecrets } from "./archive";
 import { listCutoverLedgerPaths } from "./cutover";
 import { isTerraformStatePath, parseTerraformState, readFilesForRecoveryKit } from "./files";
@@ -113,6 +117,21 @@ export function saveRecoveryKitDigests({ environment, createdAt, files, secrets,
 export const formatRecoveryKitCreateCommand = ({ name }: Pick<Environment, "name">): string =>
   `${gvfxInvocation(name)} kit create FILE`;
 
+/** Compares the secrets' values, or the times of their last writes if the token may only list them. */
+async function haveSecretsChanged(connection: Connection, record: KitRecord): Promise<boolean> {
+  const { env } = connection;
+  try {
+    return digestSecrets((await readSecrets(env, connection.secrets("read the secrets"))).secrets) !== record.secrets;
+  } catch (error) {
+    if (env.vault || !(error instanceof SecretAccessDenied)) throw error;
+    const folder = dirname(getSecretVariablePath("*"));
+    const times = await new NomadVariablesClient(connection.nomad("cutover-operator")).listWriteTimes(folder);
+    // Nomad omits what a token may not list. The backups' key always exists, and only a grant of all secrets shows it.
+    if (!secretVariables(["BACKUP_KEY"]).every((path) => times.has(path))) throw error;
+    return [...times.values()].some((time) => time > Date.parse(record.createdAt));
+  }
+}
+
 /**
  * Compares the last recovery kit's saved digests with the current files, secrets and cutover event log. Never throws:
  * unreadable items are reported as unchecked.
@@ -130,16 +149,14 @@ export async function readRecoveryKitStatus(connection: Connection): Promise<Rec
   if (!record && declined) return { state: "missing", changed: [], text: `declined: ${declined}` };
   if (!record) return { state: "missing", changed: [], text: "none was created or restored on this machine", fix };
 
-  const [files = record.files, secrets = record.secrets, ledger = record.ledger] = await Promise.all([
+  const [files = record.files, secretsChanged = false, ledger = record.ledger] = await Promise.all([
     attempt("files", () => digestFiles(readFilesForRecoveryKit(env))),
-    attempt("secrets", async () =>
-      digestSecrets((await readSecrets(env, connection.secrets("read the secrets"))).secrets),
-    ),
+    attempt("secrets", () => haveSecretsChanged(connection, record)),
     attempt(CUTOVER_LEDGER_ITEM, async () => digestLedger(await listCutoverLedgerPaths(connection))),
   ]);
   const changed = [
     ...listChangedFiles(record.files, files),
-    ...(secrets === record.secrets ? [] : ["secrets"]),
+    ...(secretsChanged ? ["secrets"] : []),
     ...(ledger === record.ledger ? [] : [CUTOVER_LEDGER_ITEM]),
   ];
   const { createdAt } = record;

@@ -23,17 +23,19 @@ export class NomadVariablesClient {
 
   /** Lists the variable paths below a folder, sorted; all paths if no folder is given. */
   async list(folder?: string): Promise<string[]> {
+    return (await this.listMetadata(folder, z.object({ Path: z.string() }))).map(({ Path }) => Path).sort();
+  }
+
+  /** Returns when each variable below a folder was last written, in milliseconds since the epoch. */
+  async listWriteTimes(folder: string): Promise<Map<string, number>> {
+    const variables = await this.listMetadata(folder, z.object({ Path: z.string(), ModifyTime: z.number() }));
+    return new Map(variables.map(({ Path, ModifyTime }) => [Path, ModifyTime / 1e6]));
+  }
+
+  private async listMetadata<T>(folder: string | undefined, schema: z.ZodType<T>): Promise<T[]> {
     const response = await this.send("GET", `/v1/vars?prefix=${folder === undefined ? "" : `${folder}/`}`);
-    return z
-      .array(z.object({ Path: z.string() }))
-      .parse(
-        parseJsonBody(
-          this.requireSuccess(response, `listing ${folder ?? "its variables"}`),
-          "Nomad's list of variables",
-        ),
-      )
-      .map(({ Path }) => Path)
-      .sort();
+    const listed = this.requireSuccess(response, `listing ${folder ?? "its variables"}`);
+    return z.array(schema).parse(parseJsonBody(listed, "Nomad's list of variables"));
   }
 
   /** Returns a variable's items. @throws Error when the request fails or the variable does not exist */
