@@ -31,6 +31,7 @@ import {
   namespace,
   runsSince,
 } from "./support/lab-fixture";
+import { REMOVE_WORKER_GUARD } from "./support/legacy-guard";
 import { readRunbook } from "./support/runbook-parts";
 import { startUsers } from "./support/under-load";
 
@@ -46,7 +47,8 @@ const BACKFILL_TIMEOUT_MS = 360_000;
 const LAST_STEP_PASSED = /^(\d+)\/\1 [^]*^ +pass: /m;
 
 const { commands } = environment.legacy;
-const startLegacy = () => onLegacy(commands.startApi!, commands.startWorker, commands.startFrontend);
+const startLegacy = () =>
+  onLegacy(REMOVE_WORKER_GUARD, commands.startApi!, commands.startWorker, commands.startFrontend);
 /** Stops the legacy worker, so that Nomad's can take over. */
 const stopLegacyWorker = () => onLegacy("scripts/stop-worker.sh");
 const key = async (path: string): Promise<string> => (await requestConsul(`/v1/kv/${path}?raw`)).text;

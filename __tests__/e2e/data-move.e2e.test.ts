@@ -29,6 +29,7 @@ import {
   namespace,
   query,
 } from "./support/lab-fixture";
+import { REMOVE_WORKER_GUARD } from "./support/legacy-guard";
 import { readRunbook } from "./support/runbook-parts";
 
 const { workerOwner, traffic, evidence } = kvPaths(namespace);
@@ -46,7 +47,7 @@ const legacyEnv = async (): Promise<string> =>
 const consulKey = async (path: string): Promise<string> => (await requestConsul(`/v1/kv/${path}?raw`)).text;
 const { commands } = environment.legacy;
 /** Starts the legacy processes that write and are not running, as the legacy host's login user. */
-const startLegacy = () => onLegacy(commands.startApi!, commands.startWorker);
+const startLegacy = () => onLegacy(REMOVE_WORKER_GUARD, commands.startApi!, commands.startWorker);
 /** Stops the legacy worker, so that Nomad's can take over. */
 const stopLegacyWorker = () => onLegacy("scripts/stop-worker.sh");
 const newestRun = async (): Promise<string> =>

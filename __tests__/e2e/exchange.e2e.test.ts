@@ -92,18 +92,9 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
   });
 
   check(
-    "a paper-trading agent runs for 15 minutes with the documented data freshness thresholds, without a pause or a critical alert",
+    "a paper-trading agent runs for 15 minutes with the freshness thresholds that the cutover has set, without a pause or a critical alert",
     25,
     async () => {
-      const thresholds = { bingx_funding: 29_400, bingx_open_interest: 300, bingx_index_price: 300, bingx_trades: 300 };
-      await callApp("PATCH", "/data-sources/config", {
-        sources: Object.entries(thresholds).map(([sourceType, freshnessThresholdSeconds]) => ({
-          pair: PAIR,
-          sourceType,
-          enabled: true,
-          freshnessThresholdSeconds,
-        })),
-      });
       await awaitFreshFeeds(PAIR);
       const since = new Date();
       await startPaperAgent(PAIR);

@@ -40,8 +40,10 @@ import { follow, run } from "./support/checklist";
 import { addExchangeKey } from "./support/exchange-account";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./support/lab-fixture";
 import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./support/laptop";
+import { expectLegacyWorkerRefused, expectNoWorkerGuard } from "./support/legacy-guard";
 import { removeS3, S3_KEYS, startS3 } from "./support/off-site";
 import { expectAlert } from "./support/received-alerts";
+import { expectSecondEnvironmentsRefused } from "./support/second-environment";
 import { check, log, secondsSince, step } from "./support/sequence";
 import { sideOf, WorkerWatch } from "./support/worker-watch";
 
@@ -251,7 +253,7 @@ describeUnless(labMissing(), "existing machines", () => {
     await onLaptop(`${GVFX} doctor`);
     const commit = (await onLaptop(`git -C ${APP_CHECKOUT} rev-parse --short=7 HEAD`)).output.trim();
     expect(await type(`${GVFX} status`)).toMatch(
-      new RegExp(`commit +${commit}[^]*Next: step ${findStep("alerts test").number} `),
+      new RegExp(`commit +${commit}[^]*Next: step ${findStep("kit create").number} `),
     );
     const written = await onLaptop("git ls-files --modified --others --exclude-standard | sort");
     expect(written.output.trim().split("\n")).toEqual(FIRST_DEPLOY_FILES);
@@ -273,7 +275,14 @@ describeUnless(labMissing(), "existing machines", () => {
     const [, prepareShell, diff] = readReadmeCommands("## With cdktf alone", "docs/guides/deploy.md");
     expect(await type(`${prepareShell}; ${diff} --skip-provider-lock`)).toContain("No changes.");
     expect(await type(`${prepareShell}; nomad job status`)).toContain("gvfx-api");
-    expect(await type(`${prepareShell}; ${GVFX} deploy --yes`)).not.toContain("Apply complete");
+    const leftovers = "TF_WORKSPACE=other TF_CLI_ARGS_plan=-destroy TF_DATA_DIR=/tmp/other";
+    expect(await type(`${prepareShell}; ${leftovers} ${GVFX} deploy --yes`)).not.toContain("Apply complete");
+    expect(await type(`${prepareShell}; ${leftovers} ${GVFX} diff`)).toMatch(/no changes/i);
+  });
+
+  check("a second environment's deploy leaves the nodes untouched", 10, async () => {
+    await expectSecondEnvironmentsRefused(NODES);
+    await awaitHealthy();
   });
 
   check(
@@ -307,11 +316,19 @@ describeUnless(labMissing(), "existing machines", () => {
     },
   );
 
-  step("a test alert arrives, and legacy's latency is recorded", 5, async () => {
+  step("a recovery kit is created, a test alert arrives, and legacy's latency is recorded", 5, async () => {
+    const refusal = await type(`${GVFX} data move --app-source ${APP_CHECKOUT} --dry-run`, { accept: [1] });
+    expect(refusal).toMatch(/recovery kit[^]*kit create/);
+    await follow("kit create");
     const since = new Date();
     await follow("alerts test");
     await expectAlert(since, 30, { kind: "test", severity: "critical" });
     await follow("perf --side legacy --record");
+  });
+
+  step("the off-site backup has a recovery point", 15, async () => {
+    // The page allows ten minutes.
+    await eventually(600, async () => void (await follow("data backups")));
   });
 
   step(
@@ -326,18 +343,14 @@ describeUnless(labMissing(), "existing machines", () => {
     },
   );
 
-  step(
-    "the off-site backup has a recovery point, and a recovery kit with its encryption key is created",
-    15,
-    async () => {
-      // The page allows ten minutes.
-      await eventually(600, async () => void (await follow("data backups")));
-      expect((await onLaptop(`${GVFX} cutover plan 2>&1`)).output.match(/^Warning: .*/gm)).toEqual([
-        expect.stringContaining("recovery kit"),
-      ]);
-      await follow("kit create");
-    },
-  );
+  step("the cutover refuses with the kit from before the move, and then plans its changes on legacy", 5, async () => {
+    expect(await run(findStep("cutover run"), { accept: [1] })).toMatch(/recovery kit[^]*kit create/);
+    await expectOneWorker("legacy");
+    await expectNoWorkerGuard();
+    await follow("secrets check");
+    const token = "NOMAD_TOKEN=$(terraform -chdir=cdktf.out/stacks/cutover output -raw operator-nomad-token)";
+    expect(await type(`${token} ${GVFX} cutover plan`)).toMatch(/\.gvfx-worker-guard[^]*bingx_funding/);
+  });
 
   const cutover = (title: string, action: () => Promise<string>, state: string, side: CutoverSide): void =>
     step(`${title} leaves one worker, on ${side}`, 25, async () => {
@@ -345,9 +358,15 @@ describeUnless(labMissing(), "existing machines", () => {
       expect(await action()).not.toContain("Warning: on this machine");
       expect(await readCutoverState()).toBe(state);
       await expectOneWorker(side);
+      if (side === "legacy") await expectNoWorkerGuard();
     });
 
   cutover("the cutover", () => follow("cutover run"), "done", "nomad");
+
+  check("after the cutover, legacy's start script starts no worker", 3, async () => {
+    await expectLegacyWorkerRefused();
+    await expectOneWorker("nomad");
+  });
 
   check(
     "after the cutover, the smoke test and the checks of the worker lease, market pages, data coverage and latency pass",

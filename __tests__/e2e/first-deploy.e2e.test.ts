@@ -17,6 +17,7 @@ import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
+import { applyFolder } from "../systems/terraform/support/apply-folder";
 import { withRealMachines } from "../environments/support/real-machines";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { eventually, gvfxLab, inMachine, labMissing } from "./support/lab-fixture";
@@ -139,7 +140,7 @@ async function apiTokenOf({ address, token, caPem }: LabApiEndpoint): Promise<st
 describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing(), "an operator's first deploy", () => {
   beforeAll(async () => {
     await synthesizeLab(MACHINES);
-    await new Terraform(environment).apply("lab");
+    await applyFolder(new Terraform(environment), "lab");
     for (const file of (await run("git", ["ls-files"])).output.trim().split("\n"))
       cpSync(file, join(checkout, file), { recursive: true });
     symlinkSync(resolve("node_modules"), join(checkout, "node_modules"));

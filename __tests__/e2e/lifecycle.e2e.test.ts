@@ -37,6 +37,7 @@ import {
   runCli,
   selectEnvironment,
 } from "./support/lab-cli";
+import { expectLegacyWorkerRefused, expectNoWorkerGuard } from "./support/legacy-guard";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
 import { loseDataNodeAndRecover, replaceDataNode } from "./support/runbook-data-node";
 import { readRunbook } from "./support/runbook-parts";
@@ -194,6 +195,12 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("nomad");
   });
 
+  check("after the cutover, legacy's start script starts no worker", 2, async () => {
+    await expectLegacyWorkerRefused();
+    expect(await listLegacyProcesses()).toEqual([]);
+    await expectOneWorker("nomad");
+  });
+
   step(
     "an alert is sent when the app pauses its trading agent, and an ingestion lock is released only after the process that holds it dies",
     8,
@@ -318,6 +325,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     expect((await readCutover()).state).toBe("back");
     expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
     expect(await listLegacyProcesses()).toEqual(["api", "frontend", "worker"]);
+    await expectNoWorkerGuard();
     await expectNoClaim();
     await expectOneWorker("legacy");
   });

@@ -26,6 +26,7 @@ import {
   onLegacy,
   setJobStopped,
 } from "./support/lab-fixture";
+import { REMOVE_WORKER_GUARD } from "./support/legacy-guard";
 import { awaitAlert, type ReceivedAlert } from "./support/received-alerts";
 import { expectOneWorkerDuring } from "./support/worker-ticks";
 
@@ -145,7 +146,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     rmSync(MOVES, { recursive: true, force: true });
     await setKey(traffic, "legacy");
     await setKey(workerOwner, "legacy");
-    await onLegacy(commands.startApi!, commands.startWorker, commands.startFrontend);
+    await onLegacy(REMOVE_WORKER_GUARD, commands.startApi!, commands.startWorker, commands.startFrontend);
     await eventually(60, async () => expect((await lease()).verdict).toBe("unleased"));
   }, 120_000);
   afterAll(async () => {
@@ -197,10 +198,10 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect(refused(changed).length).toBeGreaterThan(1);
     expect(await lease()).toMatchObject({ exit: 0, owner: "nomad", verdict: "held" });
 
-    // A legacy worker started by hand: both workers write into the one Convex now.
+    // A legacy worker started by hand, without its guard: both workers write into the one Convex now.
     await awaitMonitorMidpoint();
     const startedAt = new Date();
-    await onLegacy(commands.startWorker);
+    await onLegacy(REMOVE_WORKER_GUARD, commands.startWorker);
     expect(await lease()).toMatchObject({ exit: 1, verdict: "two" });
     expect((await gvfx("status")).said).toMatch(/^TWO WORKERS RUN/);
     await awaitAlert(startedAt, 200, ({ summary }) => summary.startsWith("TWO WORKERS"));

@@ -11,6 +11,7 @@ import { LabRegistry } from "../../scripts/lab/registry";
 import { run } from "../../scripts/systems/run";
 import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
+import { applyFolder } from "../systems/terraform/support/apply-folder";
 import { lab as labInput } from "../../environments/lab";
 import { parseEnvironment } from "../../environments/parse";
 import { synthesize } from "../../synth";
@@ -66,7 +67,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     });
     await pause(3_000);
     const began = Date.now();
-    const failure = await terraform.apply("app").then(
+    const failure = await applyFolder(terraform, "app").then(
       () => undefined,
       (error: Error) => error.message,
     );
@@ -140,7 +141,7 @@ describeUnderLoad("a new version of the api, under load", () => {
     const before = await version();
     const began = Date.now();
     synthesize(edited, LAB_SYNTH_OUTPUT_FOLDER);
-    await terraform.apply("app");
+    await applyFolder(terraform, "app");
     const seconds = (Date.now() - began) / 1_000;
     process.stderr.write(`a changed setting: ${seconds.toFixed(1)} s\n`);
     expect(await version()).toBe(before + 1);

@@ -11,6 +11,7 @@ import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs"
 import { run } from "../../scripts/systems/run";
 import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
+import { applyFolder } from "../systems/terraform/support/apply-folder";
 import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";
 import { synthesize } from "../../synth";
 import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
@@ -119,7 +120,7 @@ describeUnderLoad("rotation, under load", () => {
     await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     // Earlier tests may have deployed only some stacks. A rotation refuses to deploy such pending changes.
     await synthesizeLab();
-    for (const stack of LAB_STACKS) await terraform.apply(stack);
+    for (const stack of LAB_STACKS) await applyFolder(terraform, stack);
     // Lets the machine settle after the earlier work.
     await new Promise((done) => setTimeout(done, 5_000));
   }, 240_000);
@@ -136,10 +137,10 @@ describeUnderLoad("rotation, under load", () => {
     };
     synthesize(near, LAB_SYNTH_OUTPUT_FOLDER);
     try {
-      quiet(await underLoad("certificates, by a deploy", () => terraform.apply("foundation")));
+      quiet(await underLoad("certificates, by a deploy", () => applyFolder(terraform, "foundation")));
     } finally {
       await synthesizeLab();
-      await terraform.apply("foundation");
+      await applyFolder(terraform, "foundation");
     }
     const after = await onEachNode(certificateOf);
     for (const [index, text] of after.entries()) expect(text).not.toBe(before[index]);

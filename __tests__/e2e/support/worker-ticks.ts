@@ -10,6 +10,7 @@ import { DockerClient } from "../../../scripts/systems/docker";
 import { listLabMachines } from "../../../scripts/systems/lab/machines";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { environment, inMachine, lab, onLegacy } from "./lab-fixture";
+import { REMOVE_WORKER_GUARD } from "./legacy-guard";
 
 const LEGACY_FOLDER = "/var/tmp";
 const TICKS_WITHIN_MS = 180_000;
@@ -19,6 +20,7 @@ export const sideOf = ({ node }: WorkerRunningInterval): CutoverSide => (node ==
 /** Restarts the legacy worker with ticks, which the double writes by default only under Nomad. */
 export async function enableLegacyTicks(): Promise<void> {
   await onLegacy(
+    REMOVE_WORKER_GUARD,
     `echo LAB_TICK_FOLDER=${LEGACY_FOLDER} >>backend/.env`,
     "scripts/stop-worker.sh",
     environment.legacy.commands.startWorker,
