@@ -5,6 +5,9 @@ import { fullSubcommandName } from "../../scripts/command/invocation";
 import { applyCommandIoDefaults } from "../../scripts/command/io";
 import { addPostActionHook, declareModes, DryRunOption, listModes } from "../../scripts/command/modes";
 import { isDryRun } from "../../scripts/command/write-guard";
+import { logsAndExecCommands } from "../../scripts/health/logs-and-exec/command";
+import { createPrintUrlsCommand } from "../../scripts/health/open";
+import { createLabCommand } from "../../scripts/lab/command";
 import { createProgram } from "../../scripts/registry";
 import { environment } from "../jobs/support/example-environment";
 import { buildLine, findDeclarationProblems, listCommands, listDryRunLines, listInputs } from "./support/command-tree";
@@ -122,6 +125,25 @@ test.each([
   ["drill recovery --quick --lasts 20s", "--lasts"],
 ])("gvfx %s is refused because of %s", async (line, flag) => {
   expect(await run(line.split(" "))).toEqual({ line, unread: [flag] });
+});
+
+test.each([
+  ["logs gvfx-api --unit nomad", "--unit"],
+  ["exec server-1 --task api true", "--task"],
+  ["open --tokens", "--tokens"],
+  ["lab break kill server-1 --delay 1s", "--delay"],
+  ["lab exec server-1 --node server-2 true", "--node"],
+])("the handler of gvfx %s refuses %s, which only another value or environment reads", async (line, flag) => {
+  const args = line.split(" ");
+  const tree = new Command();
+  if (args[0] === "lab") tree.addCommand(createLabCommand({ variables: {} }));
+  else
+    for (const command of [...logsAndExecCommands(() => environment), createPrintUrlsCommand(() => environment)])
+      tree.addCommand(command);
+  await expect(tree.parseAsync(args, { from: "user" })).rejects.toMatchObject({
+    status: 1,
+    cause: { cause: { id: "unread-flag", data: { unread: [flag] } } },
+  });
 });
 
 test("the refusal names the flag, the mode, and the modes that read the flag", async () => {

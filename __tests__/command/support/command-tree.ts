@@ -78,13 +78,14 @@ const listVariants = ({ selectors, optional }: Mode, extra: readonly string[]): 
 /** Returns each dry run of a command: alone, and with each other input of its mode. */
 export function listDryRunLines(command: Command): string[][] {
   const flags = command.options.flatMap((option) => (option instanceof DryRunOption ? option.long! : []));
-  return listModes(command)
+  const lines = listModes(command)
     .flatMap((mode) =>
       mode.effect === "dry-run"
         ? listVariants(mode, [])
         : flags.filter((flag) => mode.optional.includes(flag)).flatMap((flag) => listVariants(mode, [flag])),
     )
     .map((inputs) => buildLine(command, inputs));
+  return [...new Map(lines.map((line) => [line.join(" "), line])).values()];
 }
 
 /** Returns what is wrong with the declarations of a tree's commands. */
