@@ -107,9 +107,10 @@ export function findSharedMachines(
         addresses.flatMap(([field, address]) => {
           const theirs = other.machines.find((machine) => machine.addresses.some(([, known]) => known === address));
           if (!theirs || (field === "tailnetAddress" && own.controlServer !== other.controlServer)) return [];
-          const whose = rank(other) > rank(own) ? `belongs to "${other.name}"` : `"${other.name}" names too`;
+          const whose =
+            rank(other) > rank(own) ? `which belongs to "${other.name}"` : `which "${other.name}" names too`;
           const message =
-            `${address} is the machine ${theirs.name}, which ${whose} (${other.file}): ` +
+            `${address} is the machine ${theirs.name}, ${whose} (${other.file}): ` +
             `a deploy would replace that cluster's CA and keys; give "${own.name}" its own machines`;
           return [{ path: `${path}.${field}`, message }];
         }),
