@@ -59,7 +59,7 @@ async function secret(path: string): Promise<Readonly<Record<string, string>>> {
 
 async function startAndResume(): Promise<void> {
   await gvfxData(["restore", "--start"]);
-  await new HaltScenario().gvfx("trading resume");
+  await new HaltScenario().gvfx("trading resume --accept-unmatched-positions");
 }
 
 const countTrades = async (): Promise<number> => Number((await requestApp("SELECT count(*) FROM bingx_trades"))[0]);
@@ -84,7 +84,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
   }, 120_000);
   afterAll(async () => {
     await gvfxData(["restore", "--start"], [0, 1, 2]);
-    await new HaltScenario().gvfx("trading resume", [0, 1, 3, 4]);
+    await new HaltScenario().gvfx("trading resume --accept-unmatched-positions", [0, 1, 3, 4]);
     await gvfxData(["restore", "--discard-old", "--confirm", "lab"], [0, 1, 2]);
     await requestConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
     await eventually(120, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));

@@ -113,7 +113,8 @@ describeUnless(labMissing(), "changes", () => {
     log((await inMachine("legacy", "/opt/macos/bin/sh", "-c", "echo sh is bash $BASH_VERSION")).output);
   });
 
-  const useArchive = () => useEnvironment({ dataMove: { ...lab.dataMove, archiveMarketData: true } });
+  // The lab sets no archiveMarketData, so the move decides to archive the row that the next step inserts.
+  const useArchive = () => useEnvironment({});
 
   step("data move: prompts about open positions before it halts trading", 5, async () => {
     const [selector, { address }] = [useArchive(), connectToConvex("legacy").access];
@@ -141,7 +142,7 @@ describeUnless(labMissing(), "changes", () => {
         await readRows("bingx_tickers", connectToConvex("legacy").access.address),
       ];
       const before = await readLegacy();
-      expect(await gvfx("data move --resume")).toContain("XAUTUSDT long 2");
+      expect(await gvfx("data move --resume --accept-open-positions")).toContain("XAUTUSDT long 2");
       expect(await readLegacy()).not.toEqual(before);
       await gvfx("data move undo --give-up-new-writes");
       expect(await readLegacy()).toEqual(before);
@@ -156,10 +157,10 @@ describeUnless(labMissing(), "changes", () => {
     15,
     async () => {
       await expectOvertaken(
-        { selector: useArchive(), command: "data move", at: /Validate the platform's Convex/ },
+        { selector: useArchive(), command: "data move --accept-open-positions", at: /Validate the platform's Convex/ },
         restartGuardian,
       );
-      expect(await gvfx("data move --resume")).not.toMatch(/Warning: (Postgres|the import)/);
+      expect(await gvfx("data move --resume --accept-open-positions")).not.toMatch(/Warning: (Postgres|the import)/);
     },
   );
 
@@ -268,7 +269,7 @@ describeUnless(labMissing(), "changes", () => {
       expect([status, await isStopped(), await listRuns()]).toEqual([0, true, []]);
       await gvfx("data restore --start");
       expect(await isStopped()).toBe(false);
-      await gvfx("trading resume");
+      await gvfx("trading resume --accept-unmatched-positions");
       await awaitHealthy();
     },
   );

@@ -238,7 +238,9 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await gvfx("data restore --start");
     const since = new Date();
     expect(await readFaults(restoredAt)).toEqual([]);
-    const resumed = await gvfx("trading resume");
+    expect(await gvfx("trading resume", { accept: [1] })).toContain("--accept-unmatched-positions");
+    expect(await gvfx("trading status", { accept: [0, 1, 3] })).toContain("TRADING IS HALTED");
+    const resumed = await gvfx("trading resume --accept-unmatched-positions");
     expect(resumed).toMatch(/BNB-USDT short is 1 at the exchange and 0 in the app[^]*Warning: trading resumes/);
     expect(resumed).toMatch(/ETH-USDT long is 0 at the exchange and 1 in the app/);
     await expectPaged(since, [BNB, ETH]);

@@ -107,7 +107,7 @@ describeUnless(missing, "the real dashboard in Chromium", () => {
       await page.reload();
       expect([await click(page, /^Save/), (await readConfig()).kill_switch]).toEqual([200, true]);
     } finally {
-      await scenario.gvfx("trading resume");
+      await scenario.gvfx("trading resume --accept-unmatched-positions");
     }
   });
 });

@@ -176,7 +176,7 @@ describe("real Convex", () => {
     expect(report).toMatchObject({ verdict: "proven", problems: [], layout: "backend" });
     expect(report.references).toBeGreaterThanOrEqual(models.length);
     await gvfx("data restore --start");
-    await gvfx("trading resume");
+    await gvfx("trading resume --accept-unmatched-positions");
     expect(await readVerifiedModels()).toEqual(models);
     expect(await findModelUrl(later)).toBeNull();
 

@@ -51,12 +51,12 @@ export const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void 
 export async function expectHaltAndResume(): Promise<void> {
   const readTrading = async () => JSON.parse((await runCli("trading status --json")).output);
   await eventually(60, async () => expect((await readTrading()).verdict).toBe("halted"));
-  await gvfx("trading resume");
+  await gvfx("trading resume --accept-unmatched-positions");
   expect((await readTrading()).verdict).toBe("open");
 }
 
 /** Ends any halt that a cleanup's undo has left, whichever state a failed test left the lab in. */
-export const clearHalt = () => runCli("trading resume", { accept: [0, 1, 3, 4] });
+export const clearHalt = () => runCli("trading resume --accept-unmatched-positions", { accept: [0, 1, 3, 4] });
 
 export async function listLegacyProcesses(): Promise<string[]> {
   const names = ["api", "frontend", "worker"];
