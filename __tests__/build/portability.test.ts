@@ -11,6 +11,10 @@ const ALLOWED = [
   "__tests__/lease/runtime/clock.test.ts",
   "scripts/build/bench/lease.mjs",
   "scripts/drill/tick-reader.ts",
+  // Uses `ps` on other systems.
+  "scripts/procedure/process-identity.ts",
+  // Checks first that /proc exists.
+  "scripts/systems/legacy/worker-guard.ts",
 ];
 
 const filesIn = (folder: string): string[] =>

@@ -20,6 +20,7 @@ import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { createConvexImportListerOnLegacyHost } from "../../../scripts/migration/data-move/adapters/host-convex";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
+import { buildReplaceFileScript } from "../../../scripts/systems/legacy/scripts";
 import { runLegacyScript as run } from "../support/macos-tools";
 
 // Starting a shell can take a second on a busy machine.
@@ -195,6 +196,15 @@ describe("files on the legacy host", () => {
     await legacy.replaceFile("backend/.env", "third", { expected: now.sha256, backup: "backend/.env.before" });
     expect(readFileSync(join(checkout, "backend/.env.before")).equals(odd)).toBe(true);
     expect(await legacy.readFile("none")).toBeUndefined();
+  });
+
+  test("are unchanged if base64 writes only part of the new content, and reports success", async () => {
+    const path = join(checkout, "backend/.env");
+    const [before, { sha256 }] = [readFileSync(path), (await host().readFile("backend/.env"))!];
+    const script = buildReplaceFileScript(path, Buffer.from("A=1\nB=2\n"), { expected: sha256 });
+    // A double of a base64 that ignores a failed write.
+    const { status } = spawnSync("sh", ["-c", `base64() { echo A=1; }\n${script}`]);
+    expect([status, readFileSync(path)]).toEqual([1, before]);
   });
 
   test("that are symbolic links stay links when their content is replaced", async () => {

@@ -16,7 +16,7 @@ import {
 import { TYPICAL_CANDLE_DOCUMENT_SIZE, computeDataSize, type ConvexDataSize } from "../../data/convex/size";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 
-/** The tables whose rows `dataMove.archiveMarketData` does not import. */
+/** The tables whose rows an archiving move does not import. */
 export const ARCHIVED_MARKET_DATA_TABLES: readonly string[] = REPLACED_CONVEX_TABLES[POSTGRES_STORAGE_FLAGS.marketData];
 
 /** The data that a move copies. */
@@ -31,7 +31,7 @@ export interface DataSize extends ConvexDataSize {
    */
   readonly reloadedRows?: number;
   /**
-   * Size of the data that is imported. Set only with `dataMove.archiveMarketData`, which omits the market data rows.
+   * Size of the data that is imported. Set only if the market tables are archived.
    */
   readonly imported?: ConvexDataSize;
 }
@@ -152,7 +152,7 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
   const diff = seconds("diffSnapshots", size);
   switch (step) {
     case "export":
-      // With `dataMove.archiveMarketData`, a second snapshot without market data is also written and validated.
+      // With an archive, a second snapshot without market data is also written and validated.
       return exportSeconds + seconds("validateSnapshot", size) + (size.imported ? 2 * seconds("validateSnapshot") : 0);
     case "import": {
       const throttled =

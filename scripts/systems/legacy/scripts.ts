@@ -2,6 +2,7 @@
  * Shell scripts for the legacy host. They print lines of space-separated fields; values that may contain spaces are
  * base64-encoded.
  */
+import { createHash } from "node:crypto";
 import { loadShellScript } from "../../../constructs/shell-script";
 import { quoteShellWord } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
@@ -77,6 +78,7 @@ cp -p "$file" "$new"
 base64 --decode >"$new" <<'GVFX_END_OF_TEXT'
 ${text.toString("base64").replace(/.{76}/g, "$&\n")}
 GVFX_END_OF_TEXT
+[ "$(sum <"$new")" = ${createHash("sha256").update(text).digest("hex")} ] || { echo "$file is unchanged: its new content was not written completely. Fix: free disk space" >&2; exit 1; }
 sync
 mv -f "$new" "$file"`;
 }
