@@ -83,10 +83,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
       ),
     );
 
-  const diff = declareModes(new Command("diff"), {
-    "--against [--json]": "writes",
-    "[<other> --json]": "reads",
-  })
+  const diff = declareModes(new Command("diff"), "writes")
     .description("compare a snapshot byte for byte with another, or with a new export of Convex")
     .argument("<file>", "the first snapshot")
     .argument("[other]", "the second snapshot")
