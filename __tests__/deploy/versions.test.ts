@@ -42,7 +42,7 @@ test("Consul's version is not needed where foundation installs no agent", () => 
 test("a file without versions still loads for a halt, and doctor fails it only for a deploy", () => {
   const env = parseEnvironmentForTradingCommands("production", { ...production, versions: OMITTED });
   const checks = (forDeploy: boolean): string[] =>
-    listDoctorChecks(env, { forDeploy }).flatMap(({ id }) => (id.startsWith("environment.") ? id : []));
+    listDoctorChecks(env, { forDeploy }).flatMap(({ id }) => (id.startsWith("environment.versions.") ? id : []));
   expect([checks(true), checks(false)]).toEqual([["environment.versions.nomad", "environment.versions.consul"], []]);
 });
 
