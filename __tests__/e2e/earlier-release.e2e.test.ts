@@ -5,20 +5,24 @@
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ROLLOUT_STATE_DIR } from "../../constructs/cluster/paths";
 import { containerName } from "../../constructs/lab/names";
 import { FORMER_DEFAULT_VERSIONS } from "../../contracts/versions";
+import { request } from "../../scripts/systems/http";
+import { readLabEndpointsAndCredentials } from "../../scripts/systems/lab/credentials";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   expectRunning,
   listDeploysFrom,
+  NODES,
   provideArchives,
   upgradeImageMissing,
   withBinary,
 } from "./support/agent-versions";
 import { insertRow, readRows } from "./support/convex-writer";
 import { queryPostgres } from "./support/exchange-account";
-import { environment, eventually, labMissing, requestConsul } from "./support/lab-fixture";
+import { environment, eventually, inMachine, labMissing } from "./support/lab-fixture";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
 import { check, log, step } from "./support/sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./support/stored-models";
@@ -46,15 +50,20 @@ const setKillSwitch = (isOn: boolean) =>
   queryPostgres(environment.dataPlane.node, `UPDATE agent_configurations SET kill_switch = ${isOn}`);
 
 /** Upgrades the lab's Consul servers one at a time, as the runbook tells the operator to. */
-const upgradeConsulServers = (version: string): Promise<void> =>
+const upgradeConsulServers = (clone: string, version: string): Promise<void> =>
   withBinary("consul", version, async (binary) => {
+    // The lab's states are in the clone.
+    const backend = { kind: "local", folder: join(clone, ".gvfx/state/lab") } as const;
+    const { address, caPem, token } = readLabEndpointsAndCredentials({ ...environment, backend }).consul;
+    const readHealth = () =>
+      request(`${address}/v1/operator/autopilot/health`, { ca: caPem, headers: { "x-consul-token": token } });
     for (const at of environment.consul.servers.keys()) {
       const name = `consul-${at + 1}`;
       await run("docker", ["stop", containerName(name)]);
       await run("docker", ["cp", binary, `${containerName(name)}:/bin/consul`]);
       await run("docker", ["start", containerName(name)]);
       await eventually(120, async () => {
-        expect(JSON.parse((await requestConsul("/v1/operator/autopilot/health")).text)).toMatchObject({
+        expect(JSON.parse((await readHealth()).text)).toMatchObject({
           FailureTolerance: 1,
           Servers: expect.arrayContaining([expect.objectContaining({ Name: name, Version: version, Voter: true })]),
         });
@@ -69,6 +78,8 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
   let backup: string;
   /** Releases before 1.1.0 cannot declare a job or a secret. */
   let declares: boolean;
+  /** The guardian stores its pages since 1.3.0. It takes over those of an earlier one, and repeats them once. */
+  let storesPages: boolean;
   let pagedAt: Date;
 
   const inClone = (line: string, quiet = false) => {
@@ -115,6 +126,7 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     await inClone("npm ci --no-audit --no-fund", true);
     await gvfx("lab up");
     declares = existsSync(join(clone, "environments/schema/app.ts"));
+    storesPages = existsSync(join(clone, "runtime/guardian/paging/store.ts"));
     if (declares) {
       appendFileSync(join(clone, ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
       writeFileSync(join(clone, ".gvfx/lab/report-key"), "stored-before");
@@ -141,6 +153,11 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     pin(await provideArchives(FORMER_DEFAULT_VERSIONS));
     await gvfx("deploy foundation data-plane app --yes");
     await expectRunning(FORMER_DEFAULT_VERSIONS);
+    const ca = (await inClone("terraform -chdir=cdktf.out.lab/stacks/foundation output -raw nomad-ca", true)).output;
+    for (const node of NODES) {
+      const { output } = await inMachine(node, "cat", `${ROLLOUT_STATE_DIR}/owner`);
+      expect([node, output.trim()]).toEqual([node, `tv-goldviewfx-platform\nenvironment=lab\n${ca.trim()}`]);
+    }
     // The guardian of 1.2.0 can wrongly resolve the page when a planned downtime ends. So it opens the page again after
     // the last downtime, before the cutover stack replaces it.
     await setKillSwitch(false);
@@ -153,15 +170,12 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     if (declares) await awaitRun();
   });
 
-  step(
-    "after the upgrade, an alert that the earlier release opened is repeated as a reminder and then resolved",
-    5,
-    async () => {
-      await eventually(90, async () => expect(await readChanges()).toEqual([undefined, "reminder"]));
-      await setKillSwitch(false);
-      await eventually(90, async () => expect(await readChanges()).toEqual([undefined, "reminder", "resolved"]));
-    },
-  );
+  step("after the upgrade, an alert that the earlier release opened is taken over and then resolved", 5, async () => {
+    const open = storesPages ? ["new"] : [undefined, "reminder"];
+    await eventually(90, async () => expect(await readChanges()).toEqual(open));
+    await setKillSwitch(false);
+    await eventually(90, async () => expect(await readChanges()).toEqual([...open, "resolved"]));
+  });
 
   check("after the upgrade, gvfx diff shows no changes, and the image lock file is unchanged", 5, async () => {
     await gvfx("diff");
@@ -179,7 +193,7 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
       { program: "consul", version: FORMER_DEFAULT_VERSIONS.consul },
     ]);
     for (const versions of listDeploysFrom(FORMER_DEFAULT_VERSIONS)) {
-      await upgradeConsulServers(versions.consul);
+      await upgradeConsulServers(clone, versions.consul);
       pin(await provideArchives(versions));
       await gvfx("deploy foundation --yes");
       await expectRunning(versions);
