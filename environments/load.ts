@@ -235,7 +235,8 @@ function requireNothingShared(environment: Environment, label: string, names: re
 }
 
 /**
- * Throws if an environment names a machine of another environment. Labs and the shipped examples have no real machines.
+ * Throws if an environment names a machine, the Consul keys or a tailnet tag of another environment. Labs and the
+ * shipped examples have no real machines.
  * @param purpose "load" accepts a machine of which neither is the evident owner, so that both can still halt trading
  * @param file the environment's file, unless it is a registered one
  * @throws EnvironmentError

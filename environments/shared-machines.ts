@@ -1,4 +1,4 @@
-/** Finds the machines that two environments both name, and decides which of them owns those. */
+/** Finds the machines, Consul keys and tags that two environments both name, and decides which of them owns those. */
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import * as z from "zod";
@@ -15,6 +15,9 @@ export interface MachineClaim {
   readonly machines: readonly Machine[];
   /** The coordination server of its tailnet, if it is not Tailscale's. Two tailnets can assign the same address. */
   readonly controlServer: string | undefined;
+  /** The name of its tailnet, unless it leaves that to the credentials. */
+  readonly tailnetName: string | undefined;
+  readonly holdings: readonly Holding[];
   /** Whether its foundation stack has been deployed. */
   readonly deployed: boolean;
 }
@@ -25,6 +28,16 @@ interface Machine {
   readonly path: string;
   /** Its addresses and host names in lower case, each with the field that it comes from. */
   readonly addresses: readonly (readonly [field: string, address: string])[];
+}
+
+/** Something besides its machines through which an environment would change another that names it too. */
+interface Holding {
+  readonly path: string;
+  /** What the field names, as shown in messages. */
+  readonly names: readonly string[];
+  readonly harm: string;
+  /** Whether only a deploy does that harm. */
+  readonly byDeploy: boolean;
 }
 
 const machineSchema = z.object({
@@ -44,23 +57,60 @@ const claimSchema = z.object({
   backend: z.object({ folder: z.string().optional() }),
 });
 
+const holdingsSchema = z.object({
+  nomad: z.object({ namespace: z.string() }),
+  consul: z.object({ address: z.string(), servers: z.array(z.string()) }),
+  tailnet: z.object({
+    name: z.string().optional(),
+    tagPrefix: z.string().optional(),
+    tags: z.record(z.string(), z.string()).optional(),
+  }),
+});
+
 /**
  * Returns the claim of an environment or of a file's content; undefined for a lab, and if its machines cannot be read.
  * @param folder the folder to which the environment's paths are relative
  */
 export function parseMachineClaim(file: string, content: unknown, folder: string): MachineClaim | undefined {
-  const { data } = claimSchema.safeParse(withDefaults(content as EnvironmentFile), { jitless: true });
+  const complete = withDefaults(content as EnvironmentFile);
+  const { data } = claimSchema.safeParse(complete, { jitless: true });
   if (!data) return undefined;
+  const held = holdingsSchema.safeParse(complete, { jitless: true }).data;
   const { name, nodes, witness, tailnet, nomad, backend } = data;
   return {
     name,
     file,
     machines: [...nodes.map((node, index) => toMachine(`nodes[${index}]`, node)), toMachine("witness", witness)],
     controlServer: tailnet?.controlServer,
+    tailnetName: held?.tailnet.name === "-" ? undefined : held?.tailnet.name,
+    holdings: held ? listHoldings(held) : [],
     deployed:
       existsSync(resolve(folder, nomad.caFile)) ||
       (backend.folder !== undefined && hasRolledOut(resolve(folder, backend.folder, "foundation.tfstate"))),
   };
+}
+
+function listHoldings({ nomad, consul, tailnet: { tagPrefix, tags = {} } }: z.infer<typeof holdingsSchema>): Holding[] {
+  return [
+    {
+      path: "nomad.namespace",
+      names: [...consul.servers, consul.address].map((at) => `the folder ${nomad.namespace}/ in Consul at ${at}`),
+      harm: "both would have one worker lease, one trading halt and the same switches; use another Consul datacenter",
+      byDeploy: false,
+    },
+    {
+      path: "tailnet.tagPrefix",
+      names: tagPrefix ? ["server", "app", "db"].map((role) => `tag:${tagPrefix}-${role}`) : [],
+      harm: "a deploy would replace that environment's rules in the tailnet's policy; choose another prefix",
+      byDeploy: true,
+    },
+    {
+      path: "tailnet.tags",
+      names: Object.values(tags),
+      harm: "a deploy would give each environment's machines and users access to the other's; choose other tags",
+      byDeploy: true,
+    },
+  ];
 }
 
 /** Returns whether a state has the resource that follows the rollout. A refused deploy leaves a state too, without it. */
@@ -89,28 +139,56 @@ const rank = ({ deployed, name }: MachineClaim): number => (deployed ? 2 : 0) + 
 /** Returns whether no other environment can precede this one. */
 export const hasFirstClaim = ({ deployed, name }: MachineClaim): boolean => deployed && name === DEFAULT_ENVIRONMENT;
 
+const describeOwner = (own: MachineClaim, other: MachineClaim): string =>
+  `${rank(other) > rank(own) ? `belongs to "${other.name}"` : `"${other.name}" names too`} (${other.file})`;
+
 /**
- * Returns a finding for each machine of `own` that another environment owns.
- * @param ties whether to include machines to which another environment has an equal claim
+ * Returns a finding for each machine of `own` that another environment owns. If there is none, it returns those for the
+ * Consul keys and tailnet tags.
+ * @param forDeploy whether to include equal claims, and what only a deploy would change
  */
 export function findSharedMachines(
   own: MachineClaim,
   others: readonly MachineClaim[],
-  ties: boolean,
+  forDeploy: boolean,
 ): ValidationFinding[] {
   const rivals = others
-    .filter((other) => rank(other) > rank(own) || (ties && rank(other) === rank(own)))
+    .filter((other) => rank(other) > rank(own) || (forDeploy && rank(other) === rank(own)))
     .sort((a, b) => rank(b) - rank(a));
+  const machines = findRivalsMachines(own, rivals);
+  return machines.length > 0 ? machines : findRivalsHoldings(own, rivals, forDeploy);
+}
+
+function findRivalsHoldings(
+  own: MachineClaim,
+  rivals: readonly MachineClaim[],
+  forDeploy: boolean,
+): ValidationFinding[] {
+  const onSameTailnet = rivals.filter(
+    ({ controlServer, tailnetName }) =>
+      controlServer === own.controlServer && (!tailnetName || !own.tailnetName || tailnetName === own.tailnetName),
+  );
+  return own.holdings
+    .filter(({ byDeploy }) => forDeploy || !byDeploy)
+    .flatMap(({ path, names, harm }) =>
+      onSameTailnet
+        .flatMap((other) => {
+          const shared = names.find((name) => other.holdings.some((theirs) => theirs.names.includes(name)));
+          return shared ? [{ path, message: `selects ${shared}, which ${describeOwner(own, other)}: ${harm}` }] : [];
+        })
+        .slice(0, 1),
+    );
+}
+
+function findRivalsMachines(own: MachineClaim, rivals: readonly MachineClaim[]): ValidationFinding[] {
   return own.machines.flatMap(({ path, addresses }) =>
     rivals
       .flatMap((other) =>
         addresses.flatMap(([field, address]) => {
           const theirs = other.machines.find((machine) => machine.addresses.some(([, known]) => known === address));
           if (!theirs || (field === "tailnetAddress" && own.controlServer !== other.controlServer)) return [];
-          const whose =
-            rank(other) > rank(own) ? `which belongs to "${other.name}"` : `which "${other.name}" names too`;
           const message =
-            `${address} is the machine ${theirs.name}, ${whose} (${other.file}): ` +
+            `${address} is the machine ${theirs.name}, which ${describeOwner(own, other)}: ` +
             `a deploy would replace that cluster's CA and keys; give "${own.name}" its own machines`;
           return [{ path: `${path}.${field}`, message }];
         }),

@@ -68,6 +68,38 @@ test.each([
   expect(refusals("staging")).toEqual([`${path} production`]);
 });
 
+test("an environment with its own machines is refused production's keys in Consul, by server or by address", () => {
+  define("production", production);
+  const { servers, address } = production.consul;
+  for (const change of [{ servers }, { address }]) {
+    const file = `${Object.keys(change)[0]}/staging.ts`;
+    define("staging", { ...staging, consul: { ...staging.consul, ...change }, nomad: { namespace: "gvfx" } }, file);
+    expect(refusals(file)).toEqual(["nomad.namespace production"]);
+  }
+  expect(refusals("production", "synth")).toEqual([]);
+});
+
+const tags = { server: "tag:nomad-server", client: "tag:nomad-client", app: "tag:gvfx-app", db: "tag:gvfx-db" };
+test.each([
+  [["tailnet.tagPrefix production"], { tagPrefix: "gvfx" }],
+  [["tailnet.tags production"], { tags }],
+  [["tailnet.tags production"], { tags, name: "-" }],
+  [[], { tags, tagPrefix: "gvfx", name: "another.test" }],
+])("only synth refuses production's tags, and only on its tailnet: %j for %j", (refused, change) => {
+  define("production", { ...production, tailnet: { ...production.tailnet, tags } });
+  define("staging", { ...staging, tailnet: { ...staging.tailnet, ...change } });
+  expect([refusals("staging"), refusals("staging", "synth")]).toEqual([[], refused]);
+});
+
+test.each([
+  ["the legacy host, Vault and the namespace", { nomad: { namespace: "gvfx" } }],
+  ["Consul, with its own namespace", { consul: production.consul }],
+])("staging may share %s", (_, change) => {
+  define("production", production);
+  define("staging", { ...staging, ...change });
+  expect(refusals("staging", "synth")).toEqual([]);
+});
+
 test("machines behind different ports of one SSH host are different machines", () => {
   const forwarded = ({ nodes }: typeof staging, port: number) =>
     nodes.map((node, n) => ({ ...node, ssh: { ...node.ssh, host: "127.0.0.1", port: port + n } }));
