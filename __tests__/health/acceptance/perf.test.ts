@@ -89,7 +89,7 @@ describe("latency compared with a baseline", () => {
   });
 });
 
-test("perf records a latency baseline on the legacy deployment, compares the Nomad deployment with it, and refuses an invalid baseline file", async () => {
+test("perf records a latency baseline on the legacy deployment, keeps it from Nomad's, compares the Nomad deployment with it, and refuses an invalid baseline file", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-perf-"));
   const file = join(folder, "perf-baseline.json");
   const perf = (...args: string[]) =>
@@ -115,6 +115,10 @@ test("perf records a latency baseline on the legacy deployment, compares the Nom
     scene("no baseline", await perf());
     expect(await perf("--side", "legacy", "--record")).toMatchObject({ status: 0 });
     expect(JSON.parse(readFileSync(file, "utf8"))).toMatchObject({ side: "legacy", workloads: [{ id: "read" }] });
+    const legacy = readFileSync(file, "utf8");
+    expect(await perf("--record")).toMatchObject({ status: 1, errorOutput: expect.stringContaining("--side legacy") });
+    expect(readFileSync(file, "utf8")).toBe(legacy);
+    expect(await perf("--side", "legacy", "--record")).toMatchObject({ status: 0 });
     writeFileSync(file, JSON.stringify(baseline(1_000)));
     scene("", await perf());
     writeFileSync(file, JSON.stringify(baseline(0.001)));

@@ -5,6 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
+import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { declareModes } from "../../command/modes";
@@ -87,6 +88,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
         perform("perf", async (task, { side, record }: { readonly side: CutoverSide; readonly record: boolean }) => {
           const { env, connection, say, signal, now } = task;
           const file = baselineFile(env);
+          if (record && side !== "legacy") refuseToReplaceLegacyBaseline(file);
           const known = record ? undefined : readBaseline(file);
           const selectedWorkloads = await workloads(connection, side);
           const measured = await measureWorkloadLatencies(selectedWorkloads, DEFAULT_LOAD_TEST_SETTINGS, {
@@ -117,6 +119,17 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
         }),
       ),
   ];
+}
+
+function refuseToReplaceLegacyBaseline(file: string): void {
+  if (
+    existsSync(file) &&
+    latencyBaselineSchema.safeParse(parseJson(readFileSync(file, "utf8"))).data?.side === "legacy"
+  )
+    throw new UserError(
+      `${file} is legacy's baseline, which cannot be recorded again after the cutover, so it was not replaced with Nomad's.\n` +
+        "Fix: add --side legacy; or, to compare with Nomad from now on, move that file away",
+    );
 }
 
 /**
