@@ -9,6 +9,7 @@ import { logsAndExecCommands } from "../../scripts/health/logs-and-exec/command"
 import { createPrintUrlsCommand } from "../../scripts/health/open";
 import { createLabCommand } from "../../scripts/lab/command";
 import { createProgram } from "../../scripts/registry";
+import { createLeaseCommand } from "../../scripts/worker/command";
 import { environment } from "../jobs/support/example-environment";
 import { buildLine, findDeclarationProblems, listCommands, listDryRunLines, listInputs } from "./support/command-tree";
 import { parsed } from "./support/parsed";
@@ -131,12 +132,14 @@ test.each([
   ["logs gvfx-api --unit nomad", "--unit"],
   ["exec server-1 --task api true", "--task"],
   ["open --tokens", "--tokens"],
+  ["lease give legacy --legacy-worker-stopped", "--legacy-worker-stopped"],
   ["lab break kill server-1 --delay 1s", "--delay"],
   ["lab exec server-1 --node server-2 true", "--node"],
 ])("the handler of gvfx %s refuses %s, which only another value or environment reads", async (line, flag) => {
   const args = line.split(" ");
   const tree = new Command();
   if (args[0] === "lab") tree.addCommand(createLabCommand({ variables: {} }));
+  else if (args[0] === "lease") tree.addCommand(createLeaseCommand(() => environment));
   else
     for (const command of [...logsAndExecCommands(() => environment), createPrintUrlsCommand(() => environment)])
       tree.addCommand(command);

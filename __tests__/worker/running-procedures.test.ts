@@ -80,7 +80,7 @@ describe("a cutover", () => {
   ])("in progress blocks any operator from manually giving the worker to %s", async (to, scene, owner) => {
     operator.consul.set(OWNER, owner);
     await record(plan("forward"), { kind: "began", step: "stop-legacy-worker" });
-    expect(await operator.reads(scene, to, "--legacy-worker-stopped")).toBe(1);
+    expect(await operator.reads(scene, to, ...(to === "nomad" ? ["--legacy-worker-stopped"] : []))).toBe(1);
     expect(operator.owner).toBe(owner);
   });
 

@@ -7,7 +7,7 @@ import type { CommandIo } from "../command/io";
 import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
 import { EXIT_CODE } from "../command/exit-codes";
-import { declareModes } from "../command/modes";
+import { declareModes, refuseFlags } from "../command/modes";
 import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import { requireNoAppJobsInOtherNamespaces } from "../systems/existing-app-jobs";
 import { connectToWorkerGuard, findWorkersWithoutLease } from "../systems/legacy/connect";
@@ -99,7 +99,9 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
           { env, connection, printResult, json, write, logError, signal },
           to: CutoverSide,
           { timeout, legacyWorkerStopped }: { readonly timeout: Duration; readonly legacyWorkerStopped: boolean },
+          give: Command,
         ) => {
+          if (to === "legacy") refuseFlags(give, [LEGACY_STOPPED_FLAG], '"lease give legacy"');
           const { sources, address } = access(connection);
           const commands = buildLeaseCommandHints(env);
           const say = json ? () => undefined : write;
