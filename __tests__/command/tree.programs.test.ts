@@ -64,10 +64,6 @@ test(
 const CONSENT_FLAG = /^--(yes|confirm|accept-\w+-positions)$/;
 /** Modes that these doubles do not lead to their question. */
 const NOT_REACHED = [
-  // The reviewed plan is the consent. It asks only about the claims, as `secrets restart` does; so do the next two.
-  /^deploy .*--plan/,
-  /^secrets rotate .*--file/,
-  /^data backfill/,
   // See archive.test.ts and restore.programs.test.ts.
   /^data move/,
   /^data restore --in-place/,
@@ -80,7 +76,10 @@ test(
       .flatMap((command) =>
         listModes(command)
           .filter(({ optional }) => optional.some((input) => CONSENT_FLAG.test(input)))
-          .map(({ selectors }) => buildLine(command, selectors)),
+          // `deploy --plan` takes one stack. The plan is the consent to apply, so it asks only about the claims.
+          .map(({ selectors }) =>
+            buildLine(command, selectors.includes("--plan") ? [...selectors, "<stack>", "--alone"] : selectors),
+          ),
       )
       .filter((line) => !NOT_REACHED.some((pattern) => pattern.test(line.join(" "))));
     // Most commands ask only if the claims cannot be read. A resume is then refused before its question.

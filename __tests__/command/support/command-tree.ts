@@ -35,6 +35,8 @@ const VALUES: Readonly<Record<string, string>> = {
   "--save": "requested/plan",
   "--comment": "requested/comment.md",
   "--app-source": ".",
+  "--plan": "reviewed.tfplan",
+  "--file": "secret.txt",
 };
 /** Values for the other inputs. The first that the input's parser accepts is used. */
 const CANDIDATES = ["1", "30s", "a=b", "consul", "https://mirror.invalid"];

@@ -60,7 +60,11 @@ for command; do :; done
 printf 'GVFX_OUTPUT_BEGINS\\nfree 1\\n'`,
   terraform: `while [ "\${1#-chdir}" != "$1" ]; do shift; done
 echo "terraform $*" >>"$CALLS"
-case $1 in output) echo '{}' ;; version) echo '{"terraform_version":"1.9.0"}' ;; esac`,
+case $1 in
+  output) echo '{}' ;;
+  show) echo '{"format_version":"1.2","planned_values":{}}' ;;
+  version) echo '{"terraform_version":"1.9.0"}' ;;
+esac`,
 };
 
 const kv = new ConsulKvDouble({ [`${KEYS.evidence}/data-move`]: "pass" });
@@ -98,6 +102,9 @@ function createWorkspace(hcpToken: string): (isHcp: boolean) => void {
   const selectBackend = (isHcp: boolean): void => put("tree.json", JSON.stringify(isHcp ? { ...file, backend } : file));
   cpSync(join(ROOT, "__tests__/data/snapshot/exports/convex-export-2026-08.zip"), "snapshot.zip");
   put("images.lock.json", JSON.stringify(pinned));
+  // The form in which HCP Terraform saves a plan.
+  put("reviewed.tfplan", JSON.stringify({ run_id: "run-1" }));
+  put("secret.txt", "1".repeat(64));
   put("ca.pem", withRealMachines("-----BEGIN"));
   for (const volume of RESTORED_VOLUMES)
     for (const suffix of ["", ".before-restore-20260101T000000Z"])
@@ -135,7 +142,7 @@ function answer(request: Request, { withoutClaims }: TreeRun): Answer {
   if (path === "/v1/txn" && /"Verb":"(?!get)/.test(body)) record("a Consul transaction that writes");
   if (withoutClaims && path === `/v1/kv/${KEYS.claims}`) return { status: 403, body: "Permission denied" };
   if (path.startsWith("/v1/kv/") && request.method === "GET") return kv.answer(request);
-  if (path === "/version") return { status: 200, body: "1.0.0" };
+  if (path === "/version" || path === "/health") return { status: 200, body: "1.0.0" };
   if (path === "/v1/vars") return { status: 200, body: [] };
   const secrets = buildSecretCatalog(loadEnvironment(process.env.GVFX_ENV)).filter((it) =>
     path.endsWith(`/${it.path}`),

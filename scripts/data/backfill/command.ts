@@ -137,41 +137,36 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
           say(
             `Backfill of ${pairs.join(", ")} through the API at ${api.address}; existing data is read from ${describeMarketDataStore(opened.data.address)}`,
           );
-          const journal = openJournal(
-            join(folder(env), "backfill"),
-            { side, pairs, intervals: env.coverage.intervals, maxBatches },
-            { fresh },
+          const settings: Omit<BackfillOptions, "signal" | "wait"> = {
+            pairs,
+            settings: env.coverage,
+            maxBatches,
+            maxCalls,
+            runTimeout: resolveIngestionRunTimeout(env),
+            workerInterval: Duration.minutes(readNumericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN")),
+            progress,
+            say,
+            clock,
+          };
+          const loaded = await withClaim({ ...task, yes }, "backfill", async (ended) => {
+            // Only under the claim: the journal of a refused --fresh would hide the unfinished one from a resume.
+            const scope = { side, pairs, intervals: env.coverage.intervals, maxBatches };
+            const journal = openJournal(join(folder(env), "backfill"), scope, { fresh });
+            const backfill = await backfillMarketData(
+              { api, data: opened.data, journal },
+              { ...settings, signal: ended, wait: (time) => wait(time, ended) },
+            ).finally(() => journal.close());
+            return { backfill, journal: journal.path };
+          });
+          const { report, path, text } = await measureUntilPass(task, options, pairs, opened);
+          printResult({ ...loaded, coverage: report, report: path }, () =>
+            [...loaded.backfill.map(formatPairResult), "", text].join("\n"),
           );
-          try {
-            const settings: Omit<BackfillOptions, "signal" | "wait"> = {
-              pairs,
-              settings: env.coverage,
-              maxBatches,
-              maxCalls,
-              runTimeout: resolveIngestionRunTimeout(env),
-              workerInterval: Duration.minutes(readNumericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN")),
-              progress,
-              say,
-              clock,
-            };
-            const results = await withClaim({ ...task, yes }, "backfill", (ended) =>
-              backfillMarketData(
-                { api, data: opened.data, journal },
-                { ...settings, signal: ended, wait: (time) => wait(time, ended) },
-              ),
-            );
-            const { report, path, text } = await measureUntilPass(task, options, pairs, opened);
-            printResult({ backfill: results, journal: journal.path, coverage: report, report: path }, () =>
-              [...results.map(formatPairResult), "", text].join("\n"),
-            );
-            if (!results.every(({ outcome }) => outcome === "covered" || outcome === "exhausted"))
-              return EXIT_CODE.failed;
-            // Every pair is loaded. Only Nomad's worker can fill the gaps that the report may still find.
-            markWorkComplete(command);
-            return VERDICT_EXIT_CODES[report.verdict];
-          } finally {
-            journal.close();
-          }
+          if (!loaded.backfill.every(({ outcome }) => outcome === "covered" || outcome === "exhausted"))
+            return EXIT_CODE.failed;
+          // Every pair is loaded. Only Nomad's worker can fill the gaps that the report may still find.
+          markWorkComplete(command);
+          return VERDICT_EXIT_CODES[report.verdict];
         },
         { explain: explainConvexError, interrupt: { result: INTERRUPTED_MESSAGE } },
       ),
