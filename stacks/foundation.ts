@@ -22,6 +22,8 @@ import { PlatformStack } from "../constructs/state/platform-stack";
 export interface FoundationStackProps extends MachinesProps {
   /** Rotation state of the cluster's CA, gossip key and management token. */
   readonly rotation: Rotation;
+  /** Whether the environment has been deployed, as its CA file shows. @default false */
+  readonly deployed?: boolean;
 }
 
 export class FoundationStack extends PlatformStack {
@@ -108,6 +110,7 @@ export class FoundationStack extends PlatformStack {
       sshPrivateKey,
       caCertPem: pki.establishedCaPem,
       policy,
+      deployed: props.deployed,
     });
 
     this.addOutput("nomad-ca", { value: pki.caCertPem, description: "Nomad's CA certificate, for NOMAD_CACERT" });

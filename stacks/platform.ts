@@ -29,11 +29,12 @@ export function declareStacks(
 ): void {
   // A lab has a fifth stack, which creates its machines.
   const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
-  const foundation = new FoundationStack(app, "foundation", { environment, rotation, lab: lab?.login });
+  const ca = readCaFile(environment);
+  const foundation = new FoundationStack(app, "foundation", { environment, rotation, lab: lab?.login, deployed: !!ca });
   if (lab) foundation.addDependency(lab);
   // If the CA certificate is already known, embed it in each stack. Otherwise use a cross-stack reference to
   // foundation's output.
-  const shared = { environment, images, nomadCaPem: readCaFile(environment) ?? foundation.nomadCaPem };
+  const shared = { environment, images, nomadCaPem: ca ?? foundation.nomadCaPem };
 
   const dataPlane = new DataPlaneStack(app, "data-plane", shared);
   dataPlane.addDependency(foundation);

@@ -277,7 +277,7 @@ describeUnless(labMissing(), "existing machines", () => {
     expect(await type(`${prepareShell}; nomad job status`)).toContain("gvfx-api");
     const leftovers = "TF_WORKSPACE=other TF_CLI_ARGS_plan=-destroy TF_DATA_DIR=/tmp/other";
     expect(await type(`${prepareShell}; ${leftovers} ${GVFX} deploy --yes`)).not.toContain("Apply complete");
-    expect(await type(`${prepareShell}; ${leftovers} ${GVFX} diff`)).toMatch(/no changes/i);
+    expect(await type(`${prepareShell}; ${leftovers} ${GVFX} diff`)).toContain("app: no change");
   });
 
   check("a second environment's deploy leaves the nodes untouched", 10, async () => {

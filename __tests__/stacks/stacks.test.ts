@@ -9,7 +9,9 @@ import { unescapeTemplates } from "../../constructs/nomad/job";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { Duration } from "../../contracts/units";
 import { JOBS } from "../../contracts/services";
+import { readKeyRotationFile } from "../../environments/files";
 import { parseEnvironment } from "../../environments/parse";
+import { FoundationStack } from "../../stacks/foundation";
 import { declareStacks, STACK_IDS, synthesizeGuarded } from "../../synth";
 import { production } from "../../environments/example";
 import { environment, everything, pinned } from "../jobs/support/example-environment";
@@ -172,3 +174,17 @@ test("foundation changes nothing outside its state until all existing nodes pass
   );
   for (const change of changes) expect(change).toMatchObject({ depends_on: expect.arrayContaining(checks) });
 });
+
+test.each([false, true])(
+  "the tailnet policy needs SSH to the nodes only in a first deploy (deployed: %s)",
+  (deployed) => {
+    const stack = new FoundationStack(new App(), "foundation", {
+      environment,
+      rotation: readKeyRotationFile(environment),
+      deployed,
+    });
+    const checks = Object.entries<{ provisioner?: unknown }>(stack.toTerraform().resource.terraform_data);
+    const first = checks.filter(([name]) => name.startsWith("ownership_before-policy"));
+    expect(first.map(([, { provisioner }]) => provisioner === undefined)).toEqual([deployed, deployed]);
+  },
+);

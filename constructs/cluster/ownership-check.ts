@@ -40,6 +40,8 @@ export interface OwnershipCheckProps extends Omit<NodeCheckProps, "dependsOn"> {
   readonly caCertPem: string;
   /** The resources of the tailnet policy, which grants SSH access to the nodes. @default none */
   readonly policy?: readonly TerraformResource[];
+  /** Whether this environment has been deployed, so that the policy is already its own. @default false */
+  readonly deployed?: boolean;
 }
 
 /**
@@ -55,19 +57,19 @@ export class OwnershipCheck extends Construct {
   constructor(
     scope: Construct,
     id: string,
-    { env, nodes, sshPrivateKey, caCertPem, policy = [] }: OwnershipCheckProps,
+    { env, nodes, sshPrivateKey, caCertPem, policy = [], deployed }: OwnershipCheckProps,
   ) {
     super(scope, id);
     const changes = TerraformStack.of(this)
       .node.findAll()
       .filter((child) => TerraformResource.isTerraformResource(child))
       .filter((resource) => !STATE_ONLY_TYPE.test(resource.terraformResourceType) && !policy.includes(resource));
-    const check = (checkId: string, node: ClusterNode, triggers: object = {}): TerraformData => {
+    const check = (checkId: string, node: ClusterNode, triggers: object = {}, runs = true): TerraformData => {
       const script = renderOwnershipCheckScript(env, node.name, caCertPem);
       assertNoTerraformTemplate(`the ownership check of ${node.name}`, script);
       return new TerraformData(this, checkId, {
         triggersReplace: { environment: env.name, ...triggers },
-        provisioners: createCheckProvisioners(node, script, sshPrivateKey),
+        provisioners: runs ? createCheckProvisioners(node, script, sshPrivateKey) : undefined,
       });
     };
 
@@ -78,12 +80,13 @@ export class OwnershipCheck extends Construct {
     this.passed = checks;
 
     // A replacement machine at a new address is unreachable until the policy names it, so its check follows the policy.
-    // The policy waits for checks of its own, which run once per state and environment name.
+    // Only in a first deploy does the policy wait for checks of its own. Later they stay, without a script, so that no
+    // plan removes them, and a state from before these checks can still reach new machines.
     if (policy.length === 0) return;
     addDependencies(checks, policy);
     addDependencies(
       policy,
-      nodes.map((node, index) => check(`before-policy-${index + 1}`, node)),
+      nodes.map((node, index) => check(`before-policy-${index + 1}`, node, {}, !deployed)),
     );
   }
 }

@@ -8,6 +8,11 @@ import { APP_CHECKOUT, onLaptop, type } from "./laptop";
 const SECOND_CLONE = "/home/operator/second";
 const DEPLOY = `${GVFX} deploy --yes --dotenv ${APP_CHECKOUT}/backend/.env`;
 const STAGING = 'import production from "./gvfx.production";\n\nexport default { ...production, name: "staging" };\n';
+/** With tags of its own, the plan would already fail on the tailnet policy, and never reach a node. */
+const STAGING_WITH_PRODUCTIONS_TAGS = `import production from "./machines";
+
+export default { ...production, name: "staging", tailnet: { ...production.tailnet, tagPrefix: "gvfx" } };
+`;
 
 /** Reads what a deploy of foundation changes: each node's files, agent and tags, and Consul's ACLs. */
 function readClusterState(nodes: readonly string[]): Promise<string[]> {
@@ -37,9 +42,10 @@ export async function expectSecondEnvironmentsRefused(nodes: readonly string[]):
     );
     expect(await refused(`cd ${SECOND_CLONE}; ${DEPLOY}`)).toMatch(/belongs to another "production"/);
     await onLaptop(
-      `cd ${SECOND_CLONE}; sed s/production/staging/g gvfx.production.ts >gvfx.staging.ts; rm -rf gvfx.production.ts .gvfx cdktf.out`,
+      `cd ${SECOND_CLONE}; mv gvfx.production.ts machines.ts; rm -rf .gvfx cdktf.out; cat >gvfx.staging.ts`,
+      { input: STAGING_WITH_PRODUCTIONS_TAGS },
     );
-    const cdktf = "npx --no-install cdktf deploy foundation --auto-approve";
+    const cdktf = "npx --no-install cdktf deploy foundation --auto-approve --skip-provider-lock";
     expect(await refused(`cd ${SECOND_CLONE}; GVFX_ENV=staging ${cdktf}`)).toMatch(
       /belongs to the environment "production", not to "staging"/,
     );
