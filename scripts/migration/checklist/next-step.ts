@@ -20,6 +20,8 @@ import {
 } from "./progress";
 import { CHECKLIST, extractCommandName } from "./steps";
 
+/** A link in a step's instructions, relative to docs/. */
+const MARKDOWN_LINK = /\[(.+?)\]\((.+?)\)/g;
 const COMMANDS = CHECKLIST.flatMap((step) => step.commands.map((command) => ({ ...command, step })));
 /**
  * The commands after which the checklist's next step is printed. `gvfx init` prints its own, because no environment
@@ -54,7 +56,7 @@ export function formatNextStep(env: Environment, progress: MigrationProgress): s
   const step = CHECKLIST.find((it) => listRemainingStepCommands(env, it, progress).length > 0);
   if (!step) return undefined;
   const undecided = listUndecidedSafeguards(env).find(({ id }) => id === step.safeguard);
-  const instructions = undecided ? `First ${undecided.fix}` : step.instructions;
+  const instructions = undecided ? `First ${undecided.fix}` : step.instructions?.replace(MARKDOWN_LINK, "$1 (docs/$2)");
   return [
     `Next: step ${CHECKLIST.indexOf(step) + 1} of docs/migrate.md, "${step.title}".`,
     ...(instructions ? [instructions.replace(/^/gm, "  ")] : []),
