@@ -33,7 +33,7 @@ test.each([
   "npm run -s gvfx -- data move --dry-run",
   "npm run gvfx status --silent",
   "npm_config_yes=true npm run gvfx deploy",
-  "npm exec --yes -- gvfx deploy --alone",
+  "npm exec --yes -- gvfx deploy app --alone",
 ])("the valid command line %s is not rejected as mistyped, and starts the gvfx command", async (line) =>
   expect((await checkout.run(line)).stderr).toContain('"none" is not an environment'),
 );
