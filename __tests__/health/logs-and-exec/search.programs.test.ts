@@ -127,6 +127,8 @@ client {
   enabled = true
   servers = ["127.0.0.1:${config.Ports.RPC}"]
   cpu_total_compute = 10000
+  # Otherwise a host whose disk is 80 % full collects the allocation before the test does.
+  gc_disk_usage_threshold = 100
   options {
     "driver.allowlist" = "raw_exec"
     "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
