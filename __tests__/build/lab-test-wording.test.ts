@@ -61,6 +61,7 @@ const TEMPLATES: Readonly<Record<string, string>> = {
   "paused by the operator": "` by the ${by}`",
   "rejects the API key": "The exchange rejects the ${",
   "was paused by the app": "} was paused${",
+  "which belongs to": "which ${describeOwner(",
   "witness alive": '${alive ? "alive" : "not alive"}',
 };
 

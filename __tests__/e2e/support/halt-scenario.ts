@@ -94,7 +94,7 @@ export class HaltScenario {
 
   async resume(): Promise<void> {
     await this.expectNoOrders();
-    expect(await this.trading("resume")).toMatchObject({ exit: 0, verdict: "open" });
+    expect(await this.trading("resume --accept-unmatched-positions")).toMatchObject({ exit: 0, verdict: "open" });
     await this.awaitOrder();
   }
 
