@@ -35,7 +35,11 @@ test("without a CA file, stacks read Nomad's CA from the foundation stack's stat
     expect([stack, after[stack].data?.terraform_remote_state]).toEqual([stack, undefined]);
     expect(JSON.stringify(after[stack].provider)).toContain(JSON.stringify(PEM).slice(1, -1));
   }
-  expect(after.foundation).toEqual(before.foundation);
+  // The file changes no plan of foundation: it only removes provisioners, which run when a resource is created.
+  const foundation = structuredClone(before.foundation);
+  for (const [name, step] of Object.entries(foundation.resource!.terraform_data))
+    if (name.startsWith("ownership_before-policy")) Reflect.deleteProperty(step, "provisioner");
+  expect(after.foundation).toEqual(foundation);
 });
 
 test("with a CA file, HCP Terraform shares foundation's state with no other workspace", () => {
