@@ -7,7 +7,7 @@ export type SafeguardId = keyof NonNullable<Environment["declined"]>;
 
 interface Safeguard {
   readonly name: string;
-  /** What can happen without it. */
+  /** The risk of lacking it. */
   readonly risk: string;
   /** The field that configures it, and the guide to that field. The recovery kit has none. */
   readonly setting?: { readonly field: string; readonly guide: string };

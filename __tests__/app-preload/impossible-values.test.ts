@@ -1,4 +1,4 @@
-/** What the repair and the comparison do with values that cannot be true, with doubles of the app and the exchange. */
+/** Impossible values in the repair and the comparison, with doubles of the app and the exchange. */
 import { MarketDataSpotChecker } from "../../runtime/app-preload/comparison";
 import { ExchangeClient, KLINES_PATH, type ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { keepFundingRatesCurrent } from "../../runtime/app-preload/funding-repair";

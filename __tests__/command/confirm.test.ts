@@ -45,7 +45,7 @@ test("--confirm must name the environment", () => {
   ]);
 });
 
-/** What only a module that asks a question of its own, or bypasses the modes after a command, would contain. */
+/** Source patterns of a module that has its own prompt, or bypasses the modes after a command. */
 const OWN_MECHANISM = /\[y\/n\]|\(y\/n\)|\bpromptLine\b|\.question\(|@inquirer\/|stdin\.isTTY|"postAction"/i;
 const EXEMPT = {
   "command/confirm.ts": "the mechanism",

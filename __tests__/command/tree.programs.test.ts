@@ -95,10 +95,10 @@ test(
 );
 
 test("planted commands are caught: a dry run that writes, one outside the command frame, and a question that is skipped", () => {
-  const lines = ["client --plan", "unguarded --plan", "unasked"].map((line) => `planted ${line}`.split(" "));
+  const lines = ["client --plan", "unguarded --plan", "unconfirmed"].map((line) => `planted ${line}`.split(" "));
   expect(listWrites(runLines({ lines }))).toEqual([
     "planted client --plan: refused: send a DELETE request to planted.invalid",
     "planted unguarded --plan: DELETE planted.invalid/data",
-    "planted unasked: DELETE planted.invalid/data",
+    "planted unconfirmed: DELETE planted.invalid/data",
   ]);
 });

@@ -41,7 +41,7 @@ export function guardCdktfCli(env: Environment, outdir: string, variables: Varia
   }
 }
 
-/** What synth, Terraform and cdktf recreate in a stack's folder. */
+/** The files that synth, Terraform and cdktf recreate in a stack's folder. */
 const GENERATED_FILES: readonly string[] = [...Object.values(STACK_FILES), ".terraform", ".terraform.lock.hcl", "plan"];
 
 /**

@@ -1,4 +1,4 @@
-/** Guards a stack's folder, whoever runs Terraform in it. */
+/** Guards a stack's folder, for any caller of Terraform. */
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { writeFileAtomically } from "../../contracts/atomic-file";

@@ -160,7 +160,7 @@ function plant(program: Command): Command {
   const add = (name: string): Command => declareModes(planted.command(name), "writes");
   add("client").addOption(new DryRunOption("--plan", "")).action(run(erase));
   add("unguarded").addOption(new DryRunOption("--plan", "")).action(erase);
-  add("unasked").option("--yes").action(run(erase));
+  add("unconfirmed").option("--yes").action(run(erase));
   return program.addCommand(planted);
 }
 
