@@ -36,7 +36,7 @@ const SAFEGUARD_IDS = Object.keys(SAFEGUARDS) as SafeguardId[];
 
 export interface MissingSafeguard {
   readonly id: SafeguardId;
-  /** What is missing, and why that matters. */
+  /** The missing safeguard, and its risk. */
   readonly what: string;
   readonly fix: string;
 }

@@ -33,7 +33,7 @@ interface Machine {
 /** Something besides its machines through which an environment would change another that names it too. */
 interface Holding {
   readonly path: string;
-  /** What the field names, as shown in messages. */
+  /** The field's subject, as shown in messages. */
   readonly names: readonly string[];
   readonly harm: string;
   /** Whether only a deploy does that harm. */

@@ -13,13 +13,13 @@ export interface Consent {
   readonly accepted?: boolean;
 }
 
-/** What to tell an operator who cannot be asked. */
+/** The message for an operator who cannot be asked. */
 export interface Refusal {
-  /** What was not done, and why it needs consent. */
+  /** The refused action, and the reason that it needs consent. */
   readonly refusal: string;
   /** The flag that accepts the question. */
   readonly flag: string;
-  /** What to do instead of accepting, or first. It precedes "add FLAG". */
+  /** An alternative to accepting, or a step before it. It precedes "add FLAG". */
   readonly advice?: string;
 }
 

@@ -14,7 +14,7 @@ const REFUSED_STATUS = 78;
 /** Matches bunfig.toml. Git's exclude file has no trailing comments, so this spelling identifies the guard's line. */
 const EXCLUDE_PATTERN = "bunfig.tom[l]";
 
-/** What the guard adds to the checkout, by path. */
+/** The guard's additions to the checkout, by path. */
 export const WORKER_GUARD_FILES: Readonly<Record<string, string>> = {
   "backend/.env": `one line, with which ${START_SCRIPT} skips the worker`,
   "bunfig.toml": "unless it exists, so that Bun refuses the worker",
