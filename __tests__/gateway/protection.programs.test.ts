@@ -13,7 +13,7 @@ import { describeWithHaproxy, LiveGateway, until } from "./support/live-gateway"
 /** Sends the request as written; HTTP clients would normalize it. @returns the status */
 function send(base: string, line: string, headers: readonly string[] = [], body = ""): Promise<number> {
   const { hostname, port } = new URL(base);
-  const host = headers.some((header) => header.startsWith("Host:")) ? [] : ["Host: gateway:8787"];
+  const host = headers.some((header) => header.startsWith("Host:")) ? [] : ["Host: gvfx-api.service.consul:8787"];
   const head = [`${line} HTTP/1.1`, ...host, ...headers, `Content-Length: ${body.length}`, "Connection: close"];
   return new Promise((resolve, reject) => {
     const socket = connect(Number(port), hostname, () => {
@@ -177,9 +177,12 @@ describeWithHaproxy("the gateway's protections", () => {
       [["Origin: http://gvfx-frontend.service.consul:9090"]],
       [[`Origin: http://foreign.test, ${OWN}`]],
       [["Origin: http://foreign.test", `Origin: ${OWN}`]],
-    ])("refuses a write with the headers %j with 403", async (headers) => {
+      [["Host: rebound.test:3000"]],
+      [["Host: gvfx-api.service.consul.rebound.test"]],
+      [["Origin: http://foreign.test", "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Key: a2V5"]],
+    ])("refuses a request with the headers %j with 403", async (headers) => {
       backend.received.length = 0;
-      for (const method of ["POST", "PUT", "PATCH", "DELETE"])
+      for (const method of ["GET", "OPTIONS", "POST", "PUT", "PATCH", "DELETE"])
         expect(await send(gateway[port], `${method} /agent/enable`, headers)).toBe(403);
       expect(backend.received).toEqual([]);
     });
@@ -189,7 +192,8 @@ describeWithHaproxy("the gateway's protections", () => {
         request(`${gateway[port]}/trades`, { method, headers: { origin } });
       expect(JSON.parse((await from("null", "POST")).text).error).toContain("gateway.allowedOrigins");
       const allowed = async (origin: string) => (await from(origin, "GET")).headers["access-control-allow-origin"];
-      expect([await allowed(OWN), await allowed("http://foreign.test")]).toEqual(["*", undefined]);
+      expect([await allowed(OWN), await allowed("http://foreign.test")]).toEqual([OWN, undefined]);
+      expect((await request(`${gateway[port]}/trades`)).headers["access-control-allow-origin"]).toBeUndefined();
     });
   });
 

@@ -12,7 +12,7 @@ import {
 } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { haltRules, listWriteRoutes, IN_FLIGHT_ORDERS_STICK_TABLE } from "./halt";
-import { FRAME_ANCESTORS_RULE, originRules } from "./origins";
+import { originRules } from "./origins";
 import { requestTimeouts } from "../../environments/request-timeouts";
 import type { Duration } from "../../contracts/units";
 
@@ -181,7 +181,6 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
       `  acl to_nomad var(txn.traffic) -m str nomad`,
       `  acl sections_open var(txn.sections) -m str open`,
       ...closedSectionRules("to_nomad !sections_open"),
-      FRAME_ANCESTORS_RULE,
     );
   }
   lines.push(

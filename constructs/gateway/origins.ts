@@ -1,12 +1,13 @@
 /**
- * HAProxy rules that stop pages on other origins from using the app through a visitor's browser
- * (docs/guides/network.md#who-can-reach-what).
+ * The environment's hosts and origins, and the HAProxy rules that stop any other page from using a port through a
+ * visitor's browser (docs/guides/network.md#the-origin-check).
  */
+import { EMBEDDING_HEADERS, hostPattern, type BrowserPolicy } from "../../contracts/hosts";
 import { serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 
 /**
- * Returns the origins that may send writes: every frontend address in the environment, plus `gateway.allowedOrigins`.
+ * Returns the origins that may use the app: every frontend address in the environment, plus `gateway.allowedOrigins`.
  */
 export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environment): string[] {
   const consulNames = (name: string): string[] => [
@@ -28,34 +29,83 @@ export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environme
     .filter(({ machine, port }) => port === ports.frontend && nodes.some(({ name }) => name === machine))
     .flatMap(({ on }) => [`127.0.0.1:${on}`, `localhost:${on}`]);
   const own = [...hosts.map((host) => `${host}:${ports.frontend}`), ...published].map((host) => `http://${host}`);
-  const urls = [...own, ...(gateway?.allowedOrigins ?? [])].filter((url) => URL.canParse(url));
-  return [...new Set(urls.map((url) => new URL(url).origin))];
+  return normalizeOrigins([...own, ...(gateway?.allowedOrigins ?? [])]);
 }
 
-const REFUSAL_BODY = JSON.stringify({
-  error:
-    "The gateway refuses writes from this page, because its origin is not on the list. " +
-    "Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app.",
-});
+function normalizeOrigins(urls: readonly string[]): string[] {
+  return [...new Set(urls.filter((url) => URL.canParse(url)).map((url) => new URL(url).origin))];
+}
+
+interface BrowserPolicyOptions {
+  /** Origins whose pages may send requests. Their hosts are accepted too. @default the frontend's origins */
+  readonly origins?: readonly string[];
+  /** Field of the environment that adds to `origins`. @default "gateway.allowedOrigins" */
+  readonly field?: string;
+  /** Stack whose deploy applies the field. @default "app" */
+  readonly stack?: string;
+  /** Also accepts the pages that the port itself serves. @default false */
+  readonly sameOrigin?: boolean;
+}
+
+/** Returns a port's policy. It accepts IP addresses, localhost, Consul's and the nodes' names, and the origins' hosts. */
+export function browserPolicy(
+  env: Environment,
+  {
+    origins = allowedOrigins(env),
+    field = "gateway.allowedOrigins",
+    stack = "app",
+    sameOrigin,
+  }: BrowserPolicyOptions = {},
+): BrowserPolicy {
+  const listed = normalizeOrigins(origins);
+  const nodeNames = env.nodes.flatMap(({ name, tailnetName }) => [tailnetName, tailnetName.split(".")[0], name]);
+  const isBuiltIn = new RegExp(hostPattern(env.consul), "i");
+  const names = [...nodeNames, ...listed.map((url) => new URL(url).hostname)].filter((name) => !isBuiltIn.test(name));
+  const fix = `Fix: if it is yours, add its origin to ${field} in the environment file, and deploy ${stack}.`;
+  return {
+    hosts: hostPattern(env.consul, names),
+    origins: listed,
+    sameOrigin,
+    hostRefusal: `This host name is not on the list, so a foreign page may be using it. ${fix}`,
+    originRefusal: `This page may not send requests here, because its origin is not on the list. ${fix}`,
+  };
+}
 
 /**
- * Returns the origin rules for every gateway port. The Origin header is compared with an allowlist instead of Host,
- * because DNS rebinding can make the two match. A request without Origin is not a browser write, and passes unchanged.
+ * Returns the rules that enforce a policy. Put them before any rule that answers a request. A browser always sends
+ * Host, and sends Origin with every write, WebSocket and cross-origin read, so a request without them passes.
  */
-export function originRules(env: Environment): string[] {
+export function browserRules({ hosts, origins, sameOrigin, hostRefusal, originRefusal }: BrowserPolicy): string[] {
+  const refuse = (error: string, condition: string): string =>
+    `  http-request return status 403 content-type application/json string '${JSON.stringify({ error })}' if ${condition}`;
   return [
-    ...allowedOrigins(env).map((origin) => `  acl listed_origin req.fhdr(origin) -i -m str ${origin}`),
-    `  acl has_origin req.fhdr_cnt(origin) gt 0`,
-    `  http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }`,
-    `  acl foreign_origin var(txn.foreign) -m found`,
-    `  http-request return status 403 content-type application/json string '${REFUSAL_BODY}' if foreign_origin !safe_method`,
-    `  # The app allows any origin to read its responses, and its frontend adds the API token.`,
-    `  http-response del-header access-control-allow-origin if foreign_origin`,
+    `  acl own_host req.fhdr(host) -i -m reg '${hosts}'`,
+    refuse(hostRefusal, "{ req.fhdr_cnt(host) gt 0 } !own_host || { req.fhdr_cnt(host) gt 1 }"),
+    ...origins.map(
+      (origin) => `  http-request set-var(txn.origin) req.fhdr(origin) if { req.fhdr(origin) -i -m str ${origin} }`,
+    ),
+    ...(sameOrigin
+      ? [
+          `  http-request set-var(txn.host) req.fhdr(host)`,
+          `  http-request set-var(txn.origin) req.fhdr(origin) if { 'req.fhdr(origin),regsub(^https?://,),strcmp(txn.host)' eq 0 }`,
+        ]
+      : []),
+    `  acl listed_origin var(txn.origin) -m found`,
+    refuse(originRefusal, "{ req.fhdr_cnt(origin) gt 0 } !listed_origin || { req.fhdr_cnt(origin) gt 1 }"),
+    `  # Servers allow any origin. A page could request a response without Origin, then read it from the browser's cache.`,
+    `  http-after-response del-header access-control-allow-origin unless listed_origin`,
+    `  http-after-response replace-header access-control-allow-origin .+ %[var(txn.origin)]`,
+    ...Object.entries(EMBEDDING_HEADERS).map(
+      ([name, value]) =>
+        `  http-after-response add-header ${name} "${value}" unless { res.fhdr(${name}) -m str "${value}" }`,
+    ),
   ];
 }
 
-/** Prevents clickjacking: forbids pages on other origins from embedding the app in a frame. */
-export const FRAME_ANCESTORS_RULE = `  http-response add-header content-security-policy "frame-ancestors 'self'"`;
+/** Returns the Host and Origin rules of every gateway port. */
+export function originRules(env: Environment): string[] {
+  return browserRules(browserPolicy(env));
+}
 
-/** @deprecated Use {@link FRAME_ANCESTORS_RULE}. */
-export { FRAME_ANCESTORS_RULE as FRAME_RULE };
+/** @deprecated {@link browserRules} forbids framing. */
+export const FRAME_RULE = `  http-response add-header content-security-policy "frame-ancestors 'self'"`;

@@ -1,4 +1,4 @@
-/** Settings of the gateway's Origin check. */
+/** Settings of the gateway's Host and Origin checks. */
 import * as z from "zod";
 import { withExample } from "./fields";
 
@@ -6,9 +6,9 @@ const ORIGIN = /^https?:\/\/([a-z0-9_-]+(\.[a-z0-9_-]+)*\.?|\[[0-9a-f:]+\])(:\d+
 
 export const gatewaySchema = z.strictObject({
   /**
-   * Additional origins of the app's frontend, such as a DNS alias or an HTTPS proxy. The gateway refuses a browser's
-   * write requests from other origins. The frontend's Consul names and the app nodes' names and addresses are always
-   * allowed.
+   * Additional origins of the app's frontend, such as a DNS alias or an HTTPS proxy. The gateway and the replicas
+   * refuse pages on other origins, and requests for other host names. The frontend's Consul names and the app nodes'
+   * names and addresses are always allowed.
    */
   allowedOrigins: z.array(
     withExample(
