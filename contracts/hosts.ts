@@ -25,18 +25,36 @@ export const EMBEDDING_HEADERS = {
   "cross-origin-resource-policy": "same-origin",
 } as const;
 
+interface ConsulNames {
+  readonly domain: string;
+  readonly datacenter: string;
+}
+
 /**
  * Returns the pattern of the hosts that a foreign page cannot rebind: IP addresses, localhost, Consul's records and
  * `names`. Other names under the Consul domain do not match, because that domain may also be a public one.
  */
-export function hostPattern(consul: { domain: string; datacenter: string }, names: readonly string[] = []): string {
+export function hostPattern(consul?: ConsulNames, names: readonly string[] = []): string {
   const literal = (name: string): string => name.replace(/\.$/, "").replace(/[^\w-]/g, "[$&]");
   const hosts = new Set([
     "[0-9]+[.][0-9]+[.][0-9]+[.][0-9]+",
     String.raw`\[[0-9a-f:.]+\]`,
     "localhost",
-    `[a-z0-9_.-]+[.](service|node|addr)([.]${literal(consul.datacenter)})?[.]${literal(consul.domain)}`,
+    ...(consul
+      ? [`[a-z0-9_.-]+[.](service|node|addr)([.]${literal(consul.datacenter)})?[.]${literal(consul.domain)}`]
+      : []),
     ...names.filter((name) => !name.startsWith("[")).map(literal),
   ]);
   return `^(${[...hosts].join("|")})[.]?(:[0-9]*)?$`;
+}
+
+/**
+ * Returns the policy of a port that only the platform calls. It lists no node and no origin, so that changing those
+ * never restarts the worker.
+ */
+export function internalPolicy(consul?: ConsulNames): BrowserPolicy {
+  const refusal =
+    "This port serves no web page and no host name of your own, so gateway.allowedOrigins does not apply to it. " +
+    "Fix: request it by the node's IP address.";
+  return { hosts: hostPattern(consul), origins: [], hostRefusal: refusal, originRefusal: refusal };
 }

@@ -18,6 +18,7 @@ import {
   readAppStatusReport,
   MARKET_DATA_REPAIR_ENV_VARIABLE,
   APP_STATUS_DIR_ENV_VARIABLE,
+  APP_STATUS_REPORT_HTTP_PATH,
   WORKER_ENTRY_POINT_ENV_VARIABLE,
 } from "../../runtime/shared/work-report";
 import { reload, replace } from "../support/replace-export";
@@ -80,6 +81,12 @@ function preload(main: string, env: Record<string, string> = {}, lacks?: string)
   return { bun, sent, market, app, isWrapped: { fetch: globalThis.fetch !== send, serve: bun.serve !== serve } };
 }
 
+/** Returns the status of a request to a server that the app starts, and that itself always responds with 418. */
+async function statusOf(bun: ReturnType<typeof preload>["bun"], path: string, headers = {}): Promise<number> {
+  const handle = bun.serve({ fetch: () => new Response("", { status: 418 }) }).fetch!;
+  return (await handle(new Request(`http://api${path}`, { headers }), undefined)).status;
+}
+
 /** Advances the clock by whole seconds, with time for the bodies of responses, which are read outside it. */
 async function advance(seconds: number): Promise<void> {
   for (let second = 0; second < seconds; second++) await clock.tickAsync(1_000).then(() => new Promise(setImmediate));
@@ -92,11 +99,11 @@ test.each([
 ])(
   "for the entry point %s, the preload enables only the features that this kind of process needs: %j",
   async (main, expected) => {
-    const { isWrapped, sent, bun } = preload(main, { NEWS_FEED_PATH: join(folder, "missing") });
+    const { sent, bun } = preload(main, { NEWS_FEED_PATH: join(folder, "missing") });
     await fetch("http://convex.invalid", { body: '{"path":"ingestion_runs:create","args":{"trigger":"schedule"}}' });
     const { problems, marketData } = readAppStatusReport(folder);
     expect({
-      serve: isWrapped.serve,
+      serve: (await statusOf(bun, APP_STATUS_REPORT_HTTP_PATH)) !== 418,
       trigger: JSON.parse(sent[0]).args.trigger,
       problems: Object.keys(problems),
       upkeep: marketData !== undefined,
@@ -104,6 +111,13 @@ test.each([
     expect(bun.plugin).not.toHaveBeenCalled();
   },
 );
+
+test.each([API, WORKER, SCRIPT])("every route of a server in %s refuses a foreign Host or Origin", async (main) => {
+  const { bun } = preload(main);
+  for (const path of ["/trades", POSITIONS_PATH, APP_STATUS_REPORT_HTTP_PATH])
+    for (const headers of [{ host: "rebound.test" }, { origin: "http://foreign.test" }])
+      expect(await statusOf(bun, path, headers)).toBe(403);
+});
 
 test("the preload wraps neither fetch nor Bun.serve if its work folder variable is empty, or outside the main thread", () => {
   expect(preload(API, { [APP_STATUS_DIR_ENV_VARIABLE]: "" }).isWrapped).toEqual({ fetch: false, serve: false });
@@ -121,9 +135,7 @@ test("a user-declared job's process (GVFX_JOB is set) cannot start the trading w
 
 test("the preload adds a positions route that requires the API token, and leaves a Bun.serve call without a fetch handler unchanged", async () => {
   const { bun } = preload(API, { API_TOKEN: "token" });
-  const handle = bun.serve({ fetch: () => new Response("", { status: 418 }) }).fetch!;
-  const statusOf = async (path: string) => (await handle(new Request(`http://api${path}`), undefined)).status;
-  expect([await statusOf(POSITIONS_PATH), await statusOf("/trades"), bun.serve({}).fetch]).toEqual([
+  expect([await statusOf(bun, POSITIONS_PATH), await statusOf(bun, "/trades"), bun.serve({}).fetch]).toEqual([
     401,
     418,
     undefined,

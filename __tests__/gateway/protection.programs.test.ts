@@ -179,7 +179,14 @@ describeWithHaproxy("the gateway's protections", () => {
       [["Origin: http://foreign.test", `Origin: ${OWN}`]],
       [["Host: rebound.test:3000"]],
       [["Host: gvfx-api.service.consul.rebound.test"]],
-      [["Origin: http://foreign.test", "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Key: a2V5"]],
+      [
+        [
+          "Origin: http://foreign.test",
+          "Connection: Upgrade",
+          "Upgrade: websocket",
+          "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==",
+        ],
+      ],
     ])("refuses a request with the headers %j with 403", async (headers) => {
       backend.received.length = 0;
       for (const method of ["GET", "OPTIONS", "POST", "PUT", "PATCH", "DELETE"])

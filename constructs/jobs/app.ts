@@ -11,6 +11,7 @@ import {
 } from "../../contracts/services";
 import type { Duration, Port, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { browserPolicy } from "../gateway/origins";
 import { NODE_TAILNET_ADDRESS, onAppNodes, onNode } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { appEnvironment } from "./app-environment";
@@ -30,6 +31,7 @@ import { statefulHealthyDeadline } from "./stateful";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
 import { requestTimeouts } from "../../environments/request-timeouts";
 import { backendTask } from "./backend-task";
+import { browserPolicyEnv, withBrowserPreload } from "./browser-preload";
 import { withNodeKeepalive } from "./tcp-settings";
 
 export function apiJob(env: Environment, lock: ImageLock): JobSpec {
@@ -160,7 +162,11 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
       canary: { count: 1, autoPromote: true },
       shutdownDelay: SHUTDOWN_DELAY,
       tasks: [
-        s.image === "backend" ? backendTask(env, job, task) : s.image === "frontend" ? withNodeKeepalive(task) : task,
+        s.image === "backend"
+          ? backendTask(env, job, { ...task, env: { ...task.env, ...browserPolicyEnv(browserPolicy(env)) } })
+          : s.image === "frontend"
+            ? withBrowserPreload(withNodeKeepalive(task), browserPolicy(env))
+            : task,
       ],
     },
   };

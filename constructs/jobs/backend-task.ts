@@ -1,4 +1,5 @@
 /** Adds a Bun preload script, TCP settings and TradingView's cookies file to the tasks that run the app's backend. */
+import { internalPolicy } from "../../contracts/hosts";
 import { MARKET_CORRECTIONS_ENV_VARIABLE } from "../../contracts/market-data-report";
 import { requireJobSecret, listJobSecrets, buildSecretCatalog } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
@@ -7,6 +8,7 @@ import type { Environment } from "../../environments/schema";
 import { MARKET_DATA_REPAIR_ENV_VARIABLE, APP_STATUS_DIR_ENV_VARIABLE } from "../../runtime/shared/work-report";
 import type { TaskSpec, TemplateSpec } from "../nomad/spec";
 import { COOKIES_PATH } from "./app-environment";
+import { browserPolicyEnv } from "./browser-preload";
 import { readRuntimeProgram } from "./program";
 import { secretSyntax } from "./secret-syntax";
 import { TCP_SETTINGS } from "./tcp-settings";
@@ -22,11 +24,16 @@ const WORK_FOLDER = "/secrets/work";
 /** Makes a task's Bun processes preload runtime/app-preload, and sets the kernel's TCP timeouts (TCP_SETTINGS). */
 export function withBunPreload<Task extends Pick<TaskSpec, "env" | "templates" | "sysctl">>(
   task: Task,
-  { marketDataCorrections, marketDataRepair }: Pick<Environment, "marketDataCorrections" | "marketDataRepair"> = {},
+  {
+    consul,
+    marketDataCorrections,
+    marketDataRepair,
+  }: Partial<Pick<Environment, "consul" | "marketDataCorrections" | "marketDataRepair">> = {},
 ): Task {
   return {
     ...task,
     env: {
+      ...browserPolicyEnv(internalPolicy(consul)),
       ...task.env,
       BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`,
       [APP_STATUS_DIR_ENV_VARIABLE]: WORK_FOLDER,

@@ -9,6 +9,7 @@ import { CLUSTER_PORTS, GUARDIAN_PORT, JOBS, serviceName } from "../../contracts
 import { Duration, Size } from "../../contracts/units";
 import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
+import { browserPolicy } from "../gateway/origins";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec } from "../nomad/spec";
@@ -25,6 +26,7 @@ import {
   SHUTDOWN_DELAY,
   updatePolicy,
 } from "./policies";
+import { browserPolicyEnv } from "./browser-preload";
 import { buildTaskVaultSettings } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
@@ -88,6 +90,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
             // The node's local Consul agent, which serves plain HTTP inside the tailnet.
             CONSUL_HTTP_ADDR: `http://${NODE_TAILNET_ADDRESS}:${CLUSTER_PORTS.consulHttp}`,
             NODE_NAME: "${node.unique.name}",
+            ...browserPolicyEnv(browserPolicy(env)),
           },
           templates: [
             ...Object.entries(readRuntimeProgramFiles("guardian")).map(([name, data]) => ({

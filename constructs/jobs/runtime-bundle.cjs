@@ -10,6 +10,7 @@ const { compileRuntimeSource } = require("./runtime-compile.cjs");
 const BUNDLES = {
   "worker-lease": { entry: "worker-lease/start.ts", output: "worker-lease.mjs" },
   "app-preload": { entry: "app-preload/main.ts", output: "app-preload.mjs" },
+  "browser-preload": { entry: "browser-preload/main.ts", output: "browser-preload.mjs" },
   "job-runner": { entry: "job-runner/main.ts", output: "job-runner.mjs" },
   backup: { entry: "backup/main.ts", output: "backup.mjs" },
   guardian: { entry: "guardian/main.ts", output: "guardian.mjs" },

@@ -5,6 +5,7 @@
 import { resolve } from "node:path";
 import { isMainThread } from "node:worker_threads";
 import { MARKET_CORRECTIONS_ENV_VARIABLE } from "../../contracts/market-data-report";
+import { guardBunServers } from "../shared/browser-guard";
 import {
   APP_STATUS_DIR_ENV_VARIABLE,
   WORKER_ENTRY_POINT_ENV_VARIABLE,
@@ -38,6 +39,8 @@ function install(folder: string): void {
     fetch,
   );
   startTcpKeepaliveTuning();
+  // Install the guard first, so that it also covers the routes that are added to the API below.
+  guardBunServers(Bun);
   if (!isApi && !isWorker) return;
 
   const problems = findSettingsWithMissingFiles(process.env);

@@ -7,6 +7,7 @@ import { createServer } from "node:http";
 import { constants } from "node:os";
 import { findRunnerFailure, RUNNER_FAILURES, type RunnerFailure } from "../../contracts/declared-runs";
 import { requireEnvVariable } from "../shared/environment";
+import { guardServer } from "../shared/browser-guard";
 import { describeError } from "../shared/errors";
 import { readAppStatusReport, APP_STATUS_DIR_ENV_VARIABLE } from "../shared/work-report";
 import { acquireRunLock } from "./run-lock";
@@ -75,7 +76,7 @@ async function runJob([command, ...args]: readonly string[]): Promise<void> {
 
   // Serve the list of ingest locks that the command holds, so that the guardian does not release them as abandoned.
   const folder = requireEnvVariable(APP_STATUS_DIR_ENV_VARIABLE);
-  createServer((_, response) => response.end(JSON.stringify(readAppStatusReport(folder)))).listen(
+  guardServer(createServer((_, response) => response.end(JSON.stringify(readAppStatusReport(folder))))).listen(
     Number(requireEnvVariable("GVFX_JOB_PORT")),
   );
 

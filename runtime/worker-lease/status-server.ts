@@ -5,6 +5,7 @@ import { msUntilKillDeadline } from "./protocol";
 import { collectMetrics, type MetricsSnapshot } from "./metrics";
 import type { LeaseSettings } from "./settings-types";
 import type { FailureLog } from "./failure-log";
+import { guardServer } from "../shared/browser-guard";
 import { VERSION } from "../shared/version";
 import { readAppStatusReport, APP_STATUS_DIR_ENV_VARIABLE, APP_STATUS_REPORT_HTTP_PATH } from "../shared/work-report";
 
@@ -85,6 +86,7 @@ export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, fail
       () => res.destroy(),
     );
   });
+  guardServer(server);
   return new Promise((resolve, reject) => {
     server.once("error", reject);
     server.listen(settings.port, settings.address ?? "0.0.0.0", () => {
