@@ -180,7 +180,7 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     10,
     async () => {
       await removeFaults();
-      // A new Prometheus resolves nothing, so the guardian waits three minutes for each alert to be sent again.
+      // The guardian gives a new Prometheus 90 s to find each fault again.
       await eventually(420, async () => {
         const changes = (await readAlerts(since)).flatMap(({ change, pages = [] }) =>
           pages.filter(({ id }) => id.startsWith("measured:")).map(({ id }) => [id, change]),

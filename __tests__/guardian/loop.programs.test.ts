@@ -76,7 +76,7 @@ for (const [runtime, command] of RUNTIMES) {
         JSON.parse(await harness.get("/pages")).pages.map(({ id }: { id: string }) => id);
       const isStored = (id: string) =>
         harness.nomad.entries.get("gvfx/guardian/incidents")?.state.includes(`"id":"${id}"`);
-      await harness.get("/alerts/test", "POST");
+      await harness.testAlerts();
       harness.convexStatus = 503;
       await harness.waitFor("the stored pages", () => isStored("outage") && isStored("late:backup"));
       expect(await listPages()).toEqual(expect.arrayContaining(["outage:service:convex", "late:backup"]));
@@ -295,7 +295,7 @@ describe("the guardian when its dependencies fail", () => {
     await harness.waitFor("the startup check", () =>
       harness.output.includes("withheld: the guardian has just started"),
     );
-    expect(JSON.parse(await harness.get("/alerts/test", "POST"))).toMatchObject({ heartbeatError: null });
+    expect(await harness.testAlerts()).toMatchObject({ heartbeatError: null });
     expect(harness.alertRequests.map(({ path }) => path)).toContain("/alive");
   });
 
@@ -303,10 +303,9 @@ describe("the guardian when its dependencies fail", () => {
     harness = createHarness("nomad", "nomad");
     await harness.start(process.execPath, "advise");
     const heartbeats = () => harness.alertRequests.filter(({ path }) => path === "/alive").length;
-    const testAlerts = async () => JSON.parse(await harness.get("/alerts/test", "POST"));
     await harness.waitFor("a heartbeat", () => heartbeats() > 0);
     harness.alertStatus = 404;
-    expect(await testAlerts()).toMatchObject({ alertError: "the destination answered 404" });
+    expect(await harness.testAlerts()).toMatchObject({ alertError: "the destination answered 404" });
     const summaries = harness.nomad.of("summary").length;
     await harness.waitFor("requests in flight", () => harness.nomad.of("summary").length > summaries + 1);
     const before = heartbeats();
@@ -314,7 +313,7 @@ describe("the guardian when its dependencies fail", () => {
     expect(heartbeats()).toBe(before);
     harness.alertStatus = 200;
     await harness.waitFor("the queued alert", () => harness.alerts.some(({ kind }) => kind === "test"));
-    expect(await testAlerts()).toEqual({ alertError: null, heartbeatError: null, hasHeartbeat: true });
+    expect(await harness.testAlerts()).toEqual({ alertError: null, heartbeatError: null, hasHeartbeat: true });
     expect(heartbeats()).toBeGreaterThan(before);
   });
 

@@ -9,6 +9,7 @@ import {
   listDeclaredJobs,
   listJobRecords,
   SYSTEM_JOBS,
+  serviceName,
 } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -175,7 +176,7 @@ export function guardianSettings(env: Environment, places: GuardianAddresses): G
       deadManIntervalMs: env.alerts.deadManInterval.milliseconds,
       repeatIntervalMs: (env.alerts.repeatInterval ?? DEFAULT_REPEAT_INTERVAL).milliseconds,
     },
-    ...(env.metrics && { prometheusRules: prometheusRuleSettings(env) }),
+    ...(env.metrics && { prometheus: prometheusSettings(env, env.metrics.port) }),
     backup: {
       variable: BACKUP_STATUS_VARIABLE,
       lateAfterMs: env.dataPlane.backup.lateAfter.milliseconds,
@@ -227,16 +228,13 @@ export function guardianSettings(env: Environment, places: GuardianAddresses): G
   };
 }
 
-function prometheusRuleSettings(env: Environment): GuardianSettings["prometheusRules"] {
-  return Object.fromEntries(
-    alertRules(env).map(({ alert, keepFiringFor, ...rule }) => [
-      alert,
-      {
-        forMs: rule.for.milliseconds,
-        ...(keepFiringFor && { resolveAfterMs: keepFiringFor.milliseconds }),
-      },
-    ]),
-  );
+function prometheusSettings(env: Environment, port: number): GuardianSettings["prometheus"] {
+  return {
+    url: `http://${serviceName("metrics")}.service.${env.consul.domain}:${port}`,
+    rules: Object.fromEntries(
+      alertRules(env).map(({ alert, keepFiringFor }) => [alert, { resolveAfterMs: keepFiringFor?.milliseconds ?? 0 }]),
+    ),
+  };
 }
 
 function positionSettings({ positions, tuning, legacy, nomad }: Environment): Pick<GuardianSettings, "positions"> {

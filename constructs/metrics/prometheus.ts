@@ -1,8 +1,5 @@
-/**
- * Prometheus' configuration. Prometheus uses Consul DNS to discover its scrape targets and the guardian (monitoring
- * service), which receives its alerts.
- */
-import { CLUSTER_PORTS, METRICS_SCRAPE_TARGETS, serviceName } from "../../contracts/services";
+/** Prometheus' configuration. It discovers its scrape targets by Consul DNS. The guardian reads its alerts. */
+import { CLUSTER_PORTS, METRICS_SCRAPE_TARGETS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 
 /**
@@ -37,7 +34,6 @@ export function prometheusConfig(env: Environment, agent: string): object {
   return {
     global: { scrape_interval: SCRAPE_INTERVAL, evaluation_interval: SCRAPE_INTERVAL },
     rule_files: ["/local/rules.json"],
-    alerting: { alertmanagers: [{ api_version: "v2", dns_sd_configs: dnsDiscovery(serviceName("guardian")) }] },
     scrape_configs: [
       ...METRICS_SCRAPE_TARGETS.map(({ name, service, path }) => ({
         job_name: name,

@@ -178,6 +178,8 @@ function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGr
       dst: [tags.app],
       ip: [
         ...tcp(ports.frontend, ports.api, ports.rlService, ports.convex, ports.convexSite, ALLOCATION_PORT_RANGE),
+        // The guardian reads Prometheus' alerts.
+        ...tcp(...metricsPort(environment)),
         ...DNS_PORTS,
       ],
       purpose: "services call each other by name through the gateway, which reaches the allocations on either node",

@@ -2,7 +2,7 @@
 import type { AppBatchJobAlertSettings } from "./declared-run-monitor";
 import type { AlertSecrets, DestinationSettings } from "../shared/alert-formats";
 import type { Severity } from "./paging/conditions";
-import type { PrometheusRuleSettings } from "./prometheus-alerts";
+import type { PrometheusSettings } from "./prometheus-alerts";
 import type { BackupMonitorSettings } from "./backup-monitor";
 import type { StreamMonitorSettings } from "./backup-stream-monitor";
 import type { FailedDeploymentSettings } from "./failed-deployments";
@@ -53,8 +53,8 @@ export interface GuardianConfig {
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;
-  /** Settings of the Prometheus alert rules, by alert name. Omitted if the environment has no metrics. */
-  prometheusRules?: Readonly<Record<string, PrometheusRuleSettings>>;
+  /** Omitted if the environment has no metrics. */
+  prometheus?: PrometheusSettings;
   outages: OutageDetectionSettings;
   appWork: AppHealthMonitorSettings;
   /** Settings for comparing the app's trading positions with the exchange's. Omitted if they are not compared. */

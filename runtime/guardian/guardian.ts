@@ -76,7 +76,7 @@ export class Guardian {
   private readonly rollback: AutoRollback;
   private readonly triggers: RollbackTriggerEvaluator;
   private readonly jobRepairs: NomadJobRemediator;
-  readonly prometheusAlerts: PrometheusAlertMonitor;
+  private readonly prometheusAlerts?: PrometheusAlertMonitor;
   private timers: NodeJS.Timeout[] = [];
   private isStopped = false;
   private rounds = 0;
@@ -151,7 +151,7 @@ export class Guardian {
       pages,
     );
     this.jobRepairs = new NomadJobRemediator(settings, access.nomad, runtime, this.claims, pages);
-    this.prometheusAlerts = new PrometheusAlertMonitor(settings.prometheusRules ?? {}, pages, now);
+    this.prometheusAlerts = settings.prometheus && new PrometheusAlertMonitor(settings.prometheus, pages, now);
     this.startedAt = runtime.now();
     this.nextSummaryAt = runtime.now() + settings.summaryIntervalMs;
     this.ledger.append("start", { mode: settings.mode, environment: settings.environment });
@@ -169,6 +169,7 @@ export class Guardian {
     repeat(outages.checkIntervalMs, () =>
       Promise.all([this.checkOutages(), this.appWork.check(), this.positions.check(), this.checkBackups()]),
     );
+    repeat(outages.checkIntervalMs, () => this.checkPrometheus());
     repeat(outages.checkIntervalMs / 4, () => this.deliver());
     while (!this.isStopped) {
       const due = performance.now() + probeIntervalMs;
@@ -259,13 +260,16 @@ export class Guardian {
     if (this.isStopped || this.observer.isOrphaned()) return;
     this.outages.evaluate();
     this.tradingHalt.announce();
-    this.prometheusAlerts.report();
     resolvePagesOfRemovedChecks(this.pages, this.settings);
     this.pages.remind();
     await this.deliver();
     // Send a new guardian's first heartbeat now: after a redeploy, waiting for the main loop's next round could trip
     // the dead man's switch.
     if (this.heartbeat.sent === 0 && this.rounds > 0) await this.signalHeartbeat();
+  }
+
+  private async checkPrometheus(): Promise<void> {
+    if (!this.observer.isOrphaned()) await this.prometheusAlerts?.check();
   }
 
   private async checkBackups(): Promise<void> {

@@ -36,10 +36,11 @@ function log(level: string, message: string): void {
 
 async function main(): Promise<void> {
   const settings: GuardianConfig = JSON.parse(readFileSync(process.argv[2] ?? "/local/settings.json", "utf8"));
+  const apiToken = requireEnvVariable("API_TOKEN");
   const guardian = new Guardian(
     settings,
     {
-      apiToken: requireEnvVariable("API_TOKEN"),
+      apiToken,
       alertSecrets: process.env,
       writer: (process.env.NOMAD_ALLOC_ID ?? String(process.pid)).slice(0, 8),
       readNode: createNodeBootInfoReader(process.env.NODE_NAME ?? "unknown"),
@@ -51,7 +52,7 @@ async function main(): Promise<void> {
     },
     { now: Date.now, log },
   );
-  const server = await startHttpServer(settings.port, guardian);
+  const server = await startHttpServer(settings.port, guardian, apiToken);
   log(
     "info",
     `guardian of ${settings.environment} in mode ${settings.mode}, metrics on port ${(server.address() as AddressInfo).port}`,

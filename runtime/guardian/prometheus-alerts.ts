@@ -1,8 +1,11 @@
 /**
- * Converts Prometheus alerts to the guardian's alert conditions. Alerts of one rule that differ only in market data
- * feed and trading pair are grouped into one incident.
+ * Reads Prometheus' alerts, and converts them to the guardian's alert conditions. Alerts of one rule that differ only
+ * in market data feed and trading pair are grouped into one incident.
+ *
+ * Prometheus does not push them, because a route that receives alerts would need a credential.
  */
-import { tryParseJson } from "../shared/http";
+import { describeError } from "../shared/errors";
+import { sendHttpRequest, tryParseJson } from "../shared/http";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
@@ -15,19 +18,33 @@ const GROUP_WAIT_MS = 30_000;
  * Minimum time between two notifications about stale market data feeds, because one outage makes them stale one by one.
  */
 const GROUP_INTERVAL_MS = 300_000;
-/** Time within which Prometheus resends a firing alert: twice its longest interval of 75 s, plus a margin. */
-const RESENT_WITHIN_MS = 160_000;
-/** Prometheus counts as running if its scrapes of the guardian are at most this far apart. It scrapes every 15 s. */
-const MAX_SCRAPE_GAP_MS = 50_000;
+/**
+ * How long Prometheus must answer before a missing alert counts as ended. A new one needs a DNS refresh, two scrapes
+ * and an evaluation, 15 s each, to find a fault again.
+ */
+const WARM_UP_MS = 90_000;
+const READ_TIMEOUT_MS = 3_000;
+/** How long the rules may be unreadable before that pages. Nomad replaces a lost Prometheus in less time. */
+const UNREAD_AFTER_MS = 900_000;
 
-export interface PrometheusRuleSettings {
-  /** How long the rule's condition must last before it fires. */
-  readonly forMs: number;
-  /** How long the alert must be absent before the resolution is sent. */
-  readonly resolveAfterMs?: number;
+const UNREAD_RULES_PAGE_ID = "prometheus:unread";
+
+export interface PrometheusSettings {
+  /** Base URL of Prometheus' API. */
+  readonly url: string;
+  /** By alert name. `resolveAfterMs` is how long the alert must be absent before the resolution is sent. */
+  readonly rules: Readonly<Record<string, { readonly resolveAfterMs?: number } | undefined>>;
 }
 
-/** An alert in the format that Prometheus posts to /api/v2/alerts. */
+/** An alerting rule, as /api/v1/rules returns it. */
+export interface PrometheusRule {
+  name: string;
+  /** "unknown" before the first evaluation. After a failed one it is "err", and `alerts` is outdated. */
+  health: string;
+  lastError?: string;
+  alerts: PrometheusAlert[];
+}
+
 interface PrometheusAlert {
   labels: Record<string, string>;
   /**
@@ -35,86 +52,95 @@ interface PrometheusAlert {
    * severity.
    */
   annotations?: { summary?: string; help?: string; group_summary?: string; value?: string; worse_at?: string };
-  endsAt?: string;
+  /** "pending" until the condition has lasted for the rule's `for`, then "firing". */
+  state: string;
 }
 
-interface ReceivedAlert extends PrometheusAlert {
+interface KeyedAlert extends PrometheusAlert {
   page: string;
   key: string;
-  receivedAt: number;
-  isFiring: boolean;
+}
+
+export async function readPrometheusRules(url: string): Promise<PrometheusRule[]> {
+  const { status, text } = await sendHttpRequest(`${url}/api/v1/rules?type=alert`, { timeoutMs: READ_TIMEOUT_MS });
+  if (status !== 200) throw new Error(`it answered ${status}`);
+  const groups = tryParseJson<{ data?: { groups?: { rules: PrometheusRule[] }[] } }>(text)?.data?.groups;
+  if (!Array.isArray(groups)) throw new Error("its answer lists no rules");
+  return groups.flatMap(({ rules }) => rules);
 }
 
 export class PrometheusAlertMonitor {
-  private readonly alerts = new Map<string, ReceivedAlert>();
-  /** Start and end of the latest uninterrupted series of scrapes, which prove that Prometheus reaches this guardian. */
-  private scrapes = { since: Infinity, last: -Infinity };
+  /** For each rule, the start of its uninterrupted series of successful reads. */
+  private readableSince = new Map<string, number>();
+  /** The last annotations of each page, for the text of its resolution. */
+  private readonly annotations = new Map<string, PrometheusAlert["annotations"]>();
 
-  /** @param rules by alert name */
   constructor(
-    private readonly rules: Readonly<Record<string, PrometheusRuleSettings | undefined>>,
+    private readonly settings: PrometheusSettings,
     private readonly pages: PageStore,
     private readonly now: () => number,
+    private readonly readRules: typeof readPrometheusRules = readPrometheusRules,
   ) {}
 
-  /** Records the alerts in a request from Prometheus. Returns false if it is malformed. */
-  receive(body: string): boolean {
-    const alerts = tryParseJson<PrometheusAlert[]>(body);
-    if (!Array.isArray(alerts) || alerts.some((alert) => typeof alert?.labels?.alertname !== "string")) return false;
-    // Ignore Prometheus' Outage alert, which duplicates the guardian's own outage alert.
-    for (const alert of alerts.filter(({ labels }) => labels.alertname !== "Outage")) {
-      const { alertname, node, disk, feed, pair } = alert.labels;
-      const [page, key] = [
-        ["measured", alertname, node, disk],
-        [feed, pair],
-      ].map((it) => it.filter(Boolean).join(":"));
-      const isFiring = !(Date.parse(alert.endsAt ?? "") <= this.now());
-      this.alerts.set(`${page} ${key}`, { ...alert, page, key, receivedAt: this.now(), isFiring });
+  /** Reads the alerts, and passes them to the guardian's alert store. Must be called every few seconds. */
+  async check(): Promise<void> {
+    let [rules, alerts, failure]: [PrometheusRule[], KeyedAlert[], string?] = [[], []];
+    try {
+      const all = await this.readRules(this.settings.url);
+      const healthy = all.filter(({ health }) => health === "ok");
+      // Ignore Prometheus' Outage alert, which duplicates the guardian's own outage alert.
+      alerts = healthy.flatMap(({ name, alerts }) => (name === "Outage" ? [] : alerts.map(addKeys)));
+      rules = healthy;
+      const missing = Object.keys(this.settings.rules).find((name) => !healthy.some((rule) => rule.name === name));
+      if (missing) failure = `${missing}: ${all.find(({ name }) => name === missing)?.lastError ?? "not evaluated"}`;
+    } catch (error) {
+      failure = describeError(error);
     }
-    return true;
+    this.readableSince = new Map(rules.map(({ name }) => [name, this.readableSince.get(name) ?? this.now()]));
+    this.reportFailure(failure);
+    for (const id of new Set([...alerts.map(({ page }) => page), ...this.pages.listIds("measured:")]))
+      this.reportPage(
+        id,
+        alerts.filter(({ page }) => page === id),
+      );
   }
 
-  recordScrape(): void {
-    const now = this.now();
-    this.scrapes = {
-      since: Math.abs(now - this.scrapes.last) > MAX_SCRAPE_GAP_MS ? now : this.scrapes.since,
-      last: now,
-    };
+  private reportFailure(failure: string | undefined): void {
+    if (!failure) return this.pages.resolve(UNREAD_RULES_PAGE_ID, "Resolved: Prometheus' rules can be read again");
+    this.pages.raise(UNREAD_RULES_PAGE_ID, "measured", {
+      severity: "warning",
+      summary: `Prometheus' rules cannot be read at ${this.settings.url} (${failure}), so failed orders, stale feeds and full disks may not page. gvfx logs metrics`,
+      delayMs: UNREAD_AFTER_MS,
+    });
   }
 
-  /** Passes the received Prometheus alerts to the guardian's alert store. Must be called every few seconds. */
-  report(): void {
-    const now = this.now();
-    for (const [name, { page, receivedAt, isFiring }] of this.alerts) {
-      const isNeeded = !isFiring && this.pages.listIds(page).length > 0;
-      if (!isNeeded && Math.abs(now - receivedAt) >= RESENT_WITHIN_MS) this.alerts.delete(name);
-    }
-    const received = [...this.alerts.values()];
-    for (const id of new Set([...received.map(({ page }) => page), ...this.pages.listIds("measured:")])) {
-      const own = received.filter(({ page }) => page === id);
-      const [, name] = id.split(":");
-      const { forMs = 0, resolveAfterMs } = this.rules[name] ?? {};
-      const { summary = id, help = "", group_summary: title } = own[0]?.annotations ?? {};
-      // A restarted Prometheus never resolves earlier alerts, so treat an alert as ended if it is not resent in time.
-      const { since, last } = this.scrapes;
-      const isAbsent = Math.abs(now - last) <= MAX_SCRAPE_GAP_MS && last - since >= forMs + RESENT_WITHIN_MS;
-      const conditions = own.filter(({ isFiring }) => isFiring).map(toCondition);
-      this.pages.report(id, conditions, {
-        kind: "measured",
-        resolveAfterMs,
-        describeRecovery: (key) =>
-          isAbsent || own.some((alert) => alert.key === key) ? `Resolved: ${title ?? summary}` : undefined,
-        ...(title && {
-          hasCommonCause: true,
-          minIntervalMs: GROUP_INTERVAL_MS,
-          format: (feeds: readonly AlertCondition[]) => ({ summary: `${title}: ${nameFeeds(feeds)}. ${help}` }),
-        }),
-      });
-    }
+  private reportPage(id: string, alerts: readonly KeyedAlert[]): void {
+    const [, name] = id.split(":");
+    if (alerts.length > 0) this.annotations.set(id, alerts[0].annotations);
+    const { summary = id, help = "", group_summary: title } = this.annotations.get(id) ?? {};
+    const isWarm = Math.abs(this.now() - (this.readableSince.get(name) ?? this.now())) >= WARM_UP_MS;
+    this.pages.report(id, alerts.filter(({ state }) => state === "firing").map(toCondition), {
+      kind: "measured",
+      resolveAfterMs: this.settings.rules[name]?.resolveAfterMs,
+      // A pending alert has not ended: a new Prometheus starts the rule's `for` again.
+      describeRecovery: (key) =>
+        isWarm && !alerts.some((alert) => alert.key === key) ? `Resolved: ${title ?? summary}` : undefined,
+      ...(title && {
+        hasCommonCause: true,
+        minIntervalMs: GROUP_INTERVAL_MS,
+        format: (feeds: readonly AlertCondition[]) => ({ summary: `${title}: ${nameFeeds(feeds)}. ${help}` }),
+      }),
+    });
   }
 }
 
-function toCondition({ key, labels, annotations = {} }: ReceivedAlert): AlertCondition {
+function addKeys(alert: PrometheusAlert): KeyedAlert {
+  const { alertname, node, disk, feed, pair } = alert.labels;
+  const join = (...parts: string[]): string => parts.filter(Boolean).join(":");
+  return { ...alert, page: join("measured", alertname, node, disk), key: join(feed, pair) };
+}
+
+function toCondition({ key, labels, annotations = {} }: KeyedAlert): AlertCondition {
   const worseAt = annotations.worse_at?.split(" ").map(Number) ?? [];
   const { alertname, severity, feed, pair: _, ...facts } = labels;
   const direction = worseAt[0] > worseAt[worseAt.length - 1] ? -1 : 1;

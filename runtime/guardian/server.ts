@@ -1,48 +1,45 @@
-/**
- * The guardian's HTTP server. Serves /healthz, /metrics and the list of open incidents, and receives alerts from
- * Prometheus.
- */
+/** The guardian's HTTP server. Serves /healthz, /metrics and the list of open incidents, and sends a test alert. */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { Guardian } from "./guardian";
 import { formatMetrics } from "./metrics";
 import { OPEN_PAGES_HTTP_PATH } from "./paging/conditions";
 
-/** Size limit for one request from Prometheus. */
-const MAX_REQUEST_BYTES = 2 ** 20;
-
 type Reply = [status: number, type?: string, body?: string];
 
+const NOT_FOUND: Reply = [404, "text/plain", "not found\n"];
 const json = (value: object, status: number = 200): Reply => [status, "application/json", JSON.stringify(value)];
 
-async function answer(request: IncomingMessage, guardian: Guardian): Promise<Reply> {
+async function answer(request: IncomingMessage, guardian: Guardian, token: string): Promise<Reply> {
   const { method, url = "/", headers, socket } = request;
   const [path] = url.split("?");
-  // Only a browser sends Origin. A web page must not forge alerts through an operator's browser.
-  if (method === "POST" && headers.origin !== undefined) return [403];
-  if (method === "POST" && path === "/api/v2/alerts") {
-    let body = "";
-    for await (const chunk of request) if ((body += chunk).length > MAX_REQUEST_BYTES) return [413];
-    return [guardian.prometheusAlerts.receive(body) ? 200 : 400];
-  }
-  if (method === "POST" && path === "/alerts/test" && /^(::ffff:)?127\.0\.0\.1$/.test(socket.remoteAddress ?? ""))
-    return json(await guardian.testAlerts());
+  if (method === "GET" || method === "HEAD") return answerRead(path, guardian);
+  const isLocal = /^(::ffff:)?127\.0\.0\.1$/.test(socket.remoteAddress ?? "");
+  if (!isLocal || headers.authorization !== `Bearer ${token}`) return [403];
+  return method === "POST" && path === "/alerts/test" ? json(await guardian.testAlerts()) : NOT_FOUND;
+}
+
+/** Answers a request that needs no credential, and so has only the guardian's methods that change nothing. */
+function answerRead(
+  path: string,
+  guardian: Pick<Guardian, "reportOpenPages" | "checkHealth" | "collectMetrics">,
+): Reply {
   if (path === OPEN_PAGES_HTTP_PATH) return json(guardian.reportOpenPages());
   if (path === "/healthz") {
     const { ok, detail } = guardian.checkHealth();
     return json({ status: ok ? "ok" : "stalled", detail }, ok ? 200 : 503);
   }
-  if (path !== "/metrics") return [404, "text/plain", "not found\n"];
-  if (headers["x-prometheus-scrape-timeout-seconds"]) guardian.prometheusAlerts.recordScrape();
+  if (path !== "/metrics") return NOT_FOUND;
   return [200, "text/plain; version=0.0.4", formatMetrics(guardian.collectMetrics())];
 }
 
 /**
  * Starts the server, and resolves once it is listening.
  * @param port Use 0 for any free port.
+ * @param token Required for every request that is not a read, which must also come from loopback.
  */
-export function startHttpServer(port: number, guardian: Guardian): Promise<Server> {
+export function startHttpServer(port: number, guardian: Guardian, token: string): Promise<Server> {
   const server = createServer((request, response) => {
-    answer(request, guardian).then(
+    answer(request, guardian, token).then(
       ([status, type, body]) => response.writeHead(status, type ? { "content-type": type } : {}).end(body),
       () => response.destroy(),
     );

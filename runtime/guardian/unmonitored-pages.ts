@@ -6,11 +6,12 @@ import type { GuardianConfig } from "./config";
 import type { PageStore } from "./paging/store";
 
 function isMonitored(id: string, settings: GuardianConfig): boolean {
-  const { periodicJobs, declaredJobs = {}, prometheusRules = {}, systemJobs, givenUpJobs } = settings;
+  const { periodicJobs, declaredJobs = {}, prometheus, systemJobs, givenUpJobs } = settings;
   const [type, name] = id.split(":");
   if (type === "job") return [...systemJobs.ids, ...givenUpJobs.ids].includes(name);
   if (type === "failed-run") return name in periodicJobs || declaredJobs[name]?.paused === false;
-  if (type === "measured") return name in prometheusRules;
+  if (type === "measured") return name in (prometheus?.rules ?? {});
+  if (type === "prometheus") return prometheus !== undefined;
   if (type === "egress") return settings.addressCheckingJob !== undefined;
   if (type === "heartbeat") return settings.alerts.deadManUrl !== undefined;
   if (type.startsWith("rollback-")) return settings.mode === "act";

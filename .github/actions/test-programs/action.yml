@@ -17,6 +17,7 @@ runs:
         copy pgsty/silo:RELEASE.2026-11-12T00-00-00Z /usr/bin/mc
         sudo ln -s silo /usr/local/bin/minio
         copy prom/prometheus:v3.14.0 /bin/promtool
+        copy prom/prometheus:v3.14.0 /bin/prometheus
         for image in debian:bookworm-slim registry:3 postgres:17-bookworm pgsty/silo:RELEASE.2026-11-12T00-00-00Z; do
           docker pull --quiet "$image"
         done

@@ -33,8 +33,7 @@ export function loosenRules(env: Environment, job: string): string {
 
 /** Shortens the guardian's waits for Prometheus' rules alike. @param job the JSON of the guardian job */
 export function shortenResolution(job: string): string {
-  const withoutWaits = rewrite(job, /(\\"forMs\\": ?)\d+/g, "$11000");
-  return rewrite(withoutWaits, /(\\"forMs\\": ?\d+,(?:\\n| )*\\"resolveAfterMs\\": ?)\d+/g, "$11000");
+  return rewrite(job, /(\\"resolveAfterMs\\": ?)900000/g, "$11000");
 }
 
 /** Lets the guardian write the traffic and worker switches. @param rules the text of its Consul policy */

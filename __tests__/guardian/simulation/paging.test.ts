@@ -1,6 +1,7 @@
 /** Tests the alerts of the whole guardian, case by case. */
 import { INCIDENTS_VARIABLE } from "../../../contracts/variables";
 import { REPORTED_FAILED_RUNS_VARIABLE } from "../../../contracts/declared-runs";
+import { TOKENS } from "../support/doubles";
 import { HOUR, MINUTE, SECOND, Simulation, START } from "./support/simulation";
 import stateOf120 from "./state-of-1.2.0.json";
 
@@ -281,7 +282,8 @@ describe("delivery", () => {
     "a dead man's switch that answers heartbeats with %s fails the alert test, and raises a warning",
     async (reply) => {
       sim.heartbeatReply = reply;
-      expect(JSON.parse((await sim.guardian.call("POST", "/alerts/test")).text).heartbeatError).toContain(reply);
+      const { text } = await sim.guardian.call("POST", "/alerts/test", { authorization: `Bearer ${TOKENS.API_TOKEN}` });
+      expect(JSON.parse(text).heartbeatError).toContain(reply);
       await sim.advance(11 * MINUTE);
       sim.heartbeatReply = "OK";
       await sim.advance(MINUTE);
@@ -303,36 +305,53 @@ test.each([
 );
 
 describe("a Prometheus alert", () => {
-  test("stays open while Prometheus is down, and is resolved once a new Prometheus has run long enough without firing it", async () => {
+  test("stays open while Prometheus is down, which also pages, and is resolved once a new one has run without it", async () => {
     await sim.fail("disk", MINUTE);
     sim.isPrometheusUp = false;
-    await sim.advance(30 * MINUTE);
-    sim.faults.clear();
-    sim.replacePrometheus();
-    sim.isPrometheusUp = true;
-    await sim.advance(12 * MINUTE);
+    await sim.advance(14 * MINUTE);
     expect(await listOpen()).toHaveLength(1);
     await sim.advance(2 * MINUTE);
-    expect([await listOpen(), sim.received.at(-1)?.change]).toEqual([[], "resolved"]);
-    expect(lastSummary()).toBe("Resolved: measured:DiskFull:server-1:/dev/sda1");
+    expect(sim.received.at(-1)).toMatchObject({ severity: "warning", pages: [{ id: "prometheus:unread" }] });
+    sim.faults.clear();
+    sim.isPrometheusUp = true;
+    await sim.advance(MINUTE);
+    expect(await listOpen()).toEqual(["measured:DiskFull:server-1:/dev/sda1"]);
+    await sim.advance(MINUTE);
+    expect([await listOpen(), lastSummary()]).toEqual([[], expect.stringMatching(/^Resolved: .* 86 % full$/)]);
+  });
+
+  test("stays open while a new Prometheus has it pending, and does not page again when it fires", async () => {
+    await sim.fail("disk", MINUTE);
+    sim.alertState = "pending";
+    await sim.advance(10 * MINUTE);
+    sim.alertState = "firing";
+    await sim.advance(MINUTE);
+    expect(sim.listChanges()).toEqual(["new measured:DiskFull:server-1:/dev/sda1"]);
   });
 
   test("is closed if the environment no longer has metrics", async () => {
     await sim.fail("disk", MINUTE);
-    [sim.isPrometheusUp, sim.settings] = [false, { ...sim.settings, prometheusRules: undefined }];
+    [sim.isPrometheusUp, sim.settings] = [false, { ...sim.settings, prometheus: undefined }];
     await sim.start();
     await sim.advance(MINUTE);
     expect([await listOpen(), lastSummary()]).toEqual([[], expect.stringMatching(/^No longer checked/)]);
   });
+});
 
-  test.each([
-    ["is not JSON", "{", 400],
-    ["is not a list", "{}", 400],
-    ["has no name", '[{"labels":{}}]', 400],
-    ["is too large", " ".repeat(2 ** 20 + 1), 413],
-  ])("that %s is refused", async (_, body, status) => {
-    expect((await sim.guardian.call("POST", "/api/v2/alerts", body)).status).toBe(status);
-  });
+test("the guardian's port refuses every request but a read, unless it has the token and comes from loopback", async () => {
+  const callers = [
+    [{}, "127.0.0.1"],
+    [{ authorization: "Bearer wrong" }, "127.0.0.1"],
+    [{ authorization: `Bearer ${TOKENS.API_TOKEN}` }, "100.64.0.9"],
+  ] as const;
+  for (const path of ["/alerts/test", "/api/v2/alerts", "/metrics", "/added-later"]) {
+    for (const method of ["POST", "PUT", "PATCH", "DELETE"])
+      for (const [headers, address] of callers)
+        expect((await sim.guardian.call(method, path, headers, address)).status).toBe(403);
+    await sim.guardian.call("GET", path);
+  }
+  await sim.advance(MINUTE);
+  expect(sim.received).toEqual([]);
 });
 
 describe("alerts that were open before an upgrade from release 1.2.0", () => {

@@ -1,8 +1,10 @@
 /** Starts the guardian's bundle as its job does, against doubles of everything that it calls. */
-import { spawn, type ChildProcess } from "node:child_process";
+import { execFile, spawn, type ChildProcess } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
+import { testAlertScript } from "../../../scripts/health/alerts/command";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 import { ConsulKvDouble } from "../../consul/support/kv-double";
 import { waitUntil } from "../../support/wait";
@@ -142,8 +144,15 @@ export class GuardianHarness {
     this.metricsUrl = `http://127.0.0.1:${port}`;
   }
 
-  get(path: string, method = "GET"): Promise<string> {
-    return fetch(`${this.metricsUrl}${path}`, { method }).then((answer) => answer.text());
+  get(path: string): Promise<string> {
+    return fetch(`${this.metricsUrl}${path}`).then((answer) => answer.text());
+  }
+
+  /** Runs the script of `gvfx alerts test` as `docker exec` does: with the guardian's program and environment. */
+  async testAlerts(): Promise<object> {
+    const script = testAlertScript(Number(new URL(this.metricsUrl).port));
+    const env = { PATH: process.env.PATH, ...TOKENS };
+    return JSON.parse((await promisify(execFile)(this.program!.spawnfile, ["-e", script], { env })).stdout);
   }
 
   /** Polls `seen` for up to 15 s, and returns its first truthy result. */

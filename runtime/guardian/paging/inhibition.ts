@@ -49,6 +49,7 @@ export const INHIBITION_RULES: readonly InhibitionRule[] = [
     by: [...PLANNED, ...outages("nomad", "node:*")],
     hides: ["backup-stream:silent", "backup-stream:lag", ...UNREPORTED_STORAGE],
   },
+  { by: [...PLANNED, "silenced-node", ...outages("consul", "nomad", "node:*")], hides: ["prometheus:unread"] },
   {
     by: [...PLANNED, ...outages("consul", "nomad", "api", "data", "service:postgres"), ...REJECTIONS],
     hides: ["positions:unread"],

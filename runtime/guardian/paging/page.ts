@@ -16,7 +16,7 @@ const MAX_CONDITIONS = 500;
 const MAX_HISTORY = 20;
 /** How long a pending condition is kept after its last report, if there is no evidence of recovery. */
 const FORGET_UNCONFIRMED_AFTER_MS = 3_600_000;
-/** Time for a restarted guardian to detect its stored alert conditions again. Prometheus resends alerts within 90 s. */
+/** Time for a restarted guardian to detect its stored alert conditions again. */
 const REDISCOVERY_MS = 180_000;
 
 export interface TrackedAlertCondition {

@@ -33,10 +33,12 @@ const resultSchema = z.object({
 });
 
 /**
- * JavaScript that requests a test alert. It runs in the guardian's container, because the guardian's /alerts/test route
- * accepts only loopback requests.
+ * JavaScript that requests a test alert. It runs in the guardian's container, whose environment has the token that the
+ * /alerts/test route requires.
  */
-const TEST_ALERT_SCRIPT = `console.log(await (await fetch("http://127.0.0.1:${GUARDIAN_PORT}/alerts/test", { method: "POST" })).text())`;
+export const testAlertScript = (port: number): string =>
+  `const headers = { authorization: "Bearer " + process.env.API_TOKEN };
+fetch("http://127.0.0.1:${port}/alerts/test", { method: "POST", headers }).then((it) => it.text()).then(console.log)`;
 
 export function alertsCommand(environment: () => Environment, io: AlertsDependencies = {}): Command {
   const { nomad = (connection) => new NomadClient(connection.nomad("reader")), script = runScript } = io;
@@ -59,7 +61,7 @@ Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test co
           throw new UserError(
             `${JOBS.guardian} is not running, so an outage would raise no alert.\nFix: ${gvfx} deploy cutover`,
           );
-        const command = ["docker", "exec", task.container, "bun", "-e", TEST_ALERT_SCRIPT]
+        const command = ["docker", "exec", task.container, "bun", "-e", testAlertScript(GUARDIAN_PORT)]
           .map(quoteShellWord)
           .join(" ");
         const output = await script(connection.machine(task.node.name), `${command}\n`);

@@ -112,17 +112,19 @@ export class GuardianProcess {
   }
 
   /** Sends a request to the guardian's own port. */
-  call(method: string, url: string, body = "", headers = {}): Promise<{ status: number; text: string }> {
+  call(
+    method: string,
+    url: string,
+    headers = {},
+    remoteAddress = "127.0.0.1",
+  ): Promise<{ status: number; text: string }> {
     return new Promise((resolve) => {
       let status = 0;
       const response = {
         writeHead: (code: number) => ((status = code), response),
         end: (text = "") => resolve({ status, text }),
       };
-      this.handleRequest(
-        Object.assign([body], { method, url, headers, socket: { remoteAddress: "127.0.0.1" } }),
-        response,
-      );
+      this.handleRequest({ method, url, headers, socket: { remoteAddress } }, response);
     });
   }
 

@@ -12,8 +12,6 @@ import { GuardianProcess, type SimulatedRequest } from "./process";
 
 export const [SECOND, MINUTE, HOUR] = [1_000, 60_000, 3_600_000];
 export const START = Date.UTC(2027, 0, 4);
-const SCRAPE_INTERVAL_MS = 15 * SECOND;
-const RESEND_INTERVAL_MS = 75 * SECOND;
 const DESTINATION = "https://destination/";
 
 const [{ templates = [] }] = guardianJob(environment, pinned).group.tasks;
@@ -52,42 +50,38 @@ export class Simulation {
   destination: (() => Answer | undefined) | undefined;
   heartbeatReply = "OK";
   isPrometheusUp = true;
+  /** The state of the alerts of Prometheus' double. A new Prometheus starts with "pending". */
+  alertState = "firing";
   guardian!: GuardianProcess;
   bundle = readRuntimeProgramFiles("guardian")["guardian.mjs"];
   settings: GuardianConfig = {
     ...SETTINGS,
     alerts: { ...SETTINGS.alerts, destination: DESTINATION, deadManUrl: `${DESTINATION}alive` },
   };
-  private readonly firing = new Map<string, { sentAt: number; resolvedAt?: number }>();
   private silences: Silence[] = [];
 
   /** Starts a guardian, which replaces any earlier one without a stop signal. */
   async start(name = "server-2", bootedAt = START - 24 * HOUR): Promise<this> {
     this.guardian?.kill();
     const network = (request: SimulatedRequest) =>
-      request.url.startsWith(DESTINATION) ? this.answerAsDestination(request) : this.platform.answer(request);
+      request.url.startsWith(DESTINATION)
+        ? this.answerAsDestination(request)
+        : request.url.startsWith(SETTINGS.prometheus!.url)
+          ? this.answerAsPrometheus()
+          : this.platform.answer(request);
     this.guardian = new GuardianProcess(this.bundle, this.settings, this.clock, network, { name, bootedAt });
     await this.guardian.runUntil(this.clock.now);
     return this;
   }
 
   async advance(ms: number): Promise<void> {
-    for (const end = this.clock.now + ms; this.clock.now < end;) {
-      const scrapeAt = this.clock.now - (this.clock.now % SCRAPE_INTERVAL_MS) + SCRAPE_INTERVAL_MS;
-      await this.guardian.runUntil(Math.min(end, scrapeAt));
-      if (this.clock.now === scrapeAt && this.isPrometheusUp && !this.guardian.hasExited) await this.runPrometheus();
-    }
+    await this.guardian.runUntil(this.clock.now + ms);
   }
 
   /** Turns faults on, and lets time pass. */
   async fail(faults: string, ms: number): Promise<void> {
     for (const fault of faults.split(" ")) this.faults.add(fault);
     await this.advance(ms);
-  }
-
-  /** Forgets the firing alerts without resolving them, as a new Prometheus does. */
-  replacePrometheus(): void {
-    this.firing.clear();
   }
 
   async readPages(): Promise<OpenPagesResponse> {
@@ -119,30 +113,23 @@ export class Simulation {
     return answer;
   }
 
-  /** Like Prometheus, sends a change at once, and repeats a firing alert, and a resolved one for 15 minutes. */
-  private async runPrometheus(): Promise<void> {
-    const { now } = this.clock;
-    await this.guardian.call("GET", "/metrics", "", { "x-prometheus-scrape-timeout-seconds": "10" });
-    for (const [fault, labels] of Object.entries(MEASURED)) {
-      const [known, isFiring] = [this.firing.get(fault), this.faults.has(fault)];
-      if (!isFiring && (!known || now - (known.resolvedAt ?? now) > 15 * MINUTE)) continue;
-      if (known && isFiring === (known.resolvedAt === undefined) && now - known.sentAt < RESEND_INTERVAL_MS) continue;
-      const resolvedAt = isFiring ? undefined : (known?.resolvedAt ?? now);
-      this.firing.set(fault, { sentAt: now, resolvedAt });
-      const rule = rules.find(({ alert }) => alert === labels.alertname)!;
-      const expand = (text: string) =>
-        text
-          .replace(/{{ \$value.*?}}/, String(this.values[fault]))
-          .replace(/{{ \$labels\.(\w+) }}/g, (_, name) => labels[name]);
-      const annotations = Object.fromEntries(
-        Object.entries(rule.annotations).map(([name, text]) => [name, expand(text)]),
-      );
-      const alert = {
-        labels: { ...labels, ...rule.labels },
-        annotations,
-        endsAt: new Date(resolvedAt ?? now + 4 * MINUTE),
-      };
-      await this.guardian.call("POST", "/api/v2/alerts", JSON.stringify([alert]));
-    }
+  /** A double of Prometheus' /api/v1/rules. */
+  private answerAsPrometheus(): Answer | undefined {
+    if (!this.isPrometheusUp) return undefined;
+    const listAlerts = (rule: Rule) =>
+      Object.entries(MEASURED)
+        .filter(([fault, { alertname }]) => alertname === rule.alert && this.faults.has(fault))
+        .map(([fault, labels]) => {
+          const expand = (text: string) =>
+            text
+              .replace(/{{ \$value.*?}}/, String(this.values[fault]))
+              .replace(/{{ \$labels\.(\w+) }}/g, (_, name) => labels[name]);
+          const annotations = Object.fromEntries(
+            Object.entries(rule.annotations).map(([name, text]) => [name, expand(text)]),
+          );
+          return { labels: { ...labels, ...rule.labels }, annotations, state: this.alertState };
+        });
+    const evaluated = rules.map((rule) => ({ name: rule.alert, health: "ok", alerts: listAlerts(rule) }));
+    return { status: 200, body: { status: "success", data: { groups: [{ rules: evaluated }] } } };
   }
 }
