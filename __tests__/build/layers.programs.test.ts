@@ -42,6 +42,9 @@ test("the linter reports each deliberately added import across layers, direct wr
     ["keys/a.ts", 'import { writeFileSync as save } from "node:fs"; save("a", "");', "whole-files"],
     ["keys/b.ts", 'import fs from "fs"; fs.writeSync(3, "");', "whole-files"],
     ["keys/c.mjs", 'export const { appendFile } = await import("node:fs/promises");', "whole-files"],
+    ["keys/d.ts", "process.stdout.write(String(process.stdout.isTTY));", "filtered-output"],
+    ["keys/e.ts", 'console.error("a");', "filtered-output"],
+    ["keys/f.ts", 'export const options = { stdio: "inherit" };', "filtered-output"],
     ["health/a.ts", 'export const path = "/v1/jobs";', "api-paths"],
     ["health/b.ts", "export const url = (host: string) => `${host}/api/query`;", "api-paths"],
   ];

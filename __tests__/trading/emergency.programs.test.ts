@@ -78,6 +78,13 @@ test.each([
   expect((await expectHalt()).stderr).toMatch(/^Warning: environment "live" has errors in gateway/);
 });
 
+test("a halt's reason is shown as it was typed, and only the suggested command is expanded", async () => {
+  const reason = "ran: gvfx release (gvfx status is red)";
+  const { stdout } = await expectHalt(`node scripts/gvfx.mjs trading halt '${reason}'`, reason);
+  expect(stdout).toContain(`UTC: ${reason}\n`);
+  expect(stdout).toContain("To resume: GVFX_ENV=live npm run gvfx -- trading resume");
+});
+
 test("without a saved copy of the CLI, a halt in a broken checkout falls back to the last commit", async () => {
   for (const file of [FILE, "scripts/trading/command.ts"]) checkout.edit(file, conflict);
   expect((await expectHalt()).stderr).toMatch(/Falling back to the last commit.*"live"/);
@@ -115,6 +122,17 @@ describe("a saved copy of the trading CLI", () => {
       environment: "live",
       verdict: "halted",
     });
+  });
+
+  test.each(["scripts/gvfx.mjs", ".gvfx/live/trading.cjs"])("%s shows the app's reason as text", async (program) => {
+    const reason = "a\u001b[8m\r\nTrading is not halted.\u009b2J\u202e see: gvfx doctor";
+    platform.app.killSwitch = { enabled: true, reason };
+    expect((await checkout.run(`node ${program} trading status`)).stdout).toContain(
+      "on (a\\u001b[8m\\r\\nTrading is not halted.\\u009b2J\\u202e see: gvfx doctor)",
+    );
+    const { stdout } = await checkout.run(`node ${program} trading status --json`);
+    expect(stdout).toMatch(/^[ -~\n]+$/);
+    expect(JSON.parse(stdout).killSwitches[0].reason).toBe(reason);
   });
 
   test("can be run directly with node to halt trading when the scripts folder is deleted", async () => {

@@ -4,6 +4,7 @@
  */
 import { dirname, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
+import { checkDirectOutput } from "./direct-output.mjs";
 import { checkDirectWrites } from "./direct-writes.mjs";
 
 const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
@@ -125,6 +126,7 @@ export default {
   rules: {
     layers: { create: checkImports },
     "api-paths": { create: checkApiPaths },
+    "filtered-output": { create: checkDirectOutput },
     "whole-files": { create: checkDirectWrites },
   },
 };

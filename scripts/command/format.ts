@@ -2,12 +2,14 @@
 
 type Rows = readonly (readonly string[])[];
 
-/** Pads each column to its widest cell. */
+/** Pads each column to its widest cell. Indents the further lines of a cell, so that they cannot pass for rows. */
 export function formatColumns(rows: Rows, alignRight?: (column: number) => boolean): string[] {
   const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => row[column].length)));
   const pad = (cell: string, column: number): string =>
     alignRight?.(column) ? cell.padStart(widths[column]) : cell.padEnd(widths[column]);
-  return rows.map((row) => row.map(pad).join("  ").trimEnd());
+  const indent = (cell: string, column: number): string =>
+    cell.replaceAll("\n", `\n${" ".repeat(widths.slice(0, column).reduce((sum, width) => sum + width + 2, 4))}`);
+  return rows.map((row) => row.map(pad).map(indent).join("  ").trimEnd());
 }
 
 /** Formats rows as indented lines with aligned columns. */

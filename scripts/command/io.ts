@@ -1,7 +1,7 @@
 /** The input and output of a command. */
 import { readText } from "../../contracts/text-file";
 import { formatJson } from "./json";
-import { splitLongLinesBySentence, writeStderr, writeStdout } from "./output";
+import { splitLongLinesBySentence, writeColoured, writeData, writeStderr, writeStdout } from "./output";
 import { silentProgress, createTerminalProgress, type ProgressReporter } from "./progress";
 
 /** Environment variables. */
@@ -23,6 +23,10 @@ export interface CommandIo {
 
 export interface ResolvedCommandIo extends Required<CommandIo> {
   readonly json: boolean;
+  /** Writes a line of another program's log, with its colours. */
+  readonly writeLog: (line: string) => void;
+  /** Writes data that a pipe must receive unchanged, such as shell exports. */
+  readonly writeData: (text: string) => void;
   /** Logs a line of progress, except with --json. */
   readonly say: (line: string) => void;
   /** Prints `document` with --json, otherwise `text`. */
@@ -36,10 +40,12 @@ export function applyCommandIoDefaults(io: CommandIo, json: boolean): ResolvedCo
     variables,
     readFile,
     write,
+    writeLog: io.write ?? ((line) => writeColoured(line)),
+    writeData: io.write ?? writeData,
     logError,
     now,
     json,
-    progress: io.progress ?? (json ? silentProgress : createTerminalProgress(process.stderr)),
+    progress: io.progress ?? (json ? silentProgress : createTerminalProgress()),
     say: json ? () => undefined : logError,
     printResult: (document, text) => write(json ? formatJson(document) : typeof text === "string" ? text : text()),
   };

@@ -2,12 +2,14 @@
  * Shows urgent messages to the operator. An animated task list buffers all other terminal output, so the task list
  * subscribes to these messages and displays them itself.
  */
+import { toPlainText } from "./plain-text";
 
 type NoticeListener = (text: string) => void;
 
 const listeners = new Set<NoticeListener>();
 
-export function showNotice(text: string): void {
+export function showNotice(notice: string): void {
+  const text = toPlainText(notice);
   if (listeners.size === 0) process.stderr.write(`${text}\n`);
   for (const listener of listeners) listener(text);
 }

@@ -3,6 +3,8 @@
  * --json.
  */
 import { formatDuration } from "./format";
+import { CLEAR_LINE } from "./output";
+import { toPlainLine } from "./plain-text";
 
 export interface ProgressReporter {
   /**
@@ -48,13 +50,15 @@ const LINE_EVERY_MS = 5_000;
 const BAR_CELLS = 24;
 /** Fraction of a step that must be complete before the remaining time is estimated. */
 const MIN_FRACTION_FOR_ESTIMATE = 0.02;
-const CLEAR_LINE = "\r\u001b[2K";
 
 /**
  * Writes one line for each finished step. On a terminal, one live line shows all running steps.
  * @param clock returns a monotonic time in milliseconds
  */
-export function createTerminalProgress(stream: ProgressStream, clock: () => number = Date.now): ProgressReporter {
+export function createTerminalProgress(
+  stream: ProgressStream = process.stderr,
+  clock: () => number = Date.now,
+): ProgressReporter {
   const terminal = stream.isTTY === true;
   const running = new Set<RunningStep>();
   let lastDrawn = -Infinity;
@@ -68,7 +72,8 @@ export function createTerminalProgress(stream: ProgressStream, clock: () => numb
   };
 
   return {
-    step: (what, total) => {
+    step: (title, total) => {
+      const what = toPlainLine(title);
       const step: RunningStep = { what, total, done: 0, began: clock(), lastLoggedAt: clock() };
       let finished = false;
       running.add(step);
@@ -80,7 +85,7 @@ export function createTerminalProgress(stream: ProgressStream, clock: () => numb
         running.delete(step);
         clear();
         stream.write(
-          `${mark} ${what}${note === undefined ? "" : `: ${note}`} (${formatDuration(clock() - step.began)})\n`,
+          `${mark} ${what}${note === undefined ? "" : `: ${toPlainLine(note)}`} (${formatDuration(clock() - step.began)})\n`,
         );
         draw();
       };

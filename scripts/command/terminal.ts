@@ -1,5 +1,6 @@
 /** Terminal prompts for the operator. */
 import { createInterface } from "node:readline";
+import { toPlainText } from "./plain-text";
 
 /**
  * Prompts for one line of input. Returns "" if the terminal is closed or Ctrl-C is pressed; Ctrl-C still raises SIGINT.
@@ -15,7 +16,7 @@ export function promptLine(question: string): Promise<string> {
     // On a closed terminal, reading and leaving raw mode both fail.
     terminal.on("error", () => answered(""));
     terminal.once("close", () => answered(""));
-    terminal.question(question, (answer) => {
+    terminal.question(toPlainText(question), (answer) => {
       answered(answer);
       terminal.close();
     });

@@ -1,4 +1,6 @@
 /** Shows a drill's progress as lines with elapsed times, plus a live status line on a terminal. */
+import { CLEAR_LINE } from "../command/output";
+import { toPlainLine } from "../command/plain-text";
 
 export interface DrillProgressDisplay {
   readonly begin: (title: string) => void;
@@ -27,7 +29,6 @@ const SECOND_MS = 1_000;
 const PROGRESS_INTERVAL_MS = 15_000;
 /** Longest time without output while a drill case runs, if no live status line is shown (as in CI). */
 const MAX_SILENCE_MS = 30_000;
-const CLEAR_LINE = "\r\u001b[2K";
 
 /** Returns a function that passes a line to `say` at most once every `PROGRESS_INTERVAL_MS`. */
 export function createProgressReporter(clock: { now(): number }, say: (line: string) => void): (line: string) => void {
@@ -55,7 +56,7 @@ export function createDrillProgressDisplay({
   const live = (): void => {
     if (terminal && title !== undefined)
       writeRaw(
-        `${CLEAR_LINE}${`${stamp()} ${title}, ${((clock() - caseBegan) / 1_000).toFixed(0)} s: ${last}`.slice(0, columns - 1)}`,
+        `${CLEAR_LINE}${toPlainLine(`${stamp()} ${title}, ${((clock() - caseBegan) / 1_000).toFixed(0)} s: ${last}`).slice(0, columns - 1)}`,
       );
   };
   const line = (text: string): void => {

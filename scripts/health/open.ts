@@ -21,9 +21,9 @@ export function createPrintUrlsCommand(environment: () => Environment, io: Comma
       false,
     )
     .action(
-      run(({ env, variables, write }, options: EndpointListingOptions, command: Command) => {
+      run(({ env, variables, write, writeData }, options: EndpointListingOptions, command: Command) => {
         if (!env.lab) refuseFlags(command, ["--tokens"], "an environment that is not a lab");
-        write(formatEndpoints(env, options, variables));
+        (options.env ? writeData : write)(formatEndpoints(env, options, variables));
       }),
     );
 }

@@ -110,8 +110,8 @@ export function registerLogsCommand(lab: Command, environment: () => Environment
     )
     .action(
       createCommandActionFactory(environment, io, { interrupt: {} })(
-        ({ env, write, signal }, name: string, options: Omit<LogOptions, "signal">) =>
-          printLabLogs(env, name, { ...options, signal }, write, io.sources),
+        ({ env, writeLog, signal }, name: string, options: Omit<LogOptions, "signal">) =>
+          printLabLogs(env, name, { ...options, signal }, writeLog, io.sources),
       ),
     );
 }

@@ -27,8 +27,8 @@ export function registerOpenCommand(
     .option("--tokens", "show the tokens too", false)
     .option("--env", "print shell exports instead, tokens included, for nomad, consul, vault and bao", false)
     .action(
-      run(({ env, write }, options: EndpointListingOptions) =>
-        write(formatLabEndpoints(env, requireLab(env), options, io.sources)),
+      run(({ env, write, writeData }, options: EndpointListingOptions) =>
+        (options.env ? writeData : write)(formatLabEndpoints(env, requireLab(env), options, io.sources)),
       ),
     );
 }

@@ -6,6 +6,8 @@ import type { ListrTask } from "listr2";
 import { listenForNotices } from "../command/notices";
 import { formatCompletedStep, type StepReporter, type StepDisplay } from "./reporter";
 import type { RunnableProcedureStep, ProcedureStepSequence } from "./step";
+import { errorMessage } from "../command/format";
+import { toPlainLine, toPlainText } from "../command/plain-text";
 
 const REDRAW_MS = 1_000;
 
@@ -57,15 +59,15 @@ interface Row extends StepDisplay {
 }
 
 function createRow(step: RunnableProcedureStep): Row {
-  const { title } = step;
+  const title = toPlainLine(step.title);
   let shown: { output: string } | undefined;
   let end: (result: string | Error) => void;
   const ended = new Promise<string | Error>((resolve) => (end = resolve));
   return {
     step,
-    report: (line) => void (shown && (shown.output = line)),
-    done: (note, seconds) => end(formatCompletedStep(title, note, seconds)),
-    failed: (error) => end(error),
+    report: (line) => void (shown && (shown.output = toPlainText(line))),
+    done: (note, seconds) => end(toPlainText(formatCompletedStep(title, note, seconds))),
+    failed: (error) => end(new Error(toPlainText(errorMessage(error)))),
     task: {
       title,
       async task(_, task) {

@@ -11,11 +11,12 @@ import {
   type KillSwitchState,
   type TradingHaltState,
 } from "./state";
+import { quoteValue } from "../command/plain-text";
 
 const CLOSE_POSITIONS = `Open positions stay open. Close them at the exchange, then follow ${RECONCILE_RUNBOOK_PATH}.`;
 
 function formatHalt({ since, reason }: TradingHalt): string {
-  return `since ${since ? `${since.slice(0, 19).replace("T", " ")} UTC` : "an unknown time"}: ${reason}`;
+  return quoteValue(`since ${since ? `${since.slice(0, 19).replace("T", " ")} UTC` : "an unknown time"}: ${reason}`);
 }
 
 export function formatHaltHeadline(state: TradingHaltState): string {
@@ -46,7 +47,7 @@ function formatGateway({ state, inFlight, error }: GatewayHaltState): string {
 }
 
 function formatKillSwitch({ state, reason, inFlight, error }: KillSwitchState): string {
-  const cause = parseKillSwitchReason(reason) ? "" : ` (${reason ?? "no reason given"})`;
+  const cause = parseKillSwitchReason(reason) ? "" : ` (${quoteValue(reason ?? "no reason given")})`;
   return {
     on: `on${cause}${inFlight > 0 ? `; ${pluralize(inFlight, "order")} in flight` : ""}`,
     off: "off",

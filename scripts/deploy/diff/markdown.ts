@@ -1,5 +1,6 @@
 /** Escapes text for GitHub Markdown, and truncates it to fit a comment. Has no side effects. */
 import { pluralize } from "../../command/format";
+import { toPlainText } from "../../command/plain-text";
 
 /**
  * Maximum length of a generated comment. GitHub allows 65,536 code points; the rest is reserved for text that a
@@ -48,6 +49,8 @@ export function truncateLinesToFit(lines: readonly string[], room: number, befor
 }
 
 function truncateLine(line: string): string {
-  const characters = [...line];
-  return characters.length <= MAX_LINE_LENGTH ? line : `${characters.slice(0, MAX_LINE_LENGTH).join("")}…`;
+  const characters = [...toPlainText(line)];
+  return characters.length <= MAX_LINE_LENGTH
+    ? characters.join("")
+    : `${characters.slice(0, MAX_LINE_LENGTH).join("")}…`;
 }

@@ -20,6 +20,7 @@ import {
 } from "./format-preview";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 import { declareModes } from "../../command/modes";
+import { writeColoured } from "../../command/output";
 
 const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
 
@@ -35,7 +36,7 @@ interface PreviewCommandDependencies extends CommandIo {
 }
 
 export function previewCommand(environment: () => Environment, io: PreviewCommandDependencies = {}): Command {
-  const { terminal = detectTerminalOptions(), write = (text) => void process.stdout.write(text) } = io;
+  const { terminal = detectTerminalOptions(), write = (text) => writeColoured(text, "") } = io;
   return declareModes(declareExitCodes(new Command("preview"), { onError: EXIT_CODE.failed }), "dry-run")
     .description("summarize what would be deployed, and write the details as an HTML page")
     .option("--all", "also print the details, and missing prerequisites", false)

@@ -7,6 +7,7 @@ import { findFailingTasks, type FailingTask } from "../../systems/nomad/failing-
 import { findPlacementFailures } from "../../systems/nomad/placement-failures";
 import { redactRecognizedSecrets } from "../diff/secrets";
 import { readCrashOutput } from "./crash-output";
+import { quoteValue } from "../../command/plain-text";
 
 interface JobProblem {
   /** Identifies the problem across polls, so that it is reported only once. */
@@ -38,7 +39,7 @@ export async function findJobProblems(
     ...placements.map(({ group, cause, isExhausted }) => ({
       id: `${job} ${group} ${cause}`,
       describe: async () =>
-        `${job}: task group ${group} cannot be placed: ${cause}\n` +
+        `${job}: task group ${group} cannot be placed: ${quoteValue(cause)}\n` +
         (isExhausted
           ? "  Fix: free what is exhausted, or lower the job's resources"
           : `  Fix: restore the node that the job needs, or make it eligible. List the nodes: ${status}`),
@@ -51,7 +52,7 @@ async function describeTask(connection: Connection, id: string, failing: Failing
   const hints = createCommandHints(connection.env);
   const cause = redactRecognizedSecrets(failing.cause);
   const what = kind === "crash" ? "crashes repeatedly" : "cannot start";
-  const heading = `${id} version ${version}: task ${task} ${what} on ${node} (allocation ${allocation.slice(0, 8)})\n  ${cause}`;
+  const heading = `${id} version ${version}: task ${task} ${what} on ${node} (allocation ${allocation.slice(0, 8)})\n  ${quoteValue(cause)}`;
   if (/failed to pull/i.test(cause))
     return `${heading}\n  Fix: check that the registry has the image, and that ${node} can reach it and log in`;
   if (kind === "start")
@@ -59,7 +60,7 @@ async function describeTask(connection: Connection, id: string, failing: Failing
   // The id of a periodic job's run is <job>/periodic-<time>.
   const [job] = id.split("/");
   const output = await readCrashOutput(connection, job, failing).then(
-    (lines) => lines.map((line) => `  | ${line}`),
+    (lines) => lines.map((line) => `  | ${quoteValue(line)}`),
     (error: unknown) => [`  Its output is not shown: ${errorMessage(error).split("\n")[0]}`],
   );
   return [heading, ...output, `  Fix: correct that cause. The full log: ${hints.log(job)}`].join("\n");

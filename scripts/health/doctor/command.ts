@@ -31,6 +31,7 @@ import { DOCTOR_EXIT_CODE_BY_VERDICT, formatJsonReport, redactSecrets, formatTex
 import { createTimeoutSignal, runChecks } from "./runner";
 import { createSafeguardChecks } from "./checks/safeguards";
 import { createSettingWarningChecks, createUnusableVersionChecks } from "./checks/settings";
+import { writeText } from "../../command/output";
 
 /**
  * Time limit for all checks: enough for a node with a slow login and a slow disk, and short enough for an operator to
@@ -96,7 +97,7 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
     environment = () => loadEnvironment(process.env.GVFX_ENV),
     toFillIn = findPlaceholders,
     apis = EXTERNAL_API_URLS,
-    write = (text) => void process.stdout.write(text),
+    write = writeText,
     terminal = process.stdout.isTTY,
     limit = RUN_TIMEOUT,
   } = io;

@@ -2,6 +2,7 @@
 import type { Environment } from "../../../environments/schema";
 import { formatDuration, formatTable } from "../../command/format";
 import type { HistoryEvent } from "./events";
+import { quoteValue } from "../../command/plain-text";
 
 /** Maximum number of events to print, so that the output is quick to read during an incident. */
 const MAX_EVENT_LINES = 10;
@@ -27,7 +28,7 @@ export function formatEventHistory(
     ...formatTable(
       all
         .slice(-MAX_EVENT_LINES)
-        .map((it) => [moment(it.at), abbreviateJobList(it.who), describeEvent(it, now.getTime())]),
+        .map((it) => [moment(it.at), abbreviateJobList(it.who), quoteValue(describeEvent(it, now.getTime()))]),
     ),
     ...(all.some(({ what }) => what === "away")
       ? [

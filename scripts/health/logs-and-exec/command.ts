@@ -92,7 +92,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
     .addHelpText("after", LOGS_HELP + CREDENTIALS_HELP)
     .action(
       run(
-        async ({ env, connection, write, logError: note, signal }, name: string, flags: LogFlags) => {
+        async ({ env, connection, writeLog: write, logError: note, signal }, name: string, flags: LogFlags) => {
           const { follow, grep, unit } = flags;
           const since = flags.since && Math.max(0, Date.now() - flags.since.milliseconds);
           const searching = since !== undefined || grep !== undefined;

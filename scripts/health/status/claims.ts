@@ -7,6 +7,7 @@ import { formatClaim, type ProcedureClaimStatus } from "../../procedure/claims";
 import type { Connection, SuggestedCommandLines } from "../../systems/connection";
 import { tryQuery } from "./observation";
 import type { StatusProblem, QueryResult } from "./report";
+import { quoteValue } from "../../command/plain-text";
 
 export interface ObservedProceduresInProgress {
   readonly claims: QueryResult<readonly ProcedureClaimStatus[]>;
@@ -54,7 +55,7 @@ export function formatProceduresInProgressSection(
       state === "running" && downtime
         ? `; planned downtime (${downtime.step}) until ${downtime.until.slice(0, 19).replace("T", " ")} UTC`
         : "";
-    return `  ${formatClaim(claim)} ${CLAIM_STATE_TEXTS[state]}${planned}`;
+    return `  ${quoteValue(formatClaim(claim))} ${CLAIM_STATE_TEXTS[state]}${quoteValue(planned)}`;
   });
   return ["", "Claims", ...lines];
 }

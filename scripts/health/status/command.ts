@@ -34,10 +34,10 @@ import {
 } from "./format-status";
 import { formatTradingAgentSection, formatTradingHalt } from "./trading";
 import { formatUntrustedVersions } from "./versions";
+import { clearScreen } from "../../command/output";
 
 /** Pause between refreshes with `--watch`. Collecting the status takes one to two seconds. */
 const WATCH_INTERVAL = Duration.seconds(5);
-const CLEAR_TERMINAL = "\u001b[H\u001b[2J";
 
 export interface StatusDependencies extends CommandIo {
   /** Whether `--watch` clears the terminal before each refresh. @default true on a terminal */
@@ -108,9 +108,8 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is ope
           }
           for (;;) {
             const status = await readStatus(connection);
-            write(
-              `${watch && terminal ? CLEAR_TERMINAL : ""}${json ? formatJson(status) : formatPlatformStatus(status)}`,
-            );
+            if (watch && terminal) clearScreen();
+            write(json ? formatJson(status) : formatPlatformStatus(status));
             if (watch) await pause(WATCH_INTERVAL.milliseconds, undefined, { signal }).catch(() => undefined);
             if (watch && !signal.aborted) continue;
             return status.problems.length > 0

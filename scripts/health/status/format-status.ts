@@ -14,6 +14,7 @@ import {
   type StatusProblem,
   type QueryResult,
 } from "./report";
+import { quoteValue } from "../../command/plain-text";
 
 export function formatClusterSection(
   { nomad, consul, vault, gateways, lease }: ObservedPlatform,
@@ -95,7 +96,7 @@ export function formatJobsSection(jobs: readonly JobStatus[]): string[] {
           : allocations
               .map(
                 (it) =>
-                  `${it.node} (${it.id.slice(0, 8)}${it.healthy ? "" : `: ${it.why}`}${it.restarts > 0 ? `, ${pluralize(it.restarts, "restart")}` : ""})`,
+                  `${it.node} (${it.id.slice(0, 8)}${it.healthy ? "" : `: ${quoteValue(it.why)}`}${it.restarts > 0 ? `, ${pluralize(it.restarts, "restart")}` : ""})`,
               )
               .join("; "),
       ]),
@@ -149,6 +150,9 @@ export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease"
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
+/** Starts a further line of a problem, indented so that it cannot pass for a problem, a fix or the verdict. */
+const CONTINUATION = "\n      ";
+
 export function formatHealthVerdict(problems: readonly StatusProblem[], kit?: RecoveryKitFreshness): string[] {
   if (problems.length === 0 && kit?.state === "missing" && kit.fix)
     return [`Healthy, but there is no recovery kit, so ${SAFEGUARDS.recoveryKit.risk}.`, `Fix: ${kit.fix}`];
@@ -156,7 +160,10 @@ export function formatHealthVerdict(problems: readonly StatusProblem[], kit?: Re
     ? ["Healthy."]
     : [
         `Unhealthy (${pluralize(problems.length, "problem")}):`,
-        ...problems.flatMap(({ what, help }) => [`  ${what}`, `    Fix: ${help}`]),
+        ...problems.flatMap(({ what, help }) => [
+          `  ${what.split(/\r?\n/).map(quoteValue).join(CONTINUATION)}`,
+          `    Fix: ${help.replaceAll("\n", CONTINUATION)}`,
+        ]),
       ];
 }
 

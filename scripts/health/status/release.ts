@@ -20,6 +20,7 @@ import type { ObservedProceduresInProgress } from "./claims";
 import { tryQuery } from "./observation";
 import type { StatusProblem } from "./report";
 import { STATUS_REQUEST_OPTIONS } from "./sources";
+import { quoteValue } from "../../command/plain-text";
 
 export interface ReleaseStatus {
   /** The app's running git commits: one, or two during a deploy. `commit` is null if an image's commit is unknown. */
@@ -130,7 +131,7 @@ export function formatReleaseSection(release: ReleaseStatus | undefined): string
     "commit",
     [
       commit ? abbreviateCommit(commit) : "unknown: no release or commit tag names the images",
-      ...(subject ? [subject] : []),
+      ...(subject ? [quoteValue(subject)] : []),
       ...(running.length > 1 ? [`(${jobs.join(", ")})`] : []),
     ].join(" "),
   ]);

@@ -4,6 +4,7 @@ import { formatHaltHeadline, listUnconfirmedHaltMechanisms } from "../../trading
 import type { StatusProblem } from "./report";
 import { describeTradingAgentRun } from "../../../runtime/guardian/agent-runs";
 import type { TradingAgentStatus } from "../../trading/agent";
+import { quoteValue } from "../../command/plain-text";
 
 export function findTradingHaltProblems(trading: TradingHaltState | undefined): StatusProblem[] {
   if (!trading?.halt || judgeTradingHalt(trading) === "halted") return [];
@@ -31,5 +32,5 @@ export function findTradingAgentProblems(agent: TradingAgentStatus = { runs: [] 
 export function formatTradingAgentSection(agent: TradingAgentStatus | undefined): string[] {
   if (!agent || "error" in agent) return [];
   const lines = agent.runs.length > 0 ? agent.runs.map(describeTradingAgentRun) : ["no run"];
-  return ["", "Agent", ...lines.map((line) => `  ${line}`)];
+  return ["", "Agent", ...lines.map((line) => `  ${quoteValue(line)}`)];
 }

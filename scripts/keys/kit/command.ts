@@ -172,14 +172,14 @@ export function recoveryKitCommand(environment: () => Environment, io: RecoveryK
     .argument("<file>", "the kit")
     .addOption(identityOption())
     .action(
-      run(async ({ write }, file: string, flags: OpenFlags) => {
+      run(async ({ writeData }, file: string, flags: OpenFlags) => {
         if (terminal)
           throw new UserError(
             `this would show secrets on the terminal.\nFix: run it inside eval "$(…)", with npm's --silent`,
           );
         const fields = Object.values((await openKit(file, flags)).secrets).flatMap((path) => Object.entries(path));
         const keys = fields.filter(([field]) => DATA_RESTORE_SECRETS.includes(field));
-        write(keys.map(([field, value]) => `export ${field}=${quoteShellWord(value)}`).join("\n"));
+        writeData(keys.map(([field, value]) => `export ${field}=${quoteShellWord(value)}`).join("\n"));
       }),
     );
   return command;

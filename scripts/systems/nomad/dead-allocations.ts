@@ -6,6 +6,7 @@ import { z } from "zod";
 import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills";
 import { parseBody, type NomadApi } from "./api";
 import { formatTaskEvent, type AllocationListEntry } from "./schemas";
+import { quoteValue } from "../../command/plain-text";
 
 interface DeadAllocation {
   readonly job: string;
@@ -88,7 +89,7 @@ const ACTIVE_STATUSES: ReadonlySet<string> = new Set(["running", "pending", "unk
 export function formatDeadAllocation({ job, id, node, reason }: DeadAllocation, namespace: string): string {
   return [
     `${job} is not running on ${node}: ${id ? `allocation ${id.slice(0, 8)} terminated` : "it has no allocation there"}, and Nomad does not reschedule system jobs`,
-    `  ${reason}`,
+    `  ${quoteValue(reason)}`,
     `  Fix: with the operator's token, run ${jobEvalCommand(namespace, job)}`,
   ].join("\n");
 }

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import type { NomadApi } from "./api";
 import { allocationsSchema, deploymentSchema, formatTaskEvent } from "./schemas";
+import { quoteValue } from "../../command/plain-text";
 
 interface FailedAllocation {
   readonly id: string;
@@ -127,12 +128,12 @@ export function formatFailedDeployment(
   logs: (job: string, allocation: string) => string,
 ): string {
   return [
-    `${job} version ${version} failed to deploy: ${description}`,
+    `${job} version ${version} failed to deploy: ${quoteValue(description)}`,
     ...images.map((image) => `  image ${image}`),
     ...checks.map((check) => `  health check: ${check}`),
     ...allocations.flatMap(({ id, node, events, oomKills }) => [
       `  allocation ${id.slice(0, 8)} on ${node}:`,
-      ...events.map((event) => `    ${event}`),
+      ...events.map((event) => `    ${quoteValue(event)}`),
       ...new Set(oomKills.map((kill) => `    ${formatOomKill(kill)}`)),
     ]),
     ...(allocations.length > 0 ? [`  logs: ${logs(job, allocations[0].id)}`] : []),

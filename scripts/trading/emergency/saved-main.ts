@@ -7,6 +7,7 @@ import { addExampleEnvironmentGuard } from "../../systems/example-guard";
 import { unsetExportedNomadReaderToken } from "../../systems/operator/shell-exports";
 import { createTradingCommand } from "../command";
 import { parseEmergencyCommand } from "./arguments.mjs";
+import { writeStderr } from "../../command/output";
 
 /** The environment, its GVFX_ENV value and the time of saving, which `saveStandaloneTradingCli` embeds in this bundle. */
 declare const SAVED: { readonly environment: unknown; readonly selector: string; readonly at: string };
@@ -17,7 +18,7 @@ process.env.GVFX_ENV = SAVED.selector;
 delete process.env.GVFX_BUNDLE;
 unsetExportedNomadReaderToken(process.env);
 interruptOnClosedOutput();
-console.error(`\nFalling back to environment "${env.name}" as it was last deployed or checked (saved ${SAVED.at}).`);
+writeStderr(`\nFalling back to environment "${env.name}" as it was last deployed or checked (saved ${SAVED.at}).`);
 const program = addExampleEnvironmentGuard(new Command("gvfx").addCommand(createTradingCommand(() => env)));
 // Parse the arguments here too, because the operator may run this bundle directly with `node`.
 const emergency = parseEmergencyCommand(process.argv.slice(2), process.env);

@@ -12,6 +12,7 @@ import { TradingDatabaseUnavailable, type KillSwitchSetting } from "../../../sys
 import { waitForHealthyApi } from "./stop-writers";
 import { waitUntilNoLiveOrderIsOpen } from "./open-orders";
 import { enableKillSwitchAfterUndo, formatDataMoveHaltReason } from "./rewind-halt";
+import { quoteValue } from "../../../command/plain-text";
 
 /**
  * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
@@ -103,7 +104,7 @@ export async function restoreKillSwitch({
   if (halt && (!now.enabled || (now.reason === formatDataMoveHaltReason(move) && !noted.killSwitch.enabled))) {
     for (const agent of noted.agents)
       await clients.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
-    say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
+    say(`trading stays halted (${quoteValue(halt.reason)}). To resume: gvfx trading resume`);
     return;
   }
   if (now.enabled && now.reason !== formatDataMoveHaltReason(move)) {

@@ -1,0 +1,53 @@
+/** The lint rule `gvfx/filtered-output`: a direct write lets another system's control characters reach the terminal. */
+import { relative, sep } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
+const STREAM = /^std(out|err)$/;
+const HARMLESS_PROPERTY = /^(isTTY|columns)$/;
+
+/** The files and folders of scripts/ that may write directly, by the reason why that is safe. */
+const EXEMPT = {
+  "they apply the filter": ["command/output.ts", "command/notices.ts", "command/progress.ts", "command/terminal.ts"],
+  "it writes only the live line, which drill/progress.ts filters": ["drill/command.ts"],
+  "they write nothing, or only a fixed prompt": ["command/interrupt.ts", "keys/kit/command.ts"],
+  "they attach the operator's own session, which must stay byte-exact": ["systems/docker.ts", "systems/ssh.ts"],
+  "the CLI reads and filters its output": ["systems/terraform/supervisor.cjs"],
+  "they run when the CLI cannot load, and print only about the operator's own files": [
+    "bundle.cjs",
+    "trading/emergency/fallbacks.mjs",
+  ],
+  "they are development tools": ["build/", "lab/images.mjs", "migration/data-move/bench.ts"],
+};
+
+/** @typedef {{ name?: string, value?: unknown, object?: Node, property?: Node, parent?: Node }} Node */
+
+/**
+ * Reports `console`, the standard output streams, and a child process that inherits them.
+ * @param {{ filename: string, report(problem: { node: object, message: string }): void }} context
+ * @returns {object} the AST visitor
+ */
+export function checkDirectOutput(context) {
+  const file = relative(SCRIPTS, context.filename).replaceAll(sep, "/");
+  if (Object.values(EXEMPT).some((paths) => paths.some((path) => file.startsWith(path)))) return {};
+  /** @param {Node} node */
+  const report = (node) =>
+    context.report({
+      node,
+      message:
+        "this output bypasses the filter for control characters. Fix: use the command's write or logError, " +
+        "or list this file with its reason in scripts/build/direct-output.mjs",
+    });
+  return {
+    /** @param {Node} node */
+    MemberExpression(node) {
+      const isStream = node.object?.name === "process" && STREAM.test(node.property?.name ?? "");
+      if (node.object?.name === "console" || (isStream && !HARMLESS_PROPERTY.test(node.parent?.property?.name ?? "")))
+        report(node);
+    },
+    /** @param {Node} node */
+    Literal(node) {
+      if (["inherit", "node:process", "node:console"].includes(String(node.value))) report(node);
+    },
+  };
+}
