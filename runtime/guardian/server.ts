@@ -1,5 +1,6 @@
 /** The guardian's HTTP server. Serves /healthz, /metrics and the list of open incidents, and sends a test alert. */
 import { createServer, type IncomingMessage, type Server } from "node:http";
+import { guardServer } from "../shared/browser-guard";
 import type { Guardian } from "./guardian";
 import { formatMetrics } from "./metrics";
 import { OPEN_PAGES_HTTP_PATH } from "./paging/conditions";
@@ -44,5 +45,6 @@ export function startHttpServer(port: number, guardian: Guardian, token: string)
       () => response.destroy(),
     );
   });
+  guardServer(server);
   return new Promise((resolve, reject) => server.once("error", reject).listen(port, "0.0.0.0", () => resolve(server)));
 }
