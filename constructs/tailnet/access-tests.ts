@@ -208,6 +208,7 @@ function clusterTests(environment: TailnetEnvironment, tags: TailnetTags): Acces
         DYNAMIC.min,
         DYNAMIC.max,
         P.dns,
+        ...metricsPort(environment),
       ),
       ...hostPortTargets(tags.db, ports.postgres, ports.objectstore),
       ...gossip,
