@@ -9,10 +9,11 @@ import { clearForeignBackendCache } from "./constructs/state/initialization";
 import { findMissingState, syncMissingStateGuardFile } from "./constructs/state/missing-state";
 import { resolveOutputFolder, stackFiles, synthesizeToOutputFolder } from "./constructs/state/output-folder";
 import { danglingReferences } from "./constructs/state/platform-stack";
-import { makeStatesPrivate } from "./constructs/state/privacy";
+import { keepStatesOutOfGit, makeStatesPrivate } from "./constructs/state/privacy";
 import { writeStatePathOverride } from "./constructs/state/relocated-output";
 import { syncStateGuardFile } from "./constructs/state/stack-guard";
 import { STACK_IDS } from "./contracts/stacks";
+import { requireNoCredentials } from "./environments/credentials";
 import { otherEnvironmentsTerraformBackends, requireOwnMachines } from "./environments/load";
 import type { Environment } from "./environments/schema";
 import { declareStacks } from "./stacks/platform";
@@ -60,6 +61,7 @@ export function synthesizeInPlace(
   // Refuse these first, because a synth that fails removes the previous stacks.
   requireJsonOutput(process.env);
   requireOwnMachines(environment, "synth");
+  requireNoCredentials(environment);
   if (cdktfOutdir !== undefined)
     guardCdktfCli(environment, resolveOutputFolder(environment.name, cdktfOutdir), process.env);
   const folder = synthesizeToOutputFolder(
@@ -76,6 +78,7 @@ export function synthesizeInPlace(
     syncStateGuardFile(environment, join(folder, dirname(file)));
   }
   makeStatesPrivate(environment, folder);
+  keepStatesOutOfGit(environment, folder);
   for (const stack of STACK_IDS)
     syncMissingStateGuardFile(join(folder, "stacks", stack), findMissingState(environment, stack, folder));
   if (cdktfOutdir !== undefined) requireNoFilesToLose(cdktfOutdir, folder, process.env);

@@ -18,13 +18,16 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
+import { ignoreOwnFolder, keepOutOfGit } from "./git-ignore";
 
 export interface AtomicWriteOptions {
   /**
-   * Only the owner may read the file, and any folder that is created for it.
+   * Only the owner may read the file, and any folder that is created for it. Git ignores the file.
    * @default false: a file that is replaced keeps its mode
    */
   readonly secret?: boolean;
+  /** The file belongs in the repository, so git must see it even if it is `secret`. @default false */
+  readonly committed?: boolean;
   /** Fails with EEXIST if the file exists. @default false */
   readonly exclusive?: boolean;
 }
@@ -53,10 +56,13 @@ export function writeFileAtomically(
 }
 
 /** Creates the empty file that will become `path`, on the same file system. @returns its path */
-export function createTemporaryFile(path: string, { secret }: AtomicWriteOptions = {}): string {
+export function createTemporaryFile(path: string, { secret, committed }: AtomicWriteOptions = {}): string {
   try {
     mkdirSync(dirname(path), { recursive: true, mode: secret ? 0o700 : 0o777 });
-    const temporary = `${followSymlinks(path)}.${process.pid}.tmp`;
+    const target = followSymlinks(path);
+    if (secret && !committed) keepOutOfGit(target);
+    else ignoreOwnFolder(dirname(target));
+    const temporary = `${target}.${process.pid}.tmp`;
     // Remove any temporary file left by a killed process with this PID, because its permissions may be wrong.
     rmSync(temporary, { force: true });
     closeSync(openSync(temporary, "wx", secret || statSync(path, { throwIfNoEntry: false }) ? 0o600 : 0o666));

@@ -2,6 +2,7 @@
 import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { writeFileAtomically } from "../contracts/atomic-file";
+import { ignoreOwnFolder } from "../contracts/git-ignore";
 import { DEFAULT_ENVIRONMENT, outputFolder } from "./output";
 import type { Environment } from "./schema";
 import type { ValidationFinding } from "./schema/finding";
@@ -123,6 +124,8 @@ export function readPreviouslyUsedEnvironments(): EnvironmentIdentity[] {
 export function saveEnvironmentIdentity(used: EnvironmentIdentity): void {
   const [note, text] = [usageRecordPath(used.name), `${JSON.stringify(used, null, 2)}\n`];
   try {
+    // Every command that loads an environment file comes here before it writes a log or a journal.
+    ignoreOwnFolder(note);
     if (existsSync(note) && readFileSync(note, "utf8") === text) return;
     writeFileAtomically(note, text);
   } catch {

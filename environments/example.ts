@@ -79,6 +79,7 @@ export const production = withDefaults({
       },
     },
   },
+  // Only a receiver that checks ALERT_TOKEN may be a literal. Write any other URL as { secret: "ALERT_URL" }.
   alerts: {
     destination: "https://alerts.example.com/hooks/gvfx",
     deadManUrl: "https://alerts.example.com/heartbeat/gvfx",
@@ -180,5 +181,5 @@ export const staging: InputWithVault = {
   dataPlane: { ...production.dataPlane, node: "staging-1" },
   dataMove: { ...production.dataMove, convexUrl: "http://gvfx-convex.service.staging.consul:3210" },
   backend: { kind: "local", folder: ".gvfx/state/staging" },
-  alerts: { destination: "https://alerts.example.com/hooks/gvfx-staging", deadManInterval: "60s" },
+  alerts: { destination: { secret: "ALERT_URL" }, deadManInterval: "60s" },
 };

@@ -53,7 +53,8 @@ export function findPlaceholders(environment: object): PlaceholderValue[] {
 
 const sectionOf = ({ path }: PlaceholderValue): string => /^\w+/.exec(path)?.[0] ?? path;
 
-function collectStrings(value: unknown, path = ""): PlaceholderValue[] {
+/** Returns every string in a value, with its field path. */
+export function collectStrings(value: unknown, path = ""): PlaceholderValue[] {
   if (typeof value === "string") return [{ path, value }];
   if (typeof value !== "object" || value === null) return [];
   return Object.entries(value).flatMap(([key, inner]) =>

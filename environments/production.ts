@@ -63,8 +63,8 @@ const environment: EnvironmentFile = {
     backup: { s3: { repository: "s3:https://s3.example.com/gvfx-backups/production", region: "eu-central-1" } },
   },
   alerts: {
-    destination: "https://alerts.example.com/hooks/gvfx",
-    deadManUrl: "https://alerts.example.com/heartbeat/gvfx",
+    destination: { secret: "ALERT_URL" },
+    deadManUrl: { secret: "DEAD_MAN_URL" },
   },
   legacy: {
     host: {

@@ -7,6 +7,7 @@ import { listJobSpecs } from "../constructs/nomad/job";
 import type { ImageLock } from "../contracts/images";
 import type { Rotation } from "../contracts/rotation";
 import { buildSecretCatalog } from "../contracts/secrets";
+import { requireNoCredentials } from "../environments/credentials";
 import { readCaFile, readEnvironmentImageLock, readKeyRotationFile } from "../environments/files";
 import { findPlaceholders } from "../environments/placeholders";
 import type { Environment } from "../environments/schema";
@@ -27,6 +28,7 @@ export function declareStacks(
   images: ImageLock = readEnvironmentImageLock(environment),
   rotation: Rotation = readKeyRotationFile(environment),
 ): void {
+  requireNoCredentials(environment);
   // A lab has a fifth stack, which creates its machines.
   const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
   const ca = readCaFile(environment);

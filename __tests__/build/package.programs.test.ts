@@ -86,3 +86,30 @@ test.each(["lab status", "docs", "drill clean"])(
     ]);
   },
 );
+
+test("in a project without a .gitignore, git stages no state, plan or unpacked kit after a synth", () => {
+  const git = (...args: string[]): string => execFileSync("git", args, { cwd: folder, encoding: "utf8" });
+  git("init", "-q");
+  // The command of cdktf.json, as cdktf's CLI runs it.
+  execFileSync(process.execPath, [join(installed, "scripts/synth.cjs")], {
+    cwd: folder,
+    env: { ...process.env, GVFX_ENV: "./my.ts", CDKTF_OUTDIR: "cdktf.out", SYNTH_HCL_OUTPUT: "false" },
+    stdio: "pipe",
+  });
+  const files = [
+    ".gvfx/state/production/foundation.tfstate",
+    "cdktf.out.mine/stacks/foundation/plan",
+    "cdktf.out.mine/stacks/foundation/errored.tfstate",
+    "kit.zip",
+    "secrets.json",
+    "files/.gvfx/state/production/foundation.tfstate",
+    "before-upgrade.snap",
+    "environments/production.ca.pem",
+  ];
+  for (const file of files) {
+    mkdirSync(dirname(join(folder, file)), { recursive: true });
+    writeFileSync(join(folder, file), "");
+  }
+  git("add", "-A", "--", ".", ":!node_modules", ":!*.tgz");
+  expect(git("ls-files")).toBe("environments/production.ca.pem\nmy.ts\npackage.json\n");
+});

@@ -42,7 +42,13 @@ export function guardCdktfCli(env: Environment, outdir: string, variables: Varia
 }
 
 /** The files that synth, Terraform and cdktf recreate in a stack's folder. */
-const GENERATED_FILES: readonly string[] = [...Object.values(STACK_FILES), ".terraform", ".terraform.lock.hcl", "plan"];
+const GENERATED_FILES: readonly string[] = [
+  ...Object.values(STACK_FILES),
+  ".terraform",
+  ".terraform.lock.hcl",
+  ".gitignore",
+  "plan",
+];
 
 /**
  * After a synth, cdktf's CLI deletes each folder in its `stacks` that is not a synthesized stack. Refuses if one has

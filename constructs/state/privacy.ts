@@ -1,12 +1,14 @@
 /**
- * Restricts access to state files. They contain the cluster's keys and tokens, and Terraform creates them
- * world-readable.
+ * Restricts access to state files, and keeps them out of git. They contain the cluster's keys and tokens, and Terraform
+ * creates them world-readable.
  */
-import { chmodSync, mkdirSync, readdirSync } from "node:fs";
+import { chmodSync, existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { excludeNames, ignoreInFolder, ignoreOwnFolder, requireUntracked } from "../../contracts/git-ignore";
 import { STACK_IDS } from "../../contracts/stacks";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
+import { RUNS_IN_SOURCE_CHECKOUT } from "../../environments/source-root";
 
 const isStateFile = (name: string): boolean => name.includes(".tfstate");
 
@@ -27,6 +29,37 @@ export function makeStatesPrivate({ name, backend }: Environment, outdir = outpu
   for (const folder of [states, ...STACK_IDS.map((stack) => join(outdir, "stacks", stack))])
     for (const file of ignoreAccessErrors(() => readdirSync(folder, { withFileTypes: true })) ?? [])
       if (file.isFile() && isStateFile(file.name)) ignoreAccessErrors(() => chmodSync(join(folder, file.name), 0o600));
+}
+
+/**
+ * Files with secrets that other programs leave in the project's root: states, plans, cluster snapshots, env files and
+ * an unpacked recovery kit. The repository's .gitignore lists them for a clone.
+ */
+export const FOREIGN_SECRET_FILES: readonly string[] = [
+  "*.tfstate*",
+  "*tfplan*",
+  "*.snap",
+  "*.env",
+  "kit.zip",
+  "secrets.json",
+  "files/**/*.tfstate",
+  "outside/**/*.tfstate",
+];
+
+/**
+ * Makes git ignore the states and plans that Terraform is about to write.
+ * @throws ProblemError if git tracks one
+ */
+export function keepStatesOutOfGit({ backend }: Environment, outdir: string): void {
+  const stacks = STACK_IDS.map((stack) => join(outdir, "stacks", stack)).filter((folder) => existsSync(folder));
+  // The operator's own files may share a state folder or an `--output` folder, so neither is ignored as a whole.
+  ignoreAccessErrors(() => ignoreOwnFolder(outdir) || stacks.forEach((folder) => ignoreInFolder(folder, "*")));
+  if (!RUNS_IN_SOURCE_CHECKOUT) ignoreAccessErrors(() => excludeNames(".", FOREIGN_SECRET_FILES));
+  if (backend.kind === "local") {
+    ignoreAccessErrors(() => ignoreOwnFolder(backend.folder) || ignoreInFolder(backend.folder, "*.tfstate*"));
+    requireUntracked(backend.folder, ...STACK_IDS.map((stack) => `${stack}.tfstate*`));
+  }
+  requireUntracked(outdir, "stacks/*/errored.tfstate", "stacks/*/plan");
 }
 
 /**

@@ -85,7 +85,7 @@ export const backupSchema = z.strictObject({
    * URL of a dead man's switch, which gets a heartbeat after each successful backup run. If omitted, no heartbeat is
    * sent.
    */
-  deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx-backup", "BACKUP_DEAD_MAN_URL").optional(),
+  deadManUrl: urlOrSecret("BACKUP_DEAD_MAN_URL").optional(),
   clusterSnapshots: z.strictObject({
     consul: z.discriminatedUnion("permitted", [
       z.strictObject({

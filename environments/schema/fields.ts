@@ -134,12 +134,12 @@ const encryptedUrl = (example: string) =>
  * Returns the schema of an encrypted URL, or of `{ secret }` for a URL that must stay out of the repository and
  * Terraform state.
  */
-export const urlOrSecret = (example: string, secret: string): z.ZodType<UrlSource, UrlSource> =>
+export const urlOrSecret = (secret: string): z.ZodType<UrlSource, UrlSource> =>
   withExample(
-    z.union([encryptedUrl(example), z.strictObject({ secret: z.literal(secret) })], {
+    z.union([encryptedUrl("https://alerts.example.com/hooks/gvfx"), z.strictObject({ secret: z.literal(secret) })], {
       error: `must be an https URL, or { secret: "${secret}" }`,
     }),
-    example,
+    { secret },
   );
 type UrlSource = string | { secret: string };
 

@@ -36,12 +36,12 @@ export const terraformBackendSchema = z.discriminatedUnion("kind", [
 ]);
 
 export const alertsSchema = z.strictObject({
-  /** Webhook for alerts: HTTPS, or HTTP to a tailnet address. `{ secret }` reads the URL from the secret store. */
-  destination: urlOrSecret("https://alerts.example.com/hooks/gvfx", "ALERT_URL"),
+  /** Webhook for alerts: HTTPS, or HTTP to a tailnet address. A URL with a key must be a `{ secret }`. */
+  destination: urlOrSecret("ALERT_URL"),
   /** Payload format. If omitted, it is detected from the destination's host, falling back to `"json"`. */
   format: z.enum(["json", "slack", "discord", "telegram", "ntfy", "pagerduty"]).optional(),
   /** Dead man's switch for the guardian's heartbeat. If omitted, no heartbeat is sent. */
-  deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx", "DEAD_MAN_URL").optional(),
+  deadManUrl: urlOrSecret("DEAD_MAN_URL").optional(),
   /** Heartbeat period that the receiver expects. The guardian sends twice per period. */
   deadManInterval: duration("60s"),
   /**

@@ -29,6 +29,7 @@ const EXEMPT = {
     "runtime/backup/collect.ts",
     "runtime/backup/objects.ts",
   ],
+  "a missing line is appended again": ["contracts/git-ignore.ts"],
   "the file is an empty marker": ["runtime/app-preload/api-handler.ts", "runtime/backup/outage-retry.ts"],
   "they write to a pipe: in a loop, or less than PIPE_BUF": [
     "runtime/worker-lease/fence-worker.ts",

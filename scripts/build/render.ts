@@ -8,6 +8,7 @@ import type { ImageLock } from "../../contracts/images";
 import { listDeployedJobNames } from "../../contracts/services";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { renderJob, stableJson } from "../../constructs/nomad/render";
+import { requireNoCredentials } from "../../environments/credentials";
 import type { Environment } from "../../environments/schema";
 import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { readEnvironmentImageLock } from "../../environments/files";
@@ -24,6 +25,7 @@ import { insertLockFileDigestLookups, withDigestPlaceholders } from "./hcl/lock-
 const JOB_FOLDER = "deploy/nomad";
 
 function renderJobs(environment: Environment, lock: ImageLock): ApiJob[] {
+  requireNoCredentials(environment);
   const deployed = listDeployedJobNames(environment);
   return Object.values(JOB_BUILDERS)
     .map((build) => build(environment, lock))

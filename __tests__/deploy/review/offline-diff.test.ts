@@ -105,6 +105,32 @@ describe("the offline diff of the platform's stacks", () => {
       expect(output).toMatch(/data-plane: job gvfx-postgres would be destroyed[^]*spread to binpack/);
   });
 
+  const [SLACK, SECRET] = ["https://hooks.slack.com/services/T1/B1/private-key", { secret: "ALERT_URL" }];
+  const [HIDDEN, NAMED] = ["https://hooks.slack.com/(secret)", "the secret ALERT_URL"];
+  test.each([
+    ["destination", SLACK, `${SLACK}2`, `${HIDDEN} (a hidden part changes)`],
+    ["destination", SLACK, "https://push.test/private-key", `${HIDDEN} to https://push.test/(secret)`],
+    ["destination", SECRET, SLACK, `${NAMED} to ${HIDDEN}`],
+    ["destination", SLACK, SECRET, `${HIDDEN} to ${NAMED}`],
+    ["destination", SECRET, { secret: "OTHER_URL" }, `${NAMED} to the secret OTHER_URL`],
+    ["deadManUrl", "https://u:private-key@ping.test/?private-key", undefined, "https://ping.test/(secret) to none"],
+    ["deadManUrl", undefined, SECRET, `none to ${NAMED}`],
+    ["format", "slack", "ntfy", "slack to ntfy"],
+  ])("alerts.%s from %j to %j is shown without its key, however much else changes", async (field, was, is, line) => {
+    const stack = (value: unknown, other: number) => {
+      const others = Object.fromEntries([..."ABCDEFGHIJKLMNOPQRST"].map((key) => [key, `${other}`]));
+      const EmbeddedTmpl = JSON.stringify({ ...others, alerts: { [field]: value } });
+      const task = { Name: "guardian", Env: others, Templates: [{ DestPath: "local/settings.json", EmbeddedTmpl }] };
+      const jobspec = JSON.stringify({ Job: { ID: "x", TaskGroups: [{ Name: "guardian", Tasks: [task] }] } });
+      return { cutover: resource("nomad_job", { jobspec, json: true }) };
+    };
+    const { text, json, markdown } = await diff(stack(was, 1), stack(is, 2));
+    for (const output of [text, json, markdown]) {
+      expect(output).toContain(`alerts.${field} ${line}`);
+      expect(output).not.toContain("private-key");
+    }
+  });
+
   test("moving the database to another node is flagged as dangerous", () => {
     const moved = compare(base["data-plane"], replaceText(base["data-plane"], "server-1", "server-2"));
     expect(moved.find(({ address }) => address === "nomad_job.gvfx-postgres")?.danger).toMatch(/without its data/);

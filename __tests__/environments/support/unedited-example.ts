@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { production } from "../../../environments/load";
 
-const EXAMPLE_DIGEST = "23bff9dd8739ace71e750290527b8a509615fb216057c9fa79292a1d4f17fe5a";
+const EXAMPLE_DIGEST = "dc8cb5164fbee825b6b311f2cd69ca34422248029d569146a0a41a8a1582dff6";
 
 export const isUneditedExample = (): boolean =>
   createHash("sha256").update(JSON.stringify(production)).digest("hex") === EXAMPLE_DIGEST;

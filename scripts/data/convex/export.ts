@@ -4,6 +4,7 @@ import { mkdir, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { moveIntoPlace } from "../../../contracts/atomic-file";
+import { keepOutOfGit } from "../../../contracts/git-ignore";
 import { Duration } from "../../../contracts/units";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
@@ -37,6 +38,7 @@ export async function exportSnapshot(
   if (existsSync(out))
     throw new Error(`${out} already exists and was not overwritten; name another file with --out, or remove it`);
   await mkdir(dirname(out), { recursive: true, mode: 0o700 });
+  keepOutOfGit(out);
   const partial = `${out}.part`;
   const deadline = Date.now() + OTHER_EXPORT_TIMEOUT.milliseconds;
   for (;;) {

@@ -127,7 +127,9 @@ export async function writeDataset(
   }
   zip.end();
   try {
-    await replaceFileWith(path, (temporary) => pipeline(zip.outputStream, createWriteStream(temporary)));
+    await replaceFileWith(path, (temporary) => pipeline(zip.outputStream, createWriteStream(temporary)), {
+      secret: true,
+    });
   } catch (error) {
     step.failed((error as Error).message);
     throw error;

@@ -1,9 +1,11 @@
 /** Describes the changed arguments of a Terraform block or a settings file, without secret values. Has no side effects. */
+import { concealUrl } from "../../../contracts/url-credentials";
 import { isRecord } from "../../command/json";
 import { findChangedLeaves, type LeafChange } from "./json-diff";
-import { isSecretName, redactRecognizedSecrets } from "./secrets";
+import { isSecretName, REDACTED_SECRET_PLACEHOLDER, redactRecognizedSecrets } from "./secrets";
 import {
   describeChangeWithoutValues,
+  formatBeforeAndAfter,
   formatRedactedFileLine,
   formatRedactedValue,
   formatValueChange,
@@ -13,6 +15,8 @@ import {
 const SENSITIVE_ARGUMENT = /secret|token|password|private_key|api_key|http_auth|user_data/i;
 /** Matches an HCL block of one line, such as an ACL rule. */
 const ONE_LINE_BLOCK = /\{\n\s*([^\n{}]*)\n\s*\}/g;
+/** Matches the path of an alert's or heartbeat's destination in a settings file, or of the name of its secret. */
+const ALERT_DESTINATION = /^(alerts\.(?:destination|deadManUrl))(\.secret)?$/;
 
 /** Returns one line per changed value, and the added and removed lines of each text or list. */
 export function describeArgumentChanges(before: unknown, after: unknown, path: readonly string[] = []): string[] {
@@ -21,6 +25,11 @@ export function describeArgumentChanges(before: unknown, after: unknown, path: r
 
 function describeLeaf({ path, before, after }: LeafChange): string[] {
   const name = formatRedactedValue(path.join(".") || "value");
+  const [, field, inner] = ALERT_DESTINATION.exec(name) ?? [];
+  if (field) {
+    const [was, is] = [before, after].map((value) => formatDestination(inner && value ? { secret: value } : value));
+    return [`${field} ${formatBeforeAndAfter(was, is)}`];
+  }
   if (path.some((key) => isSecretName(key) || SENSITIVE_ARGUMENT.test(key)))
     return [describeChangeWithoutValues(name, before, after)];
   // Describe each field of an added or removed block, so that its sensitive fields are hidden too.
@@ -31,6 +40,12 @@ function describeLeaf({ path, before, after }: LeafChange): string[] {
   if ((before ?? undefined) === undefined) return [`${name} is new: ${formatRedactedValue(after)}`];
   if ((after ?? undefined) === undefined) return [`${name} is removed (was ${formatRedactedValue(before)})`];
   return [`${name} ${formatValueChange(before, after)}`];
+}
+
+/** Names a destination's secret or host. An earlier revision's URL may have a key in any other part. */
+function formatDestination(value: unknown): string {
+  if (typeof value === "string") return concealUrl(value, REDACTED_SECRET_PLACEHOLDER);
+  return isRecord(value) ? `the secret ${formatRedactedValue(value.secret)}` : "none";
 }
 
 function holdsBlocks(value: unknown): value is object {

@@ -9,7 +9,7 @@ import { isRecord } from "../../command/json";
 import { describeImageChange, type ImageTagOrCommitByDigest } from "./image-changes";
 import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
-import { describeTemplateChange } from "./template-changes";
+import { describeAlertChanges, describeTemplateChange } from "./template-changes";
 import {
   formatValueChange,
   describeChangeWithoutValues,
@@ -38,9 +38,11 @@ export function describeJobChanges(
   after: JsonObject,
   versions: ImageTagOrCommitByDigest = {},
 ): JobChangeDescription[] {
-  const sentences = findChangedLeaves(before, after)
-    .flatMap(splitCollection)
-    .flatMap((leaf) => describeLeafChange(leaf, locateField(leaf.path, [before, after]), versions));
+  const leaves = findChangedLeaves(before, after).flatMap(splitCollection);
+  const ofAlerts = leaves.filter((leaf) => describeAlertChanges(leaf.before, leaf.after).length > 0);
+  const sentences = [...new Set([...ofAlerts, ...leaves])].flatMap((leaf) =>
+    describeLeafChange(leaf, locateField(leaf.path, [before, after]), versions),
+  );
   if (sentences.length === 0 && !isSameJson(before, after)) return [{ text: "a list in the jobspec is reordered" }];
   return sentences.filter(({ text }, index) => sentences.findIndex((other) => other.text === text) === index);
 }

@@ -3,6 +3,7 @@
  * effects.
  */
 import { SECRET_KEYS, SECRET_PATTERNS } from "../../../constructs/guardrails/secrets";
+import { concealUrlsWithCredentials } from "../../../contracts/url-credentials";
 
 export const REDACTED_SECRET_PLACEHOLDER = "(secret)";
 /**
@@ -38,8 +39,9 @@ export function redactRecognizedSecrets(text: string): string {
     .replace(PRIVATE_KEY, REDACTED_SECRET_PLACEHOLDER)
     .replace(URL_CREDENTIALS, `$1${REDACTED_SECRET_PLACEHOLDER}@`)
     .replace(SECRET_ASSIGNMENT, `$1${REDACTED_SECRET_PLACEHOLDER}`);
-  return SECRET_PATTERNS.reduce(
+  const shaped = SECRET_PATTERNS.reduce(
     (rest, [, pattern]) => rest.replace(new RegExp(pattern, "g"), REDACTED_SECRET_PLACEHOLDER),
     named,
   );
+  return concealUrlsWithCredentials(shaped, REDACTED_SECRET_PLACEHOLDER);
 }

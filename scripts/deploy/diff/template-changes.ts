@@ -101,12 +101,21 @@ function describeTextChanges(file: string, before: string, after: string): strin
   const [was, is] = [before, after].map((text) => parseJson(text));
   const changes = new Set(
     isRecord(was) && isRecord(is)
-      ? describeArgumentChanges(was, is)
+      ? [...describeAlertChanges(before, after), ...describeArgumentChanges(was, is)]
       : describeArgumentChanges(`${before}\n`, `${after}\n`, ["text"]).map((line) => line.slice("text: ".length)),
   );
   const shown = [...changes].slice(0, MAX_SETTINGS_PER_FILE).map((change) => `file ${file}: ${change}`);
   if (changes.size === 0) return [counts];
   return changes.size > shown.length ? [...shown, `${counts} in all`] : shown;
+}
+
+/** Describes the changed alert settings of a settings file. They are listed first, so that no limit hides them. */
+export function describeAlertChanges(before: unknown, after: unknown): string[] {
+  const [was, is] = [before, after].map((template) => {
+    const settings = parseJson(templateText(template) ?? "");
+    return isRecord(settings) ? settings.alerts : undefined;
+  });
+  return describeArgumentChanges(was, is, ["alerts"]);
 }
 
 /** Counts added and removed lines regardless of their position, such as "2 lines added, 1 line removed". */

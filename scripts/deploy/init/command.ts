@@ -7,6 +7,7 @@ import {
   localEnvironmentFileName,
   requireUnusedEnvironmentName,
 } from "../../../environments/load";
+import { requireNoCredentials } from "../../../environments/credentials";
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import { EnvironmentError } from "../../../environments/parse";
 import { RUNS_IN_SOURCE_CHECKOUT, rejectCheckoutSubdirectory } from "../../../environments/source-root";
@@ -152,6 +153,7 @@ function validate(name: string, file: EnvironmentFile): Environment {
   };
   try {
     const environment = validateLocalEnvironmentFile(name, file);
+    requireNoCredentials(environment);
     const left = findPlaceholders(environment);
     if (hasClusterPlaceholders(left)) refuse(left.map(({ path }) => `${path}: is a value of the shipped example`));
     return environment;

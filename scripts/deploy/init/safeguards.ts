@@ -1,5 +1,6 @@
 /** Asks for the safeguards that no `--set` has configured or declined. No answer leaves a safeguard undecided. */
 import type * as z from "zod";
+import { findCredentialFields, URL_SECRETS } from "../../../environments/credentials";
 import { listUndecidedSafeguards, SAFEGUARDS, type SafeguardId } from "../../../environments/safeguards";
 import { environmentSchema, type EnvironmentFile } from "../../../environments/schema";
 import { declinedSchema } from "../../../environments/schema/declined";
@@ -78,6 +79,10 @@ export async function askForSafeguards(
     // Whoever knows the URL can send the heartbeat, and the file is committed.
     set("alerts.deadManUrl", DEAD_MAN_SECRET);
     note(DEAD_MAN_NOTE);
+  }
+  for (const field of findCredentialFields(file).filter((it) => it in URL_SECRETS && typeof read(it) === "string")) {
+    set(field, { secret: URL_SECRETS[field] });
+    note(`The URL of ${field} is a secret, so it is not in the file: deploy prompts for ${URL_SECRETS[field]}.`);
   }
 
   if (undecided.has("exchangeAllowlist") || read("egress") !== undefined) {

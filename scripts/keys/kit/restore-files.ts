@@ -51,13 +51,14 @@ export function restoreFiles(
     if (found === "same") return `unchanged  ${path}`;
     if (found !== "absent" && onConflict === "keep") return `kept       ${path}: ${found.differs}`;
     if (isAbsolute(path)) requirePathInEnvironment(path, environment);
+    const options = { secret: true, committed: !isTerraformStatePath(path) };
     if (found === "absent") {
-      replaceFile(path, content, { secret: true });
+      replaceFile(path, content, options);
       return `written    ${path}`;
     }
     const former = `${path}.before-kit-${stamp}`;
     replaceFile(former, readFileSync(path), { secret: true, exclusive: true });
-    replaceFile(path, content, { secret: true });
+    replaceFile(path, content, options);
     return `replaced   ${path} (${found.differs}); the previous file is ${former}`;
   };
   const lines = files.flatMap((file) => attempt(file.path, () => restore(file)));

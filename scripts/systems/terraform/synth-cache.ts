@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { keepStatesOutOfGit } from "../../../constructs/state/privacy";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { SOURCE_ROOT } from "../../../environments/source-root";
@@ -47,7 +48,10 @@ export async function synthesizeCached(
       : undefined;
   if (known && known.inputs === inputs) {
     const stacks = readStacksIfComplete(folder);
-    if (stacks && hashStacks(stacks) === known.texts) return { stacks, held: known.held };
+    if (stacks && hashStacks(stacks) === known.texts) {
+      keepStatesOutOfGit(environment, folder);
+      return { stacks, held: known.held };
+    }
   }
 
   // Import lazily: cdktf takes longer to load than everything else combined.
