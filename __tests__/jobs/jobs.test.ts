@@ -34,7 +34,7 @@ describe("replicated services", () => {
   test.each([
     ["api", "gvfx-api-alloc", 8787, "/health"],
     ["frontend", "gvfx-frontend-alloc", 3000, "/"],
-    ["rlService", "gvfx-rl-service-alloc", 9101, "/health"],
+    ["rlService", "gvfx-rl-service-alloc", 19_101, "/health"],
   ] as const)(
     "%s has two spread replicas, dynamic ports, a health check and an auto-reverting canary",
     (key, service, port, path) => {

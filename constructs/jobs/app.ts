@@ -16,6 +16,7 @@ import { NODE_TAILNET_ADDRESS, onAppNodes, onNode } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { appEnvironment } from "./app-environment";
 import { DRAIN_SCRIPT, DRAIN_SCRIPT_PATH } from "./drain";
+import { guardedPort, installGuardProxyTask, LOOPBACK, withGuardProxy } from "./guard-proxy";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
@@ -72,6 +73,7 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
   return replicatedServiceJob(env, lock, {
     service: "rl-service",
     image: "rlService",
+    command: ["uvicorn", "server:app", "--host", LOOPBACK, "--port", String(DEFAULT_PORTS.rlService)],
     to: DEFAULT_PORTS.rlService,
     count: env.replicas.rlService,
     node: env.rlServiceNode,
@@ -147,7 +149,7 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
       count: s.count,
       constraints: [...onAppNodes(env), ...(s.node ? [onNode(s.node)] : [])],
       // Use a dynamic port: with a static one, two replicas on two nodes would leave no node for a canary.
-      ports: [{ label: "http", to: s.to }],
+      ports: [{ label: "http", to: s.image === "rlService" ? guardedPort(s.to) : s.to }],
       services: [
         {
           name: allocationServiceName(s.service),
@@ -161,15 +163,29 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
       update: { ...updatePolicy(env), ...(s.healthyDeadline && { healthyDeadline: s.healthyDeadline }) },
       canary: { count: 1, autoPromote: true },
       shutdownDelay: SHUTDOWN_DELAY,
-      tasks: [
-        s.image === "backend"
-          ? backendTask(env, job, { ...task, env: { ...task.env, ...browserPolicyEnv(browserPolicy(env)) } })
-          : s.image === "frontend"
-            ? withBrowserPreload(withNodeKeepalive(task), browserPolicy(env))
-            : task,
-      ],
+      tasks: buildGuardedTasks(env, lock, s, task),
     },
   };
+}
+
+/** Returns a service's tasks, with the Host and Origin checks that its runtime allows. */
+function buildGuardedTasks(
+  env: Environment,
+  lock: ImageLock,
+  s: ReplicatedService,
+  task: TaskSpec,
+): [TaskSpec, ...TaskSpec[]] {
+  const policy = browserPolicy(env);
+  switch (s.service) {
+    case "api":
+      return [
+        backendTask(env, JOB_NAME_BY_APP_SERVICE.api, { ...task, env: { ...task.env, ...browserPolicyEnv(policy) } }),
+      ];
+    case "frontend":
+      return [withBrowserPreload(withNodeKeepalive(task), policy)];
+    case "rl-service":
+      return [withGuardProxy({ ports: [s.to], policy }, task), installGuardProxyTask(env, lock)];
+  }
 }
 
 /**

@@ -3,6 +3,8 @@ import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, port, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { browserPolicy } from "../gateway/origins";
+import { guardedPort, installGuardProxyTask, LOOPBACK, withGuardProxy } from "../jobs/guard-proxy";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
@@ -50,8 +52,8 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       // Prefer not to run on the database's node. This is only an affinity, because it may be the only node left.
       avoidsNode: env.dataPlane.node,
       ports: [
-        { label: "screen", to: PROMETHEUS_PORT, static: env.metrics?.port ?? PROMETHEUS_PORT },
-        { label: "postgres", to: EXPORTER_PORT },
+        { label: "screen", to: guardedPort(PROMETHEUS_PORT), static: env.metrics?.port ?? PROMETHEUS_PORT },
+        { label: "postgres", to: guardedPort(EXPORTER_PORT) },
       ],
       services: [
         {
@@ -74,7 +76,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       update: { ...updatePolicy(env), healthyDeadline: statefulHealthyDeadline(env) },
       // No shutdown delay is needed, but Nomad prints a warning if it is 0.
       shutdownDelay: Duration.seconds(1),
-      tasks: [prometheusTask(env, lock), exporterTask(env, lock)],
+      tasks: [prometheusTask(env, lock), exporterTask(env, lock), installGuardProxyTask(env, lock)],
     },
   };
 }
@@ -91,7 +93,8 @@ function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
     "screen/screen.json": stableJson(defineDashboard(env)),
     ...Object.fromEntries(Object.entries(dashboardFiles()).map(([name, text]) => [`screen/${name}`, text.trim()])),
   };
-  return {
+  const guard = { ports: [PROMETHEUS_PORT], policy: browserPolicy(env, { sameOrigin: true }) };
+  return withGuardProxy(guard, {
     ...SHARED_TASK_SETTINGS,
     name: "prometheus",
     // Run Prometheus as root, because only root can read the Consul token file that Nomad writes.
@@ -103,6 +106,7 @@ function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
       "--storage.tsdb.path=/alloc/data/prometheus",
       `--storage.tsdb.retention.time=${env.metrics?.keep ?? Duration.days(30)}`,
       `--storage.tsdb.retention.size=${RETENTION_SIZE}`,
+      `--web.listen-address=${LOOPBACK}:${PROMETHEUS_PORT}`,
       "--web.user-assets=/local/screen",
     ],
     ports: ["screen"],
@@ -118,11 +122,12 @@ function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
     readsConsul: true,
     // Prometheus and the exporter are limited to 256 MiB in total. Measured: 91 MiB and 15 MiB.
     resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(192) },
-  };
+  });
 }
 
 function exporterTask(env: Environment, lock: ImageLock): TaskSpec {
-  return {
+  const guard = { ports: [EXPORTER_PORT], policy: browserPolicy(env), refusesBrowsers: true } as const;
+  return withGuardProxy(guard, {
     ...SHARED_TASK_SETTINGS,
     name: "postgres",
     image: imageReference(env.images.postgresExporter, lock.postgresExporter),
@@ -131,7 +136,12 @@ function exporterTask(env: Environment, lock: ImageLock): TaskSpec {
     // because 0.20 renamed it and older versions reject the new name.
     env: { PG_EXPORTER_DISABLE_SETTINGS_METRICS: "true" },
     // Disable the exporter's WAL collector: it needs pg_monitor, which the app's Postgres role must not have.
-    args: ["--disable-default-metrics", "--no-collector.wal", "--extend.query-path=/local/queries.json"],
+    args: [
+      "--disable-default-metrics",
+      "--no-collector.wal",
+      "--extend.query-path=/local/queries.json",
+      `--web.listen-address=${LOOPBACK}:${EXPORTER_PORT}`,
+    ],
     ports: ["postgres"],
     templates: [
       literalTemplate("queries.json", stableJson(exporterQueries(env), 2)),
@@ -141,7 +151,7 @@ function exporterTask(env: Environment, lock: ImageLock): TaskSpec {
     ],
     ...buildTaskVaultSettings(env, JOBS.metrics),
     resources: { cpuMhz: 50, memory: Size.mebibytes(32), memoryMax: Size.mebibytes(64) },
-  };
+  });
 }
 
 /**

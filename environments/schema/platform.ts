@@ -5,6 +5,7 @@ import { toExchangePairName } from "../../contracts/markets";
 import { mapContainerServices, DEFAULT_PORTS } from "../../contracts/services";
 import { backupSchema } from "./backup";
 import { count, duration, dnsLabel, machineName, nonEmpty, portNumber, size, withExample } from "./fields";
+import { gatewaySchema } from "./gateway";
 
 const repository = (example: string) =>
   withExample(
@@ -187,6 +188,12 @@ export const dataPlaneSchema = z.strictObject({
   expectedSize: size("5GiB").optional(),
   /** Convex instance name. It also names Convex's Postgres database. */
   convexInstance: dnsLabel("tv-goldviewfx"),
+  /**
+   * Origins whose pages may use Convex, such as its dashboard's. Such a page can read and change all of Convex's data.
+   * Convex also answers under their host names, so list a DNS alias of Convex here too. A change restarts Convex.
+   * If omitted, Convex refuses every browser.
+   */
+  convexAllowedOrigins: gatewaySchema.shape.allowedOrigins.optional(),
   postgres: z.strictObject({
     /**
      * Postgres's `max_connections`. Must cover all connection pools in `dataPlane.postgres`, with the API's counted

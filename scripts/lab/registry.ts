@@ -38,7 +38,7 @@ const READINESS_POLL_INTERVAL_MS = 500;
 /** Images that the Postgres and MinIO jobs need to start. */
 const STORAGE_IMAGES: readonly ImageRole[] = ["postgres", "minio", "minioClient"];
 /** Images used by the data-plane stack, in the order needed. */
-const DATA_PLANE_IMAGES: readonly ImageRole[] = [...STORAGE_IMAGES, "convex", "runtime", "restic"];
+const DATA_PLANE_IMAGES: readonly ImageRole[] = [...STORAGE_IMAGES, "convex", "haproxy", "runtime", "restic"];
 
 /**
  * Rewrites an image repository name to use the lab registry's loopback port, which every Docker daemon accepts without

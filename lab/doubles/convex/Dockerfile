@@ -5,4 +5,4 @@ USER root
 WORKDIR /convex
 COPY app/ ./
 EXPOSE 3210 3211
-CMD ["bun", "/convex/main.js"]
+ENTRYPOINT ["./run_backend.sh"]

@@ -1,6 +1,7 @@
 /** Entry point of the Convex double, which implements the backend's protocol on a real Postgres and object store. */
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { parseArgs } from "node:util";
 import { DeploymentStore } from "./deploy/deployments";
 import { EnvironmentVariables } from "./deploy/environment";
 import { createAdminKeyVerifier, createAdminRoutes, rejectUnlessAdmin } from "./http/admin";
@@ -94,6 +95,7 @@ async function bindObjectStore(store: DocumentStore, place: string): Promise<voi
 
 async function main(): Promise<void> {
   const settings = readSettings(process.env);
+  const { values: flags } = parseArgs({ options: { interface: { type: "string", default: "0.0.0.0" } } });
   log(`this is a double; instance ${settings.instanceName}`);
   for (const note of settings.notes) log(note);
   const store = await openStore(settings);
@@ -151,7 +153,7 @@ async function main(): Promise<void> {
 
   // The idle timeout (in seconds) is longer than any request takes, except an import, which keeps its connection active
   // by responding as it progresses.
-  const common = { hostname: "0.0.0.0", idleTimeout: 255, maxRequestBodySize: MAX_BODY_BYTES };
+  const common = { hostname: flags.interface, idleTimeout: 255, maxRequestBodySize: MAX_BODY_BYTES };
   const api = Bun.serve<{ session?: SyncSession; timer?: ReturnType<typeof setInterval> }, never>({
     ...common,
     port: settings.ports.api,

@@ -1,0 +1,22 @@
+#!/bin/sh
+# start.sh COMMAND...: becomes COMMAND, which so receives the task's signals and decides its exit status.
+# HAProxy runs in the background, and ends with the container.
+set -eu
+# Run a copy, because Nomad's data directory may be mounted with noexec.
+folder=$(mktemp -d)
+cp @@FOLDER@@/* "$folder"
+
+guard() {
+  # Until the program listens on loopback, the published ports refuse connections, as its own would.
+  for port in @@HEX_PORTS@@; do
+    until grep -q " 0100007F:$port 00000000:0000 0A " /proc/net/tcp; do sleep 0.2; done
+  done
+  while :; do
+    env -i "$folder/loader" --library-path "$folder" "$folder/haproxy" -db -f @@CONFIG_FILE@@ ||
+      echo "guard proxy: HAProxy exited with status $?, and restarts in 1 s" >&2
+    sleep 1
+  done
+}
+
+guard &
+exec "$@"
