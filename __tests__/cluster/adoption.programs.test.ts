@@ -154,7 +154,7 @@ test.concurrent(
     expect(failoverTtl()).toBe("1h");
 
     node.formed();
-    expect((await node.run("turn")).restarts).toEqual(["gvfx-image-gc", "nomad"]);
+    expect((await node.run("turn")).restarts).toEqual(["gvfx-port-guard", "gvfx-image-gc", "nomad"]);
     expect(failoverTtl()).toBe("31s");
     expect(await survey(node)).toBeUndefined();
   },

@@ -26,7 +26,7 @@ describe("the first deploy to a node", () => {
     async () => {
       const node = double();
       const { status, restarts, output } = await node.run("start");
-      expect([status, restarts]).toEqual([0, ["consul", "gvfx-image-gc", "nomad"]]);
+      expect([status, restarts]).toEqual([0, ["gvfx-port-guard", "consul", "gvfx-image-gc", "nomad"]]);
       expect(output).toContain("server-1: started");
       expect(node.read("etc/nomad.d/agent.json")).toContain('"bootstrap_expect": 3');
       expect(node.read("etc/nomad.d/tls/agent-key.pem")).toBe("SECRET-KEY of server-1\n");
@@ -63,6 +63,14 @@ describe("the first deploy to a node", () => {
     node.unset("active.nomad");
     const { status, restarts } = await node.run("start");
     expect([status, restarts]).toEqual([0, ["nomad"]]);
+  });
+
+  test.concurrent("starts no agent if the port guard's rules cannot be installed", async () => {
+    const node = double();
+    node.set("broken.gvfx-port-guard");
+    const { status, restarts, stderr } = await node.run("start");
+    expect([status, restarts]).toEqual([1, ["gvfx-port-guard"]]);
+    expect(stderr).toMatch(/journalctl -u gvfx-port-guard/);
   });
 
   test.concurrent("reports a server that dies after starting, and what to check", async () => {
@@ -147,6 +155,7 @@ describe("a deploy to a running Nomad server", () => {
     ["Nomad's configuration", newConfig, ["nomad"]],
     ["a renewed certificate", newCertificate, ["nomad"]],
     ["Consul's configuration", newConsulConfig, ["consul"]],
+    ["a guarded port", (bundle: string) => bundle.replace("tcp:5432", "tcp:5433"), ["gvfx-port-guard"]],
   ])("restarts only the agent that is affected by a change to %s", async (_, edit, expected) => {
     const node = await double().settled();
     const { status, restarts } = await node.run("turn", edit);
@@ -284,7 +293,10 @@ describe("installing and configuring the Nomad binary", () => {
       node.write("usr/local/bin/nomad", "", 0o755);
       expect((await node.run("start")).stderr).toContain(`/${ARCHIVE}`);
       node.write(ARCHIVE, NOMAD_PROGRAM);
-      expect(await node.run("start")).toMatchObject({ status: 0, restarts: ["consul", "gvfx-image-gc", "nomad"] });
+      expect(await node.run("start")).toMatchObject({
+        status: 0,
+        restarts: ["gvfx-port-guard", "consul", "gvfx-image-gc", "nomad"],
+      });
     },
   );
 });

@@ -47,9 +47,12 @@ test.each(NODES)(
   },
 );
 
-test("the witness's Nomad agent may register only the nomad server service in Consul, and no job's service", () => {
+test("the witness's Nomad agent may register only the nomad server and the port guard in Consul, and no job's service", () => {
   const rights = Object.entries(labelled(policy("witness-nomad"), "service", "policy"));
-  expect(rights.filter(([, access]) => access !== "read")).toEqual([["nomad", "write"]]);
+  expect(rights.filter(([, access]) => access !== "read")).toEqual([
+    ["gvfx-port-guard", "write"],
+    ["nomad", "write"],
+  ]);
   expect(Object.keys(labelled(policy("server-1-nomad"), "service", "policy"))).toEqual(
     expect.arrayContaining(["nomad", "nomad-client", "gvfx-api-alloc", "gvfx-worker"]),
   );

@@ -2,6 +2,7 @@
  * A node's bundle: the configuration files, certificates and systemd units that it receives, each with its path and
  * permissions.
  */
+import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { hasExistingConsul, type Environment } from "../../environments/schema";
 import type { NodeTokens } from "../consul/consul-agent-tokens";
 import { BUNDLE_FILE_HEADER_PREFIX } from "./apply/files";
@@ -11,12 +12,13 @@ import { IMAGE_GC_SERVICE, imageGcFiles } from "./image-gc";
 import { nomadAgentConfig, nomadAgentSecrets, serfKeyring, type AgentConfigBlock } from "./nomad-agent";
 import type { ClusterNode } from "./node";
 import { consulPaths, nomadPaths } from "./paths";
+import { portGuardFiles } from "./port-guard";
 import type { IssuedCertificate } from "./certificates";
 import { CONSUL_USER, consulUnit, nomadUnit } from "./units";
 
 export interface BundleFile {
   /** The systemd service that is restarted when the file changes. */
-  readonly unit: "nomad" | "consul" | typeof EGRESS_SERVICE | typeof IMAGE_GC_SERVICE;
+  readonly unit: "nomad" | "consul" | typeof EGRESS_SERVICE | typeof IMAGE_GC_SERVICE | typeof PORT_GUARD_SERVICE;
   readonly path: string;
   /** File mode in octal, for example "0640". */
   readonly mode: string;
@@ -84,6 +86,7 @@ export function nodeBundle(
     { unit: "nomad", ...PUBLIC_FILE, path: nomad.ca, content: secrets.caCertPem },
     { unit: "nomad", ...PUBLIC_FILE, path: nomad.certificate, content: secrets.certificate.cert },
     { unit: "nomad", ...SECRET_FILE, path: nomad.key, content: secrets.certificate.key },
+    ...portGuardFiles(env, node).map((file) => ({ unit: PORT_GUARD_SERVICE, ...PUBLIC_FILE, ...file }) as const),
     ...egressFiles(env, node, nodes).map((file) => ({ unit: EGRESS_SERVICE, ...PUBLIC_FILE, ...file }) as const),
     ...(node.role === "app" ? imageGcFiles(env) : []).map(
       (file) => ({ unit: IMAGE_GC_SERVICE, ...PUBLIC_FILE, ...file }) as const,

@@ -4,6 +4,7 @@
  */
 import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
+import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { DECLARED_JOB_PREFIX, JOB_KEYS, type JobName, JOBS, listJobConsulServices } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
@@ -113,7 +114,7 @@ export function dnsRules(): ConsulRules {
 }
 
 /**
- * Returns a Nomad agent's rules: query the local Consul agent and register itself.
+ * Returns a Nomad agent's rules: query the local Consul agent and register itself. The port guard reports with them too.
  *
  * A client also needs write access to the platform's services. Allocations register with their own identity, but Nomad
  * deregisters them with the agent's token, and a stale registration would keep receiving traffic.
@@ -126,7 +127,10 @@ export function nomadAgentRules(node: string, runsAllocations: boolean, appNodes
     agent: { [node]: READ },
     node: grantToEach([node, ...appNodes], READ),
     service: {
-      ...grantToEach([NOMAD_SERVER_SERVICE, ...(runsAllocations ? [NOMAD_CLIENT_SERVICE] : [])], WRITE),
+      ...grantToEach(
+        [NOMAD_SERVER_SERVICE, PORT_GUARD_SERVICE, ...(runsAllocations ? [NOMAD_CLIENT_SERVICE] : [])],
+        WRITE,
+      ),
       ...grantToEach(PLATFORM_SERVICES, runsAllocations ? WRITE : READ),
     },
   };

@@ -75,6 +75,12 @@ mkdir -p "$nomad_data"
 # An empty volume directory is harmless: a stateful job initializes one only when explicitly allowed to.
 volumes | while read -r folder; do (umask 022 && mkdir -p "$folder"); done
 
+# Guard the ports before an agent or a container opens them. While both agents are the operator's, so are the ports.
+if [ -z "$former" ] || [ "$existing_consul" != yes ]; then
+  apply_unit gvfx-port-guard "the firewall rules that keep the LAN from the platform's ports could not be installed, \
+so Nomad was not touched. They need ip, and nft or iptables. Fix: apt-get install iproute2 nftables"
+fi
+
 # Set up egress before Nomad starts the containers that use it.
 if files_of gvfx-egress >/dev/null; then
   apply_unit gvfx-egress "egress through an exit node did not start; Nomad was not touched"
