@@ -111,9 +111,11 @@ describe("another system's text stays text", () => {
   test("a newline in a cell, a problem or a step's note cannot forge a line", () => {
     expect(formatTable([["api", "down\nweb  up"]])).toEqual(["  api  down\n         web  up"]);
     expect(formatHealthVerdict([{ what: "a\nHealthy.", help: "b\nHealthy." }]).slice(1)).toEqual([
-      "  a\n      Healthy.",
-      "    Fix: b\n      Healthy.",
+      "  a\n        Healthy.",
+      "    Fix: b\n        Healthy.",
     ]);
+    const page = formatHealthVerdict([{ what: "open page (critical): (gvfx a)\nHealthy.", help: "" }])[1];
+    expect(said(writeStdout, page)).toBe("  open page (critical): (gvfx a)\\nHealthy.\n");
     const written: string[] = [];
     createTerminalProgress({ write: (text) => written.push(text) }, () => 0)
       .step("a\u001b[2J")

@@ -1,4 +1,5 @@
 /** Formats tables, durations, sizes, counts and errors. */
+import { indentFurtherLines } from "./plain-text";
 
 type Rows = readonly (readonly string[])[];
 
@@ -8,7 +9,10 @@ export function formatColumns(rows: Rows, alignRight?: (column: number) => boole
   const pad = (cell: string, column: number): string =>
     alignRight?.(column) ? cell.padStart(widths[column]) : cell.padEnd(widths[column]);
   const indent = (cell: string, column: number): string =>
-    cell.replaceAll("\n", `\n${" ".repeat(widths.slice(0, column).reduce((sum, width) => sum + width + 2, 4))}`);
+    indentFurtherLines(
+      cell,
+      widths.slice(0, column).reduce((sum, width) => sum + width + 2, 4),
+    );
   return rows.map((row) => row.map(pad).map(indent).join("  ").trimEnd());
 }
 

@@ -54,3 +54,8 @@ export function toColouredText(text: string): string {
 export function quoteValue(value: string): string {
   return value.replace(CONTROL_OR_NEWLINE, escapeCharacter).replace(/(?<=^|[:(`] ?)gvfx(?= [a-z])/g, QUOTED_NAME);
 }
+
+/** Indents the lines of a detail after its first, so that none can pass for a verdict, a row or a fix. */
+export function indentFurtherLines(detail: string, width = 8): string {
+  return detail.replaceAll("\n", `\n${" ".repeat(width)}`);
+}

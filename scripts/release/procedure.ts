@@ -32,6 +32,7 @@ import type { AppCommit, ReleaseOperations, StepProgressCallback } from "./opera
 import { ProblemError } from "../../contracts/problem";
 import { currentWriteGuard } from "../command/write-guard";
 import { InconclusiveResultError, runDetectingSuspendOrDisconnect } from "../procedure/observe";
+import { indentFurtherLines } from "../command/plain-text";
 
 /** Length at which the reason for a rollback is cut in the history. */
 const MAX_FAILURE_LENGTH = 300;
@@ -374,6 +375,6 @@ export class ReleaseProcedure {
   }
 }
 
-const formatCheck = ({ title, outcome }: CheckResult): string => `${title}: ${outcome.detail}`;
+const formatCheck = ({ title, outcome }: CheckResult): string => `${title}: ${indentFurtherLines(outcome.detail)}`;
 const isOvertaken = (error: unknown): boolean =>
   error instanceof ProblemError && error.id === "release-history-changed";

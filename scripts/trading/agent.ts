@@ -18,7 +18,7 @@ import { createWorkerLeaseClients } from "../worker/lease-access";
 import { fullSubcommandName } from "../command/invocation";
 import { addPostActionHook, isDryRunRequested } from "../command/modes";
 import { refuseExampleEnvironment } from "../systems/example-guard";
-import { quoteValue } from "../command/plain-text";
+import { indentFurtherLines, quoteValue } from "../command/plain-text";
 
 /** The trading agent's runs that are not stopped, and how to resume each paused one. */
 export type TradingAgentStatus =
@@ -44,11 +44,11 @@ async function readWorkerOwner(connection: Connection): Promise<string | undefin
 }
 
 export function formatTradingAgentStatus(agent: TradingAgentStatus): string[] {
-  if ("error" in agent) return [`A run may be paused: ${agent.error}`];
+  if ("error" in agent) return [`A run may be paused: ${quoteValue(agent.error)}`];
   if (agent.runs.length === 0) return ["The agent has no run."];
   return agent.runs.flatMap((run) => [
     `The agent's ${quoteValue(describeTradingAgentRun(run))}.`,
-    ...(run.resume ? [`To resume it: ${run.resume}`] : []),
+    ...(run.resume ? [`To resume it: ${indentFurtherLines(run.resume)}`] : []),
   ]);
 }
 

@@ -14,6 +14,7 @@ import { readPositions, readPositionsUsingLegacyDatabase } from "../systems/app/
 import type { Connection } from "../systems/connection";
 import { createConsulHaltStore } from "./halt-store";
 import { firstErrorLine } from "./first-error-line";
+import { quoteValue } from "../command/plain-text";
 
 /** The app's positions compared with the exchange's, or the reason why the comparison was skipped or failed. */
 export type PositionsStatus = PositionComparison | { readonly skipped: string } | { readonly error: string };
@@ -120,7 +121,7 @@ export function formatPositions(status: PositionsStatus, now: Date): string[] {
   const sentences = [...faults.map(({ what }) => what), ...listPositionReadErrors(status)];
   return [
     ...formatPositionTable(status, now),
-    ...sentences.map((text) => text[0].toUpperCase() + text.slice(1)),
+    ...sentences.map((text) => quoteValue(text[0].toUpperCase() + text.slice(1))),
     ...new Set(faults.map(({ help }) => `Fix: ${help}`)),
   ];
 }

@@ -11,6 +11,7 @@ import { formatDuration, pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
 import { replaceFile } from "../../systems/replace-file";
 import type { AcceptanceResult, AcceptanceMeasurement, TimelineChartRow } from "./result";
+import { indentFurtherLines } from "../../command/plain-text";
 
 export function formatAcceptanceResult({ name, environment, checks, figures }: AcceptanceResult): string {
   const width = Math.max(0, ...checks.map(({ title }) => title.length), ...figures.map(({ title }) => title.length));
@@ -19,7 +20,7 @@ export function formatAcceptanceResult({ name, environment, checks, figures }: A
     ...(alarm ? [alarm.outcome.detail] : []),
     `gvfx ${name}: environment ${environment}`,
     ...checks.flatMap(({ title, outcome }) => [
-      `  ${formatVerdict(outcome.verdict)}  ${title.padEnd(width)}  ${outcome.detail}`,
+      `  ${formatVerdict(outcome.verdict)}  ${title.padEnd(width)}  ${indentFurtherLines(outcome.detail)}`,
       ...(outcome.verdict === "pass" ? [] : [`      Fix: ${outcome.fix}`]),
     ]),
     ...figures.map(

@@ -14,7 +14,7 @@ import {
   type StatusProblem,
   type QueryResult,
 } from "./report";
-import { quoteValue } from "../../command/plain-text";
+import { indentFurtherLines, quoteValue } from "../../command/plain-text";
 
 export function formatClusterSection(
   { nomad, consul, vault, gateways, lease }: ObservedPlatform,
@@ -150,8 +150,8 @@ export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease"
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
-/** Starts a further line of a problem, indented so that it cannot pass for a problem, a fix or the verdict. */
-const CONTINUATION = "\n      ";
+/** Matches the problems that repeat a page or the app. The others may include a command of ours, to be expanded. */
+const QUOTED_PROBLEM = /^(open page|the agent's|the exchange) /;
 
 export function formatHealthVerdict(problems: readonly StatusProblem[], kit?: RecoveryKitFreshness): string[] {
   if (problems.length === 0 && kit?.state === "missing" && kit.fix)
@@ -161,8 +161,8 @@ export function formatHealthVerdict(problems: readonly StatusProblem[], kit?: Re
     : [
         `Unhealthy (${pluralize(problems.length, "problem")}):`,
         ...problems.flatMap(({ what, help }) => [
-          `  ${what.split(/\r?\n/).map(quoteValue).join(CONTINUATION)}`,
-          `    Fix: ${help.replaceAll("\n", CONTINUATION)}`,
+          `  ${QUOTED_PROBLEM.test(what) ? quoteValue(what) : indentFurtherLines(what)}`,
+          `    Fix: ${indentFurtherLines(help)}`,
         ]),
       ];
 }

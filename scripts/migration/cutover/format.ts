@@ -8,6 +8,7 @@ import type { CutoverStepDefinition } from "./step";
 import type { CutoverSteps } from "./steps/all";
 import type { CutoverClients } from "./clients";
 import type { StepPreviews } from "./upkeep";
+import { indentFurtherLines } from "../../command/plain-text";
 
 type SuccessfulPlanResult = Extract<PlanResult, { plan: CutoverPlan }>;
 type CutoverStep = CutoverStepDefinition<CutoverClients>;
@@ -55,7 +56,7 @@ export function formatCutoverResult(
         : `"${environment}" is back at legacy, with exactly one worker.`;
     case "stopped":
       return [
-        `Stopped at ${execution.step}: ${execution.verdict}: ${execution.detail}`,
+        `Stopped at ${execution.step}: ${execution.verdict}: ${indentFurtherLines(execution.detail)}`,
         ...(execution.fix === undefined ? [] : [`  Fix: ${execution.fix}`]),
         `  then: ${rerunCommand}`,
         ...(execution.acceptable
@@ -68,7 +69,7 @@ export function formatCutoverResult(
       const minutes = Math.ceil(Math.max(0, ...failed.map(([, window]) => window.seconds)) / 60);
       const wait = minutes > 0 ? `wait ${minutes}m for the failure to leave the trigger's window, then: ` : "";
       return [
-        `A rollback trigger failed, so ${execution.step} was not started: ${execution.detail}`,
+        `A rollback trigger failed, so ${execution.step} was not started: ${indentFurtherLines(execution.detail)}`,
         ...(execution.changed
           ? [`  roll back: ${commands.rollBack}`, `  or resolve the cause, ${wait || "then: "}${rerunCommand}`]
           : [
@@ -194,7 +195,7 @@ export function formatStatus(
     ),
     ...(stop
       ? [
-          `Stopped at ${stop.step} by ${stop.why === "triggered" ? "a rollback trigger" : `its gate (${stop.why})`}, ${stop.at}: ${stop.detail}`,
+          `Stopped at ${stop.step} by ${stop.why === "triggered" ? "a rollback trigger" : `its gate (${stop.why})`}, ${stop.at}: ${indentFurtherLines(stop.detail)}`,
         ]
       : []),
     ...(newest ? [`Latest of ${entries.length} entries: ${formatLedgerEntry(newest)}`] : []),
@@ -210,9 +211,9 @@ function formatLedgerEntry({ number, at, by, body }: LedgerEntry): string {
       case "began":
         return `${body.step} started`;
       case "ended":
-        return `${body.step}: ${body.verdict}: ${body.detail}`;
+        return `${body.step}: ${body.verdict}: ${indentFurtherLines(body.detail)}`;
       case "triggered":
-        return `a rollback trigger failed before ${body.step}: ${body.detail}`;
+        return `a rollback trigger failed before ${body.step}: ${indentFurtherLines(body.detail)}`;
       case "accepted":
         return `${body.step} accepted: ${body.reason}`;
       case "finished":

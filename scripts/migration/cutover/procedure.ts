@@ -19,6 +19,7 @@ import type { CutoverLedger, CompetingLedgerLockHolder } from "./ledger";
 import { isCutoverHalfDone } from "./half-done";
 import { replayLedger } from "./state";
 import type { CutoverStepDefinition, CutoverStepContext, StepOutcome } from "./step";
+import { indentFurtherLines } from "../../command/plain-text";
 
 interface CutoverRunOptions<Clients> {
   readonly plan: CutoverPlan;
@@ -153,7 +154,7 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
   }
 
   async function checkGate(step: string, outcome: StepOutcome): Promise<void> {
-    say(`${outcome.verdict}: ${outcome.detail}`);
+    say(`${outcome.verdict}: ${indentFurtherLines(outcome.detail)}`);
     if (outcome.verdict === "pass") return;
     const { verdict, detail, fix } = outcome;
     const reason = accept.get(step);

@@ -5,6 +5,7 @@
 import type { CheckOutcome } from "../../command/outcome";
 import { evaluateStep } from "./procedure";
 import type { CutoverStepDefinition, CutoverStepContext } from "./step";
+import { indentFurtherLines } from "../../command/plain-text";
 
 /** The changes that steps would make, by step id. */
 export type StepPreviews = Readonly<Record<string, readonly string[]>>;
@@ -31,7 +32,7 @@ export async function repeatUpkeepSteps<Clients>(
     say(`Rechecking that ${step.title}`);
     const indent = (line: string): void => say(`     ${line}`);
     const outcome = await evaluateStep(step, { ...context, say: indent, fact: () => undefined });
-    indent(`${outcome.verdict}: ${outcome.detail}`);
+    indent(`${outcome.verdict}: ${indentFurtherLines(outcome.detail)}`);
     if (outcome.verdict === "pass" || (outcome.verdict === "inconclusive" && accept.has(step.id))) continue;
     indent(`Fix: ${outcome.fix}`);
     verdicts.push(outcome.verdict);
