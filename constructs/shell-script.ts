@@ -1,6 +1,7 @@
 /** Loads the `.sh` files that are sent to nodes and containers. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { interpolateShell, type ShellValue } from "../contracts/shell";
 import { SOURCE_ROOT } from "../environments/source-root";
 
 const PLACEHOLDER = /@@([A-Z][A-Z0-9_]*)@@/g;
@@ -20,20 +21,22 @@ export function stripShellComments(source: string): string {
 /**
  * Returns a script without its comments, with each `@@NAME@@` replaced.
  * @param path relative to the repository's root
- * @param values inserted verbatim: the caller quotes them for the shell
+ * @param values each is quoted for the position of its placeholder, unless it is marked with `shellCode`
  * @throws Error unless the placeholders and the values have the same names
  */
-export function loadShellScript(path: string, values: Readonly<Record<string, string | number>> = {}): string {
+export function loadShellScript(path: string, values: Readonly<Record<string, ShellValue>> = {}): string {
   const embedded = typeof EMBEDDED_SHELL_SCRIPTS === "object" ? EMBEDDED_SHELL_SCRIPTS[path] : undefined;
   shellScriptSources[path] = embedded ?? readFileSync(join(SOURCE_ROOT, path), "utf8");
   // Git on Windows may check a file out with CRLF, which a shell reads as part of each command.
   const source = shellScriptSources[path].replace(/^\uFEFF|\r(?=\n)/g, "");
-  const unused = new Set(Object.keys(values));
-  const script = stripShellComments(source).replace(PLACEHOLDER, (placeholder, name: string) => {
-    if (values[name] === undefined) throw new Error(`${path}: no value was given for ${placeholder}`);
-    unused.delete(name);
-    return String(values[name]);
-  });
-  if (unused.size > 0) throw new Error(`${path} has no placeholder for ${[...unused].join(", ")}`);
-  return script;
+  const pieces = stripShellComments(source).split(PLACEHOLDER);
+  const [parts, names] = [0, 1].map((parity) => pieces.filter((_, at) => at % 2 === parity));
+  const missing = names.find((name) => values[name] === undefined);
+  if (missing) throw new Error(`${path}: no value was given for @@${missing}@@`);
+  const unused = Object.keys(values).filter((name) => !names.includes(name));
+  if (unused.length > 0) throw new Error(`${path} has no placeholder for ${unused.join(", ")}`);
+  return interpolateShell(
+    parts,
+    names.map((name) => values[name]),
+  );
 }

@@ -8,6 +8,7 @@
  * double uses one relation per table.
  */
 import { CONVEX_BUCKETS } from "./services";
+import { quoteSqlLiteral } from "./sql";
 
 const { S3_STORAGE_FILES_BUCKET: FILES_BUCKET, S3_STORAGE_MODULES_BUCKET: MODULES_BUCKET } = CONVEX_BUCKETS;
 
@@ -55,9 +56,9 @@ select pg_temp.gvfx_tables();
 /** Returns a subquery for the schema that contains a relation with these columns. It yields null if there is none. */
 const findSchemaSql = (relation: string, columns: readonly string[]): string =>
   `(select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace ` +
-  `where c.relname = '${relation}' and c.relkind = 'r' and n.nspname !~ '^pg_' and (select count(*) ` +
+  `where c.relname = ${quoteSqlLiteral(relation)} and c.relkind = 'r' and n.nspname !~ '^pg_' and (select count(*) ` +
   `from pg_attribute a where a.attrelid = c.oid ` +
-  `and a.attname in (${columns.map((column) => `'${column}'`).join(", ")})) = ${columns.length} limit 1)`;
+  `and a.attname in (${columns.map(quoteSqlLiteral).join(", ")})) = ${columns.length} limit 1)`;
 
 /**
  * Returns Convex's storage layout, each Convex table's count and hash, and every row that references an object. Runs in

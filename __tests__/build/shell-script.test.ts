@@ -2,9 +2,11 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { loadShellScript, stripShellComments } from "../../constructs/shell-script";
+import { shellCode, type ShellValue } from "../../contracts/shell";
+import { findShellContexts } from "../../contracts/shell-context";
 import { SOURCE_ROOT } from "../../environments/source-root";
 
-function load(source: string, values?: Record<string, string | number>): string {
+function load(source: string, values?: Record<string, ShellValue>): string {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-script-"));
   try {
     writeFileSync(join(folder, "example.sh"), source);
@@ -18,9 +20,15 @@ test("a shell script loses its comment lines, but keeps the shebang and any # th
   expect(load('#!/bin/sh\n# Why.\n#\n  # Indented.\necho "${#1} # text"\n')).toBe('#!/bin/sh\necho "${#1} # text"\n');
 });
 
-test("loadShellScript substitutes @@NAME@@ placeholders verbatim, and does not expand placeholders inside the values", () => {
-  expect(load("@@A@@ @@B_2@@ @@A@@\n", { A: "$& @@B_2@@\n# kept", B_2: 0 })).toBe(
+test("loadShellScript inserts shell code verbatim, and does not expand placeholders inside the values", () => {
+  expect(load("@@A@@ @@B_2@@ @@A@@\n", { A: shellCode("$& @@B_2@@\n# kept"), B_2: 0 })).toBe(
     "$& @@B_2@@\n# kept 0 $& @@B_2@@\n# kept\n",
+  );
+});
+
+test("loadShellScript quotes any other value for the position of its placeholder", () => {
+  expect(load(`@@A@@ '@@A@@' "@@A@@" @@B@@\n`, { A: "$a b", B: ["c", "d e"] })).toBe(
+    `'$a b' '$a b' ""'$a b'"" c 'd e'\n`,
   );
 });
 
@@ -37,6 +45,15 @@ const filesIn = (...folders: string[]) =>
   folders.flatMap((folder) =>
     readdirSync(join(SOURCE_ROOT, folder), { recursive: true, encoding: "utf8" }).map((file) => `${folder}/${file}`),
   );
+
+test("the quotes of every script with placeholders balance, so that its values can be quoted", () => {
+  const unbalanced = filesIn("constructs", "scripts").filter((file) => {
+    if (!file.endsWith(".sh")) return false;
+    const parts = stripShellComments(readFileSync(join(SOURCE_ROOT, file), "utf8")).split(/@@\w+@@/);
+    return parts.length > 1 && findShellContexts([...parts, ""]).at(-1) !== "unquoted";
+  });
+  expect(unbalanced).toEqual([]);
+});
 
 test("no script uses `wait -n`, which can miss a child's exit and block forever", () => {
   const scripts = filesIn("constructs", "runtime", "scripts").filter((file) => file.endsWith(".sh"));

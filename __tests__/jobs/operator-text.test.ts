@@ -107,7 +107,10 @@ test.each([
   ["nomad.configDir", "/etc/100%", "systemd"],
   ["consul.configDir", "/etc/my consul", "split"],
   ["consul.dataDir", "/srv/a\nb", "U+000A"],
+  ["consul.caFile", "/etc/${a}.pem", "Terraform"],
+  ["consul.gossipKeyFile", "-f", "option"],
   ["witness.ssh.user", "a b", "split"],
+  ["witness.ssh.user", "-oProxyCommand=a", "option"],
   ["legacy.commands.start", "a\0", "U+0000"],
 ])(
   "the environment field %s refuses the value %j, whose special characters would not arrive unchanged",

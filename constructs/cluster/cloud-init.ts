@@ -2,7 +2,7 @@
  * cloud-init user data for the first boot of the witness (the third Nomad server). It enables the firewall, joins the
  * tailnet and installs Nomad and Consul. All other configuration is delivered later over SSH.
  */
-import { quoteShellWord } from "../../contracts/shell";
+import { quoteShellWord, shellCode } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
 import { INSTALL_PROGRAMS } from "./apply/install";
@@ -41,6 +41,7 @@ export interface CloudInitOptions {
  */
 export function cloudInit(boot: CloudInitOptions): string {
   const text = JSON.stringify;
+  const run = `for try in $(seq 20); do ${FIRST_BOOT_SCRIPT_PATH} && break; sleep 30; done; rm -f ${AUTH_KEY_FILE}`;
   return `#cloud-config
 hostname: ${text(boot.hostname)}
 preserve_hostname: false
@@ -73,7 +74,7 @@ write_files:
     content: ${text(firstBootScript(boot))}
 # Retry, because downloads can fail. After the last attempt, or an hour, the auth key is unusable, and the next deploy replaces the machine.
 runcmd:
-  - [sh, -c, "for try in $(seq 20); do ${FIRST_BOOT_SCRIPT_PATH} && break; sleep 30; done; rm -f ${AUTH_KEY_FILE}"]
+  - [sh, -c, ${text(run)}]
 `;
 }
 
@@ -85,18 +86,18 @@ function firstBootScript({ hostname, sshPort, versions, controlServer }: CloudIn
   const program = (name: "nomad" | "consul") =>
     `program_ready ${name} ${[versions[name].version, versions[name].url, versions[name].sha256].map(quoteShellWord).join(" ")}\nprogram_place ${name}`;
   return loadShellScript("constructs/cluster/first-boot.sh", {
-    HOSTNAME: quoteShellWord(hostname),
+    HOSTNAME: hostname,
     PROGRAMS: NODE_BIN_DIR,
     PROGRAM_CACHE,
     TAILSCALE_PORT,
-    TAILSCALE_VERSION: quoteShellWord(versions.tailscale),
+    TAILSCALE_VERSION: versions.tailscale,
     AUTH_KEY_FILE,
     NAME_FILE,
-    LOGIN_SERVER_FLAG: controlServer ? ` --login-server=${quoteShellWord(controlServer)}` : "",
+    LOGIN_SERVER_FLAG: shellCode(controlServer ? ` --login-server=${quoteShellWord(controlServer)}` : ""),
     SSH_PORT: sshPort,
-    INSTALL_PROGRAMS,
-    INSTALL_CONSUL: program("consul"),
-    INSTALL_NOMAD: program("nomad"),
+    INSTALL_PROGRAMS: shellCode(INSTALL_PROGRAMS),
+    INSTALL_CONSUL: shellCode(program("consul")),
+    INSTALL_NOMAD: shellCode(program("nomad")),
   });
 }
 

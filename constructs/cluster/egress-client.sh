@@ -3,13 +3,13 @@
 # healthy exit node. Usage: gvfx-egress [prepare | remove]
 # shellcheck disable=SC2034 # egress-routing.sh and egress-failover.sh, inserted below, read the variables.
 set -fu
-network=@@NETWORK@@
-address=@@ADDRESS@@
-consul_suffix=@@CONSUL_SUFFIX@@
-exits=@@EXITS@@
-known=@@KNOWN_ADDRESSES@@
-urls=@@URLS@@
-hosts=@@HOSTS@@
+network='@@NETWORK@@'
+address='@@ADDRESS@@'
+consul_suffix='@@CONSUL_SUFFIX@@'
+exits='@@EXITS@@'
+known='@@KNOWN_ADDRESSES@@'
+urls='@@URLS@@'
+hosts='@@HOSTS@@'
 @@FUNCTIONS@@
 case $* in
   prepare)

@@ -4,7 +4,7 @@
  * Docker network. Other traffic keeps the machine's own route.
  */
 import { EGRESS_NETWORK } from "../../contracts/services";
-import { quoteShellWord } from "../../contracts/shell";
+import { shellCode } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
 import { EGRESS_FAILOVER_FUNCTIONS } from "./egress-failover";
@@ -85,13 +85,13 @@ function egressClientScript(
   consulDomain: string,
 ): string {
   return loadShellScript("constructs/cluster/egress-client.sh", {
-    NETWORK: quoteShellWord(EGRESS_NETWORK),
-    ADDRESS: quoteShellWord(node.address),
-    CONSUL_SUFFIX: quoteShellWord(encodeDnsSuffix(consulDomain)),
-    EXITS: quoteShellWord(exits.join(" ")),
-    KNOWN_ADDRESSES: quoteShellWord(addresses.join(" ")),
-    URLS: quoteShellWord(addressServices.join(" ")),
-    HOSTS: quoteShellWord(addressServices.map((url) => new URL(url).hostname).join(" ")),
-    FUNCTIONS: EGRESS_ROUTING_FUNCTIONS + EGRESS_FAILOVER_FUNCTIONS,
+    NETWORK: EGRESS_NETWORK,
+    ADDRESS: node.address,
+    CONSUL_SUFFIX: encodeDnsSuffix(consulDomain),
+    EXITS: exits,
+    KNOWN_ADDRESSES: addresses,
+    URLS: addressServices,
+    HOSTS: addressServices.map((url) => new URL(url).hostname),
+    FUNCTIONS: shellCode(EGRESS_ROUTING_FUNCTIONS + EGRESS_FAILOVER_FUNCTIONS),
   });
 }

@@ -3,7 +3,7 @@
 # tailnet, and installs Consul and Nomad.
 set -eu
 umask 077
-node=@@HOSTNAME@@
+node='@@HOSTNAME@@'
 # shellcheck disable=SC2034 # Read by apply/install.sh, inserted below.
 programs=@@PROGRAMS@@
 # shellcheck disable=SC2034 # Read by apply/install.sh, inserted below.
@@ -30,7 +30,7 @@ curl -fsSL --retry 5 "$base.noarmor.gpg" -o /usr/share/keyrings/tailscale-archiv
 curl -fsSL --retry 5 "$base.tailscale-keyring.list" -o /etc/apt/sources.list.d/tailscale.list
 chmod 0644 /usr/share/keyrings/tailscale-archive-keyring.gpg /etc/apt/sources.list.d/tailscale.list
 apt-get update
-DEBIAN_FRONTEND=noninteractive apt-get install -y tailscale=@@TAILSCALE_VERSION@@
+DEBIAN_FRONTEND=noninteractive apt-get install -y tailscale='@@TAILSCALE_VERSION@@'
 # Security updates are automatic, but Tailscale on a voter must be upgraded only deliberately.
 apt-mark hold tailscale
 # The auth key is single-use, so a retry must not join again.

@@ -1,5 +1,6 @@
 /** Assembles the shell scripts of the backup job's `database` and `restic` tasks. */
 import { COLLATION_VERSION_COMMAND } from "../../contracts/backup";
+import { shellCode } from "../../contracts/shell";
 import { loadShellScript } from "../shell-script";
 import { REPOSITORY_FUNCTIONS } from "./backup-repository";
 import { SNAPSHOT_FUNCTIONS } from "./backup-snapshots";
@@ -13,7 +14,9 @@ function scriptPrelude(task: string): string {
 export const POSTGRES_BASE_BACKUP_SCRIPT: string = [
   "#!/bin/bash\n",
   scriptPrelude("database"),
-  loadShellScript("constructs/jobs/backup/database.sh", { COLLATION_VERSION_COMMAND }),
+  loadShellScript("constructs/jobs/backup/database.sh", {
+    COLLATION_VERSION_COMMAND: shellCode(COLLATION_VERSION_COMMAND),
+  }),
 ].join("");
 
 /** Script of the `restic` task, which coordinates a backup run, stores its snapshots and maintains the repositories. */

@@ -3,6 +3,7 @@
  * allows initializing the volume.
  */
 import { VOLUME_INIT_PERMIT_FILE } from "../../contracts/volumes";
+import { sh, shellCode, type ShellValue } from "../../contracts/shell";
 import { loadShellScript } from "../shell-script";
 
 /**
@@ -12,13 +13,11 @@ import { loadShellScript } from "../shell-script";
  */
 const VALID_PERMIT_CONDITION = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
 
-function refusalCommands(program: string, volume: string): string {
-  return (
-    `echo "${program}: the volume at ${volume} is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
-  echo "${program}: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; ` +
-    `with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
-  exit 78`
-  );
+function refusalCommands(program: string, volume: ShellValue): string {
+  return sh`echo "${program}: the volume at ${volume} is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
+  echo "${program}: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; \
+with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
+  exit 78`;
 }
 
 /**
@@ -27,8 +26,8 @@ function refusalCommands(program: string, volume: string): string {
  */
 export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/postgres/first-boot.sh", {
   VOLUME_INIT_PERMIT_FILE,
-  PERMITTED: VALID_PERMIT_CONDITION,
-  REFUSE_TO_START: refusalCommands("postgres", "$PGDATA"),
+  PERMITTED: shellCode(VALID_PERMIT_CONDITION),
+  REFUSE_TO_START: shellCode(refusalCommands("postgres", shellCode("$PGDATA"))),
 }).trimEnd();
 
 /**

@@ -210,8 +210,8 @@ exec ${OBJECT_STORE_EXECUTABLE} server /data
 
 /** The poststart script that creates or updates MinIO's buckets, users and policies. */
 export const BUCKET_SETUP_SCRIPT = loadShellScript("constructs/jobs/objectstore/buckets.sh", {
-  BACKED_UP_BUCKETS: BACKED_UP_BUCKETS.join(" "),
-  EXPIRING_BUCKETS: EXPIRING_BUCKETS.join(" "),
+  BACKED_UP_BUCKETS,
+  EXPIRING_BUCKETS,
   MARKER_BUCKET,
 });
 

@@ -2,13 +2,16 @@
  * POSIX shell scripts that find corruption in a restored Postgres cluster. Both run in the Postgres image. On damage, or
  * if the check cannot run, they print the findings to standard output and exit non-zero.
  */
+import { DATABASE_URI_SQL } from "../../contracts/sql";
 import { loadShellScript } from "../shell-script";
 
 /**
  * Checks every table and B-tree index of a running, writable server with pg_amcheck, as the role `postgres`. Its
  * arguments go to pg_amcheck, such as `--heapallindexed`.
  */
-export const CHECK_RELATIONS_SCRIPT: string = loadShellScript("constructs/jobs/postgres/integrity.sh");
+export const CHECK_RELATIONS_SCRIPT: string = loadShellScript("constructs/jobs/postgres/integrity.sh", {
+  DATABASE_URI: DATABASE_URI_SQL,
+});
 
 /** Message that CHECK_PAGES_SCRIPT prints, without failing, if the Postgres cluster has no data checksums. */
 export const NO_CHECKSUMS_NOTE = "the cluster has no data checksums, so its pages were not checked";

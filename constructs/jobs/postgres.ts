@@ -12,6 +12,7 @@ import {
 import { requireJobSecret, buildSecretCatalog } from "../../contracts/secrets";
 import { DEFAULT_PORTS, JOBS, serviceName, type JobName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
+import { shellCode } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
@@ -196,10 +197,10 @@ host replication ${BACKUP_ROLE} all scram-sha-256
 const startScript = (store: string): string =>
   loadShellScript("constructs/jobs/postgres/start.sh", {
     IMPORT_MAX_WAL_MIB,
-    VOLUME_GUARD: POSTGRES_VOLUME_GUARD,
+    VOLUME_GUARD: shellCode(POSTGRES_VOLUME_GUARD),
     STORE: store,
-    MAJOR_VERSION_COMMAND,
-    COLLATION_VERSION_COMMAND,
+    MAJOR_VERSION_COMMAND: shellCode(MAJOR_VERSION_COMMAND),
+    COLLATION_VERSION_COMMAND: shellCode(COLLATION_VERSION_COMMAND),
     COLLATION_VERSION_FILE,
     STALE_COLLATIONS_QUERY,
     UPGRADE_GUIDE,
@@ -224,7 +225,7 @@ export const ROLE_SETUP_SCRIPT = loadShellScript("constructs/jobs/postgres/roles
   BACKUP_ROLE,
   APP_DATABASE,
   STREAM_SLOT_PREFIX,
-  SERIALIZE_DDL,
+  SERIALIZE_DDL: shellCode(SERIALIZE_DDL),
 });
 
 /** @deprecated Use {@link ROLE_SETUP_SCRIPT}. */

@@ -1,6 +1,7 @@
 /** PromQL expressions shared by the metrics page and the alerts, and the SQL queries of the Postgres exporter. */
 import { ingestedPairs, FEED_NAMES, FEED_DEFINITIONS, isUnstreamedPair } from "../../contracts/markets";
 import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { quoteSqlLiteral } from "../../contracts/sql";
 import type { Environment } from "../../environments/schema";
 
 /** PromQL for the fraction of gateway requests that returned a 5xx status in the last five minutes. */
@@ -38,8 +39,6 @@ function shortestInterval(intervals: readonly string[]): { readonly interval: st
   return { interval, length: `${count} ${INTERVAL_UNITS[unit]}` };
 }
 
-const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
-
 /**
  * Returns the exporter's queries for database, feed and order metrics, which the app does not expose itself. Each query
  * uses an index.
@@ -50,9 +49,9 @@ export function listExporterSqlQueries({ markets, coverage, tuning }: Environmen
   const newest = FEED_NAMES.map((feed) => {
     const { table, time } = FEED_DEFINITIONS[feed];
     // A candle's age is measured from the end of its interval.
-    const only = feed === "candles" ? ` AND interval = ${sqlLiteral(candles.interval)}` : "";
-    const more = feed === "candles" ? ` + interval ${sqlLiteral(candles.length)}` : "";
-    return `SELECT ${sqlLiteral(feed)} AS feed, pair, (SELECT max(${time})${more} FROM ${table} t WHERE t.pair = p.pair${only}) AS newest FROM pairs p`;
+    const only = feed === "candles" ? ` AND interval = ${quoteSqlLiteral(candles.interval)}` : "";
+    const more = feed === "candles" ? ` + interval ${quoteSqlLiteral(candles.length)}` : "";
+    return `SELECT ${quoteSqlLiteral(feed)} AS feed, pair, (SELECT max(${time})${more} FROM ${table} t WHERE t.pair = p.pair${only}) AS newest FROM pairs p`;
   });
   return [
     {
@@ -68,7 +67,7 @@ export function listExporterSqlQueries({ markets, coverage, tuning }: Environmen
           {
             name: "gvfx_feed",
             sql:
-              `WITH pairs AS (SELECT unnest(ARRAY[${pairs.map(sqlLiteral).join(", ")}]) AS pair) SELECT feed, pair, greatest(0, ` +
+              `WITH pairs AS (SELECT unnest(ARRAY[${pairs.map(quoteSqlLiteral).join(", ")}]) AS pair) SELECT feed, pair, greatest(0, ` +
               `extract(epoch FROM now() - newest)) AS age_seconds FROM (${newest.join(" UNION ALL ")}) rows WHERE newest IS NOT NULL`,
             labels: ["feed", "pair"],
             numbers: ["age_seconds"],

@@ -5,6 +5,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { ProblemError } from "../../contracts/problem";
+import { quoteIfNeeded, sh } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 
 /** The file in a stack's folder to which Terraform writes a state that the backend did not take. */
@@ -29,7 +30,7 @@ export function findUnsavedState({ backend }: Environment, stack: string, folder
     return problem(
       state,
       `${state} is empty`,
-      `cp ${state}.backup ${state}, and review the next plan: the backup lacks the last apply's changes`,
+      sh`cp ${state}.backup ${state}` + `, and review the next plan: the backup lacks the last apply's changes`,
     );
   return undefined;
 }
@@ -44,8 +45,8 @@ function describeRecovery(folder: string, state: string | undefined): string {
       `save that JSON as ${errored}, and repeat this command. Only if it is lost, delete the file, and review the next plan`
     );
   if (state === undefined)
-    return `terraform -chdir=${folder} state push ${ERRORED_STATE_FILE}, unless the workspace has a newer state; then delete ${errored}`;
-  return (readSerial(state) ?? 0) > serial ? `${state} is newer, so delete ${errored}` : `mv ${errored} ${state}`;
+    return `terraform -chdir=${quoteIfNeeded(folder)} state push ${ERRORED_STATE_FILE}, unless the workspace has a newer state; then delete ${errored}`;
+  return (readSerial(state) ?? 0) > serial ? `${state} is newer, so delete ${errored}` : sh`mv ${errored} ${state}`;
 }
 
 /** Returns a state file's serial; undefined if the file is missing or incomplete. */

@@ -1,6 +1,6 @@
 /** Schema of the data move, which copies legacy's Convex data to the platform before the app's processes move. */
 import * as z from "zod";
-import { duration, dnsLabel, nonEmpty, portNumber, size, url, withExample } from "./fields";
+import { duration, nonEmpty, portNumber, size, url, withExample } from "./fields";
 
 /** Returns the schema of a path that must stay inside the checkout, so that no file outside it is ever rewritten. */
 const checkoutPathSchema = (example: string) =>
@@ -87,7 +87,7 @@ export const dataMoveSchema = z.strictObject({
       /** Database in `TIMESCALE_URL`. */
       database: nonEmpty("goldviewfx"),
       /** The app's `TIMESCALE_SCHEMA`. */
-      schema: dnsLabel("public"),
+      schema: nonEmpty("public"),
     })
     .optional(),
 });

@@ -1,5 +1,5 @@
 /** Default commands for the legacy host. They run in its checkout, on macOS and Linux, and need no service manager. */
-import { quoteShellWord } from "../../contracts/shell";
+import { quoteShellWord, sh } from "../../contracts/shell";
 
 const DAEMONIZE_SCRIPT = "scripts/daemonize-backend.sh";
 
@@ -19,7 +19,7 @@ const IGNORE_HANGUP = 'trap "" HUP';
 
 /** Returns shell code that exports one variable from an env file, if the file sets it. */
 const exportFromEnvFile = (file: string, key: string): string =>
-  `value=$(unset ${key}; . ./${file} >/dev/null 2>&1; printf %s "$${key}"); [ -z "$value" ] || export ${key}="$value"`;
+  sh`value=$(unset ${key}; . ./${file} >/dev/null 2>&1; printf %s "$${key}"); [ -z "$value" ] || export ${key}="$value"`;
 
 /**
  * Shell code that runs the worker under the Consul lease, if the app's own start script is set up to do so
@@ -34,7 +34,7 @@ const WRAP_IN_LEASE_IF_CONFIGURED = `if grep -qs worker-lease.mjs ${DAEMONIZE_SC
  */
 const startBackendCommand = (entry: string, pidFile: string, log: string, ...wrap: readonly string[]): string =>
   bashCommand(
-    `if kill -0 "$(cat ${pidFile} 2>/dev/null)" 2>/dev/null; then exit 0; fi`,
+    sh`if kill -0 "$(cat ${pidFile} 2>/dev/null)" 2>/dev/null; then exit 0; fi`,
     "command -v bun >/dev/null || { echo bun is not on the PATH of the login shell >&2; exit 1; }",
     // Export CONVEX_URL although Bun would load .env.local itself: the migration's checks can inspect only the
     // variables that a process starts with.
@@ -43,7 +43,7 @@ const startBackendCommand = (entry: string, pidFile: string, log: string, ...wra
     "mkdir -p .pids",
     ...wrap,
     IGNORE_HANGUP,
-    `"$@" bun run "$PWD/${entry}" >>${log} 2>&1 & echo $! >${pidFile}`,
+    sh`"$@" bun run "$PWD/${entry}" >>${log} 2>&1 & echo $! >${pidFile}`,
   );
 
 type CommandName = "start" | "stop" | "restart" | "status" | "convexAdminKey";

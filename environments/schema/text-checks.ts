@@ -92,7 +92,14 @@ const LINE: readonly TextRule[] = [
   refuse(/\p{Cc}/u, "a control character, which would break a configuration file or a script"),
 ];
 
-const WORD: readonly TextRule[] = [...LINE, refuse(/\s/, "at which the nodes' scripts would split the value")];
+const OPERAND: readonly TextRule[] = [...LINE, refuse(/^-/, "which programs would read as the start of an option")];
+
+const VOLUME_PATH: readonly TextRule[] = [
+  ...OPERAND,
+  refuse(/:/, "at which Docker would split the path during a restore", "use another directory"),
+];
+
+const WORD: readonly TextRule[] = [...OPERAND, refuse(/\s/, "at which the nodes' scripts would split the value")];
 
 const UNIT_WORD: readonly TextRule[] = [
   ...WORD,
@@ -109,12 +116,14 @@ const RULES_BY_PATH: readonly (readonly [path: RegExp, readonly TextRule[]])[] =
   [/^alerts\.|^dataPlane\.backup\.(deadManUrl|.*\.reason)$/, JOB_FILE],
   // Only the gvfx CLI reads these fields, so they need no rules for Terraform or Nomad.
   [
-    /^legacy\.(commands|checkout|pidFiles)\b|^(dataMove|declined)\.|\.(reason|file|rotationFile|caFile|lockFile)$/,
+    /^legacy\.(commands|checkout|pidFiles)\b|^(dataMove|declined)\.|\.(reason|file|rotationFile|lockFile)$|^nomad\.caFile$/,
     PROCESS,
   ],
   // PEM certificates and SSH keys may end with a newline, so control characters are allowed in them.
   [/\.pem$|^vultr\.sshAuthorizedKeys\b/, UNESCAPED],
   [/\.configDir$/, UNIT_WORD],
+  [/\.volumesRoot$/, VOLUME_PATH],
+  [/\.(dataDir|caFile|gossipKeyFile|credentials\.path)$/, OPERAND],
   [/\.ssh\.(user|host)$|\.tailnetName$|^egress\.addressServices\b/, WORD],
 ];
 

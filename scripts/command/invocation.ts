@@ -3,7 +3,7 @@ import { relative, resolve } from "node:path";
 import type { Command } from "commander";
 import { RUNS_IN_SOURCE_CHECKOUT, SOURCE_ROOT } from "../../environments/source-root";
 
-export { GVFX_BASE_COMMAND, gvfxInvocation, quoteIfNeeded } from "../../environments/invocation";
+export { GVFX_BASE_COMMAND, gvfxInvocation } from "../../environments/invocation";
 
 /**
  * Guards a command that builds or writes files in the source tree.

@@ -1,8 +1,9 @@
 /** Rejects a mistyped subcommand or a flag that npm consumed, and suggests the corrected command line. */
 import type { Command, Option } from "commander";
+import { quoteIfNeeded } from "../../contracts/shell";
 import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { UserError } from "./errors";
-import { fullSubcommandName, gvfxInvocation, quoteIfNeeded } from "./invocation";
+import { fullSubcommandName, gvfxInvocation } from "./invocation";
 import type { ProcessEnvVariables } from "./io";
 import { recoverFlagsConsumedByNpm } from "./npm-flags.mjs";
 

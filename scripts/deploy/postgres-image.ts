@@ -6,7 +6,7 @@ import { nodePlatform } from "../../contracts/images";
 import { COLLATION_VERSION_FILE, MAJOR_VERSION_COMMAND, UPGRADE_GUIDE } from "../../contracts/postgres";
 import { ProblemError } from "../../contracts/problem";
 import { JOBS } from "../../contracts/services";
-import { quoteShellWord } from "../../contracts/shell";
+import { quoteShellWord, shellCode } from "../../contracts/shell";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { errorMessage } from "../command/format";
@@ -102,17 +102,16 @@ function buildVersionsScript(env: Environment, image: string): string {
   const { credentials } = env.images.registry;
   const config = credentials.delivery === "credential-helper" ? { credsStore: credentials.helper } : {};
   return loadShellScript("scripts/deploy/postgres-image.sh", {
-    IMAGE: quoteShellWord(image),
-    FIND_SERVER: buildPostgresContainerIdCommand(env),
-    PRINT_DOCKER_CONFIG:
+    IMAGE: image,
+    FIND_SERVER: shellCode(buildPostgresContainerIdCommand(env)),
+    PRINT_DOCKER_CONFIG: shellCode(
       credentials.delivery === "node-file"
         ? `cat ${quoteShellWord(credentials.path)}`
         : `echo ${quoteShellWord(JSON.stringify(config))}`,
-    PULL_SECONDS: PULL_TIMEOUT.seconds,
-    DATA_VERSIONS: quoteShellWord(
-      `cd "$PGDATA"; cat PG_VERSION; grep -s . ${COLLATION_VERSION_FILE} || ${COLLATION_VERSION_COMMAND}`,
     ),
-    IMAGE_VERSIONS: quoteShellWord(`${MAJOR_VERSION_COMMAND}; ${COLLATION_VERSION_COMMAND}`),
+    PULL_SECONDS: PULL_TIMEOUT.seconds,
+    DATA_VERSIONS: `cd "$PGDATA"; cat PG_VERSION; grep -s . ${COLLATION_VERSION_FILE} || ${COLLATION_VERSION_COMMAND}`,
+    IMAGE_VERSIONS: `${MAJOR_VERSION_COMMAND}; ${COLLATION_VERSION_COMMAND}`,
   });
 }
 

@@ -2,6 +2,7 @@
 import { JOBS } from "../../contracts/services";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
+import { sh } from "../../contracts/shell";
 import type { OperatorActionDependencies } from "./action-dependencies";
 import { FAKETIME_CLOCK_FILE } from "./job-variants";
 import type { TimelineEventRecorder } from "./drill-lab";
@@ -58,7 +59,7 @@ async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, secon
         node.container,
         "sh",
         "-c",
-        `f=${dataDir}/alloc/${allocation}${FAKETIME_CLOCK_FILE}; echo '${seconds < 0 ? "" : "+"}${seconds}' > "$f.new" && chmod 644 "$f.new" && mv "$f.new" "$f"`,
+        sh`f=${dataDir}/alloc/${allocation}${FAKETIME_CLOCK_FILE}; echo '${seconds < 0 ? "" : "+"}${seconds}' > "$f.new" && chmod 644 "$f.new" && mv "$f.new" "$f"`,
       ]),
     ),
   );

@@ -24,7 +24,7 @@ export async function seedExistingCluster(env: Environment, consulToken: string,
   const node = env.nodes[1].name;
   const script = loadShellScript("scripts/lab/seed-existing-cluster.sh", {
     NOMAD_ADDR: `http://${env.nodes[1].tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`,
-    SERVERS: env.consul.servers.join(" "),
+    SERVERS: env.consul.servers,
     CONSUL_TOKEN: consulToken,
     CONSUL_KEY: PREEXISTING_CONSUL_KV_PATH,
     NODE: node,

@@ -1,7 +1,7 @@
 /** Queries the platform's Postgres over SSH, inside its container: an operator's machine has no direct access. */
 import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
-import { quoteShellWord } from "../../contracts/shell";
+import { hereDocument, quoteShellWord } from "../../contracts/shell";
 import { hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
 import type { Connection } from "./connection";
@@ -46,9 +46,7 @@ export function connectToPlatformDatabase(connection: Connection, signal?: Abort
 export LC_ALL=C
 container=$(${buildPostgresContainerIdCommand(env)})
 [ -n "$container" ] || { echo ${quoteShellWord(`Postgres is not running on ${name}`)} >&2; exit 1; }
-docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
-${isDryRun() ? "SET default_transaction_read_only = on;\n" : ""}${sql}
-GVFX_END_OF_SQL
+docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse ${hereDocument("GVFX_END_OF_SQL", `${isDryRun() ? "SET default_transaction_read_only = on;\n" : ""}${sql}`)}
 exit`,
         { variables: omitCredentialVariables(connection.variables), signal },
       ),

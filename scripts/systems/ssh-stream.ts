@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { sh, shellCode } from "../../contracts/shell";
 import {
   wrapWithSudo,
   buildSshArguments,
@@ -67,7 +68,7 @@ export async function streamBetweenNodes(
     // with cat, so that the sender can finish and report its own exit status.
     const receiver = spawn(
       program,
-      buildSshArguments(to, knownHosts, wrapWithSudo(`( ${command} ) && cat >/dev/null`)),
+      buildSshArguments(to, knownHosts, wrapWithSudo(sh`( ${shellCode(command)} ) && cat >/dev/null`)),
       {
         stdio: ["pipe", "ignore", "pipe"],
         ...options,

@@ -204,7 +204,7 @@ function run(
       else if (begun) resolve(lines);
       else reject(new SshFailure("other", `the login shell on ${target.name} exited without running the command`));
     });
-    ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_START_MARKER}; echo ${OUTPUT_START_MARKER} >&2\n${script}`);
+    ssh.stdin.write(`printf '\\n%s\\n' ${OUTPUT_START_MARKER}; echo ${OUTPUT_START_MARKER} >&2\n` + script);
     // Keep standard input open only if `onLine` may reply. Otherwise close it, so that the script does not wait for
     // EOF.
     if (!onLine) ssh.stdin.end();

@@ -1,7 +1,7 @@
 /** Copies a local file to a Linux node in parts, so that an interrupted upload resumes. */
 import { createReadStream } from "node:fs";
 import { dirname } from "node:path";
-import { quoteShellWord } from "../../contracts/shell";
+import { quoteShellWord, sh, shellCode } from "../../contracts/shell";
 
 const PART_BYTES = 8 * 2 ** 20;
 
@@ -21,7 +21,7 @@ export async function uploadFile(
 ): Promise<void> {
   const run = (script: string): Promise<string[]> =>
     runOnNode(
-      `set -eu; umask 077; to=${quoteShellWord(path)}; matches() { sha256sum <"$1" | grep -q ^${sha256}; }\n${script}\n`,
+      sh`set -eu; umask 077; to=${path}; matches() { sha256sum <"$1" | grep -q ^${sha256}; }\n${shellCode(script)}\n`,
     );
   const [stored] = await run(`mkdir -p ${quoteShellWord(dirname(path))}
 if [ -e "$to" ] && matches "$to"; then echo all; else touch "$to.partial"; wc -c <"$to.partial"; fi`);

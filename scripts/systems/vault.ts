@@ -1,5 +1,6 @@
 /** Client for the HTTP API of Vault and OpenBao. */
 import { z } from "zod";
+import { sh } from "../../contracts/shell";
 import { parseJson } from "../command/json";
 import { RejectedToken } from "./credentials";
 import {
@@ -97,7 +98,7 @@ const ISOLATION_REASONS: Readonly<Record<number, string>> = {
 /** Vault's reason for refusing a write to a secret that has changed since it was read. */
 export const CHECK_AND_SET_ERROR_TEXT = "check-and-set parameter did not match";
 
-export const vaultCurlHint = (address: string): string => `curl ${address}/v1/sys/health`;
+export const vaultCurlHint = (address: string): string => sh`curl ${address}/v1/sys/health`;
 
 export class VaultClient {
   constructor(

@@ -1,7 +1,7 @@
 /** Creates the clients with which the operator's machine reads and changes the worker lease. */
 import { z } from "zod";
 import { kvPaths } from "../../contracts/kv";
-import { quoteShellWord } from "../../contracts/shell";
+import { pathOperand, quoteIfNeeded, quoteShellWord } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { gvfxInvocation } from "../command/invocation";
 import type { Connection } from "../systems/connection";
@@ -78,7 +78,8 @@ export function buildLeaseCommandHints(env: Environment): LeaseCommandHints {
   const gvfx = gvfxInvocation(env.name);
   const help = createCommandHints(env);
   const { pidFiles, commands } = env.legacy;
-  const checkout = /^[\w./-]+$/.test(env.legacy.checkout) ? env.legacy.checkout : quoteShellWord(env.legacy.checkout);
+  const checkout = quoteIfNeeded(pathOperand(env.legacy.checkout));
+  const readPid = `cat ${checkout}/${quoteIfNeeded(pidFiles.worker)}`;
   // Start legacy's worker in an interactive login shell, because only that shell has Bun on its PATH. A lab runs the
   // command directly.
   const startWorker = env.lab ? commands.startWorker : `$SHELL -lic ${quoteShellWord(commands.startWorker)}`;
@@ -88,12 +89,10 @@ export function buildLeaseCommandHints(env: Environment): LeaseCommandHints {
     deploy: help.deployStack("cutover"),
     give: (side, stated) => `${gvfx} lease give ${side}${stated ? ` ${LEGACY_STOPPED_FLAG}` : ""}`,
     startLegacy: help.onLegacy(`cd ${checkout} && ${startWorker}`),
-    stopLegacy: help.onLegacy(
-      commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(cat ${checkout}/${pidFiles.worker})`,
-    ),
+    stopLegacy: help.onLegacy(commands.stopWorker ? `cd ${checkout} && ${commands.stopWorker}` : `kill $(${readPid})`),
     // Search by PID file and by name, because the app's stop script clears the PID file before the worker has exited.
     listLegacyWorkers: help.onLegacy(
-      `ps -ww -o pid,args -p "$(cat ${checkout}/${pidFiles.worker})" 2>/dev/null; ${buildProcessSearchCommand(DATABASE_WRITER_ENTRY_FILES.worker)}`,
+      `ps -ww -o pid,args -p "$(${readPid})" 2>/dev/null; ${buildProcessSearchCommand(DATABASE_WRITER_ENTRY_FILES.worker)}`,
     ),
   };
 }

@@ -1,6 +1,7 @@
 /** Runs the relation check against a real Postgres. damage.programs.test.ts plants the defects that it finds. */
 import { spawnSync } from "node:child_process";
 import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "../../../constructs/jobs/postgres-integrity";
+import { quoteSqlIdentifier } from "../../../contracts/sql";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/support/postgres-server";
 
@@ -12,6 +13,8 @@ describeUnless(postgresMissing(), "the integrity checks of a restored Postgres",
       spawnSync("sh", ["-c", script, "sh", ...args], { env }).status;
     try {
       server.sql('CREATE DATABASE "two words"');
+      for (const name of ["a=b|C.d", "two\nlines", 'it\'s "é" 100%', "postgresql://x"])
+        server.sql(`CREATE DATABASE ${quoteSqlIdentifier(name)}`);
       server.sql("CREATE EXTENSION amcheck");
       expect(run(CHECK_RELATIONS_SCRIPT, "--heapallindexed")).toBe(0);
       const count = (database: string): string =>

@@ -4,10 +4,12 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, sta
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { quoteSqlIdentifier, quoteSqlLiteral } from "../../../contracts/sql";
 import { port } from "../../../contracts/units";
 import { createTimescaleMover } from "../../../scripts/migration/data-move/adapters/timescale";
 import { createLegacyTradeStore } from "../../../scripts/migration/data-move/adapters/trade-store";
 import { buildSqlQueryScript, formatLibpqEnvAssignments } from "../../../scripts/systems/legacy/psql";
+import { AWKWARD_TEXTS } from "../../support/awkward-texts";
 import { MACOS_PATH, runLegacyScript } from "../support/macos-tools";
 import { allowInDryRun, runGuardedWrite, withDryRun } from "../../../scripts/command/write-guard";
 
@@ -48,9 +50,9 @@ described("with a Postgres of this machine", () => {
     execFileSync("psql", ["-XAtq", "-v", "ON_ERROR_STOP=1", "-c", text, url(database)], { encoding: "utf8" }).trim();
   const run = (script: string) =>
     runGuardedWrite(() => runLegacyScript(script, { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh" }));
-  const moved = (database = "legacy", named = "legacy") =>
+  const moved = (database = "legacy", named = "legacy", schema = "public") =>
     createTimescaleMover({
-      settings: { host: "127.0.0.1", port: port(number), database: named, schema: "public" },
+      settings: { host: "127.0.0.1", port: port(number), database: named, schema },
       checkout: folder,
       sourceUrl: async () => url(database),
       targetUrl: async () => url("platform"),
@@ -94,6 +96,38 @@ described("with a Postgres of this machine", () => {
   afterAll(() => {
     asOwner("pg_ctl", ["-D", join(folder, "data"), "-m", "immediate", "stop"]);
     rmSync(folder, { recursive: true, force: true });
+  });
+
+  test("a database, schema, tables and columns of any name are copied, compared, dumped and restored", async () => {
+    const [name, schema] = ["Le gacy's é", `My "sch'ema".*\\ $(a)\nGVFX_END_OF_SQL\n|`];
+    const tables = [...AWKWARD_TEXTS.filter(Boolean), "select", "Mixed.Case", "a\n\\.\nb"];
+    const source = encodeURIComponent(name);
+    const create = `CREATE SCHEMA ${quoteSqlIdentifier(schema)};`;
+    sql("postgres", `CREATE DATABASE ${quoteSqlIdentifier(name)}`);
+    sql("platform", create);
+    const statements = tables.map((table) => {
+      const [qualifier, identifier] = [schema, table].map(quoteSqlIdentifier);
+      return `CREATE TABLE ${qualifier}.${identifier} AS SELECT ${quoteSqlLiteral(table)}::text AS ${identifier};`;
+    });
+    sql(source, create + statements.join(""));
+    const database = moved(source, name, schema);
+    expect(await database.check(false)).toEqual([]);
+    await database.copy();
+    const before = await database.fingerprint("legacy");
+    expect([...before.keys()].sort()).toEqual([...tables].sort());
+    expect(await database.fingerprint("nomad")).toEqual(before);
+    await database.keep("-any 'name'.dump");
+    await database.clear();
+    expect((await database.fingerprint("nomad")).size).toBe(0);
+    await database.bringBack("-any 'name'.dump");
+    expect(await database.fingerprint("nomad")).toEqual(before);
+    sql("platform", `DROP SCHEMA ${quoteSqlIdentifier(schema)} CASCADE`);
+  });
+
+  test.each(["on", "off"])("a quoted literal is the same text with standard_conforming_strings %s", async (mode) => {
+    const query = `SET standard_conforming_strings = ${mode};
+      SELECT to_json(ARRAY[${AWKWARD_TEXTS.map(quoteSqlLiteral).join(", ")}]);`;
+    expect(JSON.parse((await run(buildSqlQueryScript(url("legacy"), query)))[0])).toEqual(AWKWARD_TEXTS);
   });
 
   test("a dry run checks both databases without a statement that writes, and Postgres refuses one that is marked as a read", async () => {

@@ -3,6 +3,7 @@
  * stop a Nomad agent.
  */
 import { CLUSTER_PORTS } from "../../../contracts/services";
+import { shellCode } from "../../../contracts/shell";
 import { loadShellScript } from "../../shell-script";
 
 /**
@@ -23,7 +24,7 @@ export const KILL_AGENT = loadShellScript("constructs/cluster/adopt/kill-agent.s
  * are prepended when it is installed on the node.
  */
 export const ROLLBACK = loadShellScript("constructs/cluster/adopt/rollback.sh", {
-  KILL_AGENT,
+  KILL_AGENT: shellCode(KILL_AGENT),
   HOSTS_MARK: JWKS_HOSTS_ENTRY_COMMENT,
   HTTP_PORT: CLUSTER_PORTS.nomadHttp,
 });

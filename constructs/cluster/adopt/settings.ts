@@ -4,6 +4,7 @@
  * merges files, a later one cannot set a boolean to false, clear a value or shorten a list.
  */
 import { NODE_CLASS, NOMAD_DYNAMIC_PORTS } from "../../../contracts/services";
+import { shellCode } from "../../../contracts/shell";
 import { loadShellScript } from "../../shell-script";
 import { formatRewrites, type ConfigRewriteRule } from "./config-reader";
 
@@ -74,8 +75,8 @@ const { min: FIRST_PORT, max: LAST_PORT } = NOMAD_DYNAMIC_PORTS;
  * and the other functions of ADOPTION_SURVEY_SCRIPT.
  */
 export const AGENT_SETTINGS_FUNCTIONS = loadShellScript("constructs/cluster/adopt/settings.sh", {
-  RESETS: formatRewrites(SETTING_OVERRIDES),
-  OBSOLETE: formatRewrites([OBSOLETE]),
+  RESETS: shellCode(formatRewrites(SETTING_OVERRIDES)),
+  OBSOLETE: shellCode(formatRewrites([OBSOLETE])),
   WITNESS_CLASS: NODE_CLASS.witness,
   FIRST_PORT,
   LAST_PORT,

@@ -4,6 +4,7 @@
  */
 import { compareVersions, oldestUpgradableVersion } from "../../../contracts/versions";
 import { CLUSTER_PORTS } from "../../../contracts/services";
+import { shellCode } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
 import { ADOPTION_STATE_DIR, adoptedConfigDir } from "../paths";
@@ -71,8 +72,8 @@ const ADOPTION_CHECK_FUNCTIONS = loadShellScript("constructs/cluster/adopt/surve
   HTTP_PORT: nomadHttp,
   RPC_PORT: nomadRpc,
   SERF_PORT: nomadSerf,
-  APP_JOB_ID: APP_JOB_ID.replace("$", "\\$"),
-  APP_JOB_CONTENT: APP_JOB_SPEC_PATTERN,
+  APP_JOB_ID: shellCode(APP_JOB_ID.replace("$", "\\$")),
+  APP_JOB_CONTENT: shellCode(APP_JOB_SPEC_PATTERN),
   APP_JOBS_RISK: DUPLICATE_WORKER_WARNING,
   APP_JOBS_FIX,
 });

@@ -3,6 +3,7 @@
  * cluster does not form.
  */
 import { CLUSTER_PORTS } from "../../../contracts/services";
+import { shellCode } from "../../../contracts/shell";
 import { loadShellScript } from "../../shell-script";
 
 /** The systemd unit that runs the adoption watchdog, so that it survives a closed SSH session and a reboot. */
@@ -24,7 +25,7 @@ const WATCHDOG = loadShellScript("constructs/cluster/adopt/watchdog.sh", {
  */
 export const AGENT_SWITCH_FUNCTIONS = loadShellScript("constructs/cluster/adopt/switch.sh", {
   WATCHDOG_UNIT,
-  WATCHDOG: WATCHDOG.trim(),
+  WATCHDOG: shellCode(WATCHDOG.trim()),
 });
 
 /** @deprecated Use {@link AGENT_SWITCH_FUNCTIONS}. */

@@ -2,13 +2,16 @@
  * Shell functions that back up the files which adoption replaces, and copy the former Nomad agent's configuration for
  * the new agent.
  */
+import { shellCode } from "../../../contracts/shell";
 import { loadShellScript } from "../../shell-script";
 import { IMAGE_GC_DELAY } from "../nomad-agent";
 import { KILL_AGENT, ROLLBACK } from "./rollback";
 import { AGENT_SWITCH_FUNCTIONS } from "./switch";
 import { CONFIG_TEST_FUNCTIONS } from "./trial";
 
-const BACKUP_FUNCTIONS = loadShellScript("constructs/cluster/adopt/backup.sh", { ROLLBACK: ROLLBACK.trim() });
+const BACKUP_FUNCTIONS = loadShellScript("constructs/cluster/adopt/backup.sh", {
+  ROLLBACK: shellCode(ROLLBACK.trim()),
+});
 
 /**
  * Defines the shell function `carry_over`, which copies the existing Nomad agent's configuration files and overwrites

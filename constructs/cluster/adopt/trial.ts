@@ -1,4 +1,5 @@
 /** Shell functions that verify, before a Nomad agent is restarted or replaced, that its new configuration works. */
+import { shellCode } from "../../../contracts/shell";
 import { loadShellScript } from "../../shell-script";
 import { formatRewrites, type ConfigRewriteRule } from "./config-reader";
 
@@ -22,8 +23,8 @@ const ISOLATION: readonly ConfigRewriteRule[] = [
  * Requires CONFIG_READER_FUNCTIONS, BUNDLE_INSTALL_FUNCTIONS and the variables of `renderApplyScriptVariables`.
  */
 export const CONFIG_TEST_FUNCTIONS = loadShellScript("constructs/cluster/adopt/trial.sh", {
-  ISOLATION: formatRewrites(ISOLATION),
-  SANDBOX: loadShellScript("constructs/cluster/adopt/trial-sandbox.sh").trim(),
+  ISOLATION: shellCode(formatRewrites(ISOLATION)),
+  SANDBOX: shellCode(loadShellScript("constructs/cluster/adopt/trial-sandbox.sh").trim()),
 });
 
 /** @deprecated Use {@link CONFIG_TEST_FUNCTIONS}. */

@@ -1,6 +1,6 @@
 /** Assembles the apply script, which installs one node's configuration files. It runs there as root, under /bin/sh. */
 import { posix } from "node:path";
-import { quoteShellWord } from "../../../contracts/shell";
+import { hereDocument, quoteShellWord } from "../../../contracts/shell";
 import { NOMAD_SERVER_SERVICE } from "../../../contracts/identity";
 import { CLUSTER_PORTS, PLATFORM_SERVICES } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
@@ -85,7 +85,7 @@ export const APPLY_TIMINGS: ApplyTimings = {
 };
 
 function formatListFunction(name: string, lines: readonly string[]): string {
-  return lines.length === 0 ? `${name}() { :; }` : `${name}() {\n  cat <<'END'\n${lines.join("\n")}\nEND\n}`;
+  return lines.length === 0 ? `${name}() { :; }` : `${name}() {\n  cat ${hereDocument("END", lines.join("\n"))}\n}`;
 }
 
 /** Formats each setting as a quoted shell assignment. */

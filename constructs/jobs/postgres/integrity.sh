@@ -5,13 +5,13 @@ export PGUSER=postgres
 # Override per-database settings that would cancel or forbid the check.
 export PGOPTIONS='-c statement_timeout=0 -c default_transaction_read_only=off'
 
-# Usage: query DATABASE SQL
-query() { PGDATABASE=$1 psql --no-psqlrc --no-password --quiet --tuples-only --no-align --command "$2" </dev/null; }
+# Usage: query DATABASE_URI SQL
+query() { psql --dbname="$1" --no-psqlrc --no-password --quiet --tuples-only --no-align --command "$2" </dev/null; }
 
 # A connection limit of -2 marks a database whose removal was interrupted.
-databases=$(query postgres 'select datname from pg_database where datallowconn and datconnlimit <> -2') || exit
+databases=$(query postgres "select @@DATABASE_URI@@ from pg_database where datallowconn and datconnlimit <> -2") || exit
 without_amcheck=$(printf '%s\n' "$databases" | while IFS= read -r database; do
-  query "$database" "select current_database() where not exists (select from pg_extension where extname = 'amcheck')" || exit
+  query "$database" "select '$database' where not exists (select from pg_extension where extname = 'amcheck')" || exit
 done) || exit
 
 status=0

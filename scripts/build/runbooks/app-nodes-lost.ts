@@ -7,6 +7,7 @@ import {
   listJobConsulServices,
   SYSTEM_JOBS,
 } from "../../../contracts/services";
+import { sh } from "../../../contracts/shell";
 import { getBackupNode, type Environment } from "../../../environments/schema";
 import {
   firstDeployCredentialsInstruction,
@@ -62,7 +63,7 @@ export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
             `unset it, and stop ${JOBS.postgres} and ${JOBS.objectstore} in Nomad now, or they would initialize the empty disks.`,
           "[Remove both nodes, and prepare their replacements](node-loss.md#4-the-node-returns-or-is-replaced), copying the files from the witness.",
           `Install both in one deploy: ${inlineCode(`${gvfx} deploy foundation`)}.`,
-          `Accept a new local repository, on ${name} as root: ${inlineCode(`touch ${volumesRoot}/${JOBS.backup}/accept-repository`)}.`,
+          `Accept a new local repository, on ${name} as root: ${inlineCode(sh`touch ${volumesRoot}/${JOBS.backup}/accept-repository`)}.`,
         ],
         normal: "a list of recovery points",
         checkCommands: [`${gvfx} data backups --from s3`],

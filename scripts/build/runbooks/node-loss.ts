@@ -1,4 +1,5 @@
 /** Runbook for the loss of one node: what recovers automatically, and what the operator must do. */
+import { sh } from "../../../contracts/shell";
 import { getBackupNode, type Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { inlineCode, credentialSetupParagraphs, stopAndWaitCommand } from "./shell";
@@ -76,7 +77,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
             "If `nomad.address` names the lost node, point it at the other app node.",
           `Install the node: ${inlineCode(`${gvfx} deploy foundation`)}.`,
           "If the lost node held the backups, every backup fails until you accept a new repository. " +
-            `On the new node as root: ${inlineCode(`touch ${getBackupNode(env).volumesRoot}/gvfx-backup/accept-repository`)}.`,
+            `On the new node as root: ${inlineCode(sh`touch ${getBackupNode(env).volumesRoot}/gvfx-backup/accept-repository`)}.`,
         ],
         normal: "three Nomad servers and two app nodes",
         checkCommands: ["nomad node status", "nomad server members", `${gvfx} status`],

@@ -1,5 +1,6 @@
 /** Runbook for the loss of two of the three Nomad servers. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
+import { sh } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { inlineCode, credentialSetupParagraphs, sshCommandForServer } from "./shell";
@@ -11,7 +12,7 @@ import { inlineCode, credentialSetupParagraphs, sshCommandForServer } from "./sh
 function writePeersCommand(folder: string, port: number): string {
   return (
     `printf '[{"id": "%s", "address": "ADDRESS:${port}", "non_voter": false}]' ` +
-    `"$(cat ${folder}/node-id)" >${folder}/raft/peers.json`
+    sh`"$(cat ${folder}/node-id)" >${folder}/raft/peers.json`
   );
 }
 

@@ -1,4 +1,5 @@
 /** Shell commands that the incident runbooks share. */
+import { quoteIfNeeded } from "../../../contracts/shell";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 
@@ -45,7 +46,7 @@ export function sshCommandForServer(env: Environment, name: string): string {
   // Fall back to the Consul DNS name, which stays the same when the tie-breaker server (witness) is recreated with a
   // new address.
   const host = ssh.host ?? tailnetAddress ?? `${name}.node.${env.consul.domain}`;
-  return `ssh ${ssh.port === 22 ? "" : `-p ${ssh.port} `}${ssh.user}@${host}`;
+  return `ssh ${ssh.port === 22 ? "" : `-p ${ssh.port} `}${quoteIfNeeded(`${ssh.user}@${host}`)}`;
 }
 
 /**

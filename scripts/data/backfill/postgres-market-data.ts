@@ -3,12 +3,12 @@
  * the data node, so all pairs are fetched in one query.
  */
 import { FEED_DEFINITIONS, TABLE_NAME_BY_FEED } from "../../../contracts/markets";
+import { quoteSqlLiteral } from "../../../contracts/sql";
 import type { MarketDataReader } from "./market-data";
 import type { SqlDatabase } from "../../systems/legacy/psql";
 
 type TimesByPair = ReadonlyMap<string, readonly number[]>;
 
-const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 const epochMsSql = (time: string): string => `round(extract(epoch FROM ${time}) * 1000)`;
 const parseTimes = (line: string): (number | undefined)[] =>
   line.split("|").map((ms) => (ms === "" ? undefined : Number(ms)));
@@ -35,9 +35,9 @@ export function createPostgresMarketDataReader(
     const series = `${table} ${interval ?? ""}`;
     const kept = cache.get(series);
     if (kept?.from === from) return kept.times;
-    const only = interval === undefined ? "" : ` AND interval = ${sqlLiteral(interval)}`;
+    const only = interval === undefined ? "" : ` AND interval = ${quoteSqlLiteral(interval)}`;
     const times = queryOrEmpty(
-      `SELECT DISTINCT pair, ${epochMsSql(time)} FROM ${table} WHERE pair IN (${pairs.map(sqlLiteral).join(", ")})${only} AND ${time} >= to_timestamp(${from / 1_000}) ORDER BY 2`,
+      `SELECT DISTINCT pair, ${epochMsSql(time)} FROM ${table} WHERE pair IN (${pairs.map(quoteSqlLiteral).join(", ")})${only} AND ${time} >= to_timestamp(${from / 1_000}) ORDER BY 2`,
     ).then(groupTimesByPair);
     cache.set(series, { from, times });
     times.catch(() => cache.delete(series));
@@ -52,7 +52,7 @@ export function createPostgresMarketDataReader(
       (await since(from, TABLE_NAME_BY_FEED.candles, candles, interval)).get(pair) ?? [],
     async edges(pair, interval) {
       const [line = "|"] = await queryOrEmpty(
-        `SELECT ${epochMsSql(`min(${candles})`)}, ${epochMsSql(`max(${candles})`)} FROM ${TABLE_NAME_BY_FEED.candles} WHERE pair = ${sqlLiteral(pair)} AND interval = ${sqlLiteral(interval)}`,
+        `SELECT ${epochMsSql(`min(${candles})`)}, ${epochMsSql(`max(${candles})`)} FROM ${TABLE_NAME_BY_FEED.candles} WHERE pair = ${quoteSqlLiteral(pair)} AND interval = ${quoteSqlLiteral(interval)}`,
       );
       const [oldest, newest] = parseTimes(line);
       return { oldest, newest };
@@ -60,7 +60,7 @@ export function createPostgresMarketDataReader(
     async newestTimes(pair, interval, windows) {
       const columns = windows.map(({ feed, maxAgeMs }) => {
         const { time } = FEED_DEFINITIONS[feed];
-        const series = `pair = ${sqlLiteral(pair)}${feed === "candles" ? ` AND interval = ${sqlLiteral(interval)}` : ""}`;
+        const series = `pair = ${quoteSqlLiteral(pair)}${feed === "candles" ? ` AND interval = ${quoteSqlLiteral(interval)}` : ""}`;
         return `(SELECT ${epochMsSql(`max(${time})`)} FROM ${TABLE_NAME_BY_FEED[feed]} WHERE ${series} AND ${time} >= now() - interval '${maxAgeMs} ms')`;
       });
       // If any feed's table is missing, the whole query yields no row, and the caller must read the feeds separately.

@@ -12,8 +12,9 @@ import {
 } from "../../../contracts/backup-stream";
 import { imageReference } from "../../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, type JobName } from "../../../contracts/services";
-import { quoteShellWord } from "../../../contracts/shell";
+import { sh, shellCode } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
+import { quoteSqlLiteral } from "../../../contracts/sql";
 import { readImageLock } from "../../../environments/files";
 import { getBackupNode, type Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
@@ -100,7 +101,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
   const dataNode = env.nodes.find(({ name }) => name === env.dataPlane.node)!;
   const backupNode = getBackupNode(env);
   const backupVolume = volumePath(backupNode, JOBS.backup);
-  const importUntil = quoteShellWord(`${backupVolume}/${STREAMS_FOLDER}/${IMPORT_LAG_DEADLINE_FILE}`);
+  const importUntil = `${backupVolume}/${STREAMS_FOLDER}/${IMPORT_LAG_DEADLINE_FILE}`;
   const database = toConvexDatabaseName(env.dataPlane.convexInstance);
   const run = ({ name }: AppNode, script: string): Promise<string[]> =>
     runScript(connection.machine(name), wrapRemoteShellScript(script), {
@@ -109,12 +110,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     });
   const read: typeof run = (node, script) => allowInDryRun("read", () => run(node, script));
   const query = async (node: AppNode, name: "disk" | "used", path: string): Promise<string> =>
-    (
-      await read(
-        node,
-        loadShellScript("scripts/data/convex/inspect-disks.sh", { QUERY: `${name} ${quoteShellWord(path)}` }),
-      )
-    )[0];
+    (await read(node, loadShellScript("scripts/data/convex/inspect-disks.sh", { QUERY: [name, path] })))[0];
   const parseCount = (text: string | undefined, what: string): number => {
     const parsed = count.safeParse(text);
     if (!parsed.success) throw new Error(`${what} was reported as "${text ?? ""}", which is not a number`);
@@ -129,9 +125,9 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     async setImportMode(on) {
       // Omit the abort signal when leaving import mode, so that `max_wal_size` is reset even after an interrupt.
       await connectToPlatformDatabase(connection, on ? signal : undefined).query(buildImportModeSql(on));
-      const until = `$(($(date +%s) + ${BACKUP_LAG_ALERT_MUTE_DURATION.seconds}))`;
+      const until = shellCode(`$(($(date +%s) + ${BACKUP_LAG_ALERT_MUTE_DURATION.seconds}))`);
       if (on)
-        await run(backupNode, `umask 022; echo ${until} >${importUntil}.new; mv ${importUntil}.new ${importUntil}`);
+        await run(backupNode, sh`umask 022; echo ${until} >${importUntil}.new; mv ${importUntil}.new ${importUntil}`);
     },
     async keepArchive(upload, name) {
       const options = { variables: omitCredentialVariables(connection.variables), signal };
@@ -153,7 +149,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
         query(dataNode, "used", objectVolume),
         allowInDryRun("read", () =>
           connectToPlatformDatabase(connection, signal).query(
-            `SELECT sum(pg_database_size(oid)) FROM pg_database; SELECT pg_database_size('${database}');`,
+            `SELECT sum(pg_database_size(oid)) FROM pg_database; SELECT pg_database_size(${quoteSqlLiteral(database)});`,
           ),
         ),
       ]);
@@ -167,7 +163,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     },
     async backupState() {
       const script = loadShellScript("scripts/data/convex/inspect-backup.sh", {
-        VOLUME: quoteShellWord(backupVolume),
+        VOLUME: backupVolume,
         STREAMS_FOLDER,
         CURRENT_STREAM_FILE,
         ENDED_FILE: STREAM_FILES.ended,
@@ -176,7 +172,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
       return backupStateSchema.parse(parseFields(await read(backupNode, script)));
     },
     async requestBaseBackup() {
-      await run(backupNode, `rm -f ${importUntil}; touch ${quoteShellWord(`${backupVolume}/base-due`)}`);
+      await run(backupNode, sh`rm -f ${importUntil}; touch ${backupVolume}/base-due`);
       try {
         const nomad = connection.nomad("operator");
         // Check for a running backup first, because Nomad ignores prohibit_overlap when a periodic job is forced.
@@ -189,17 +185,15 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     },
     async eraseConvex() {
       const script = loadShellScript("scripts/data/convex/erase-convex.sh", {
-        NAMESPACE: quoteShellWord(env.nomad.namespace),
+        NAMESPACE: env.nomad.namespace,
         CONVEX_JOB: JOBS.convex,
-        FIND_POSTGRES: buildPostgresContainerLookupScript(volumePath(dataNode, JOBS.postgres)),
-        DATABASE: quoteShellWord(database),
+        FIND_POSTGRES: shellCode(buildPostgresContainerLookupScript(volumePath(dataNode, JOBS.postgres))),
+        DATABASE: database,
         ROLE: CONVEX_ROLE,
         OBJECTSTORE_JOB: JOBS.objectstore,
         OBJECTSTORE_TASK: "minio",
         OBJECTSTORE_PORT: DEFAULT_PORTS.objectstore,
-        CLIENT_IMAGE: quoteShellWord(
-          imageReference(env.images.minioClient, readImageLock(imageLockPath(env)).minioClient),
-        ),
+        CLIENT_IMAGE: imageReference(env.images.minioClient, readImageLock(imageLockPath(env)).minioClient),
         FILES_BUCKET: CONVEX_BUCKETS.S3_STORAGE_FILES_BUCKET,
       });
       const { files = "no reason given" } = parseFields(await run(dataNode, script));

@@ -1,4 +1,5 @@
 /** Compares two snapshots, document by document. */
+import { quoteIfNeeded } from "../../../contracts/shell";
 import { silentProgress, type ProgressStep } from "../../command/progress";
 import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
@@ -145,7 +146,7 @@ class TableDiffer {
   }
 
   private duplicateIdError({ path }: OpenedSnapshot, id: string): SnapshotError {
-    const fix = `Validate it first: gvfx data validate ${path}`;
+    const fix = `Validate it first: gvfx data validate ${quoteIfNeeded(path)}`;
     return new SnapshotError(path, { place: this.table, what: `the _id ${id} is duplicated`, fix });
   }
 
@@ -169,7 +170,7 @@ class TableDiffer {
         throw new SnapshotError(snapshot.path, {
           place: `${member.name} line ${line}`,
           what: scanner.problem || "the document has no _id",
-          fix: `To list all problems: gvfx data validate ${snapshot.path}`,
+          fix: `To list all problems: gvfx data validate ${quoteIfNeeded(snapshot.path)}`,
         });
       const { idStart, idEnd } = scanner;
       const id = (): string => buffer.toString("latin1", idStart, idEnd);
@@ -193,7 +194,7 @@ class TableDiffer {
       throw new SnapshotError(snapshot.path, {
         place: "_storage/documents.jsonl",
         what: row,
-        fix: `To list all problems: gvfx data validate ${snapshot.path}`,
+        fix: `To list all problems: gvfx data validate ${quoteIfNeeded(snapshot.path)}`,
       });
     const member = snapshot.fileMember(row.id);
     return JSON.stringify([

@@ -1,4 +1,5 @@
 /** Opens a snapshot for reading: its documents by table, its stored files. */
+import { quoteIfNeeded } from "../../../contracts/shell";
 import { openArchive, type OpenedZipArchive, type ArchiveMember } from "./archive";
 import { readZipMemberContents } from "./contents";
 import { splitIntoLineBlocks, forEachLineInBlock } from "./lines";
@@ -25,7 +26,10 @@ export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
   const [first] = [...archive.problems, ...members.problems];
   if (first !== undefined) {
     await archive.close();
-    throw new SnapshotError(path, { ...first, fix: `${first.fix}. To list all problems: gvfx data validate ${path}` });
+    throw new SnapshotError(path, {
+      ...first,
+      fix: `${first.fix}. To list all problems: gvfx data validate ${quoteIfNeeded(path)}`,
+    });
   }
   const member = (table: string): ArchiveMember | undefined =>
     table === STORAGE_TABLE ? members.storage : members.tables.get(table);

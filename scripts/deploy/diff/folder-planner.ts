@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { STACK_IDS } from "../../../contracts/stacks";
 import { parseJson } from "../../command/json";
 import { decodeTextBytes } from "../../../contracts/text-file";
+import { sh } from "../../../contracts/shell";
 import type { StackPlanner } from "./planner";
 
 /**
@@ -16,7 +17,7 @@ import type { StackPlanner } from "./planner";
 export function createSavedPlanReader(folder: string): StackPlanner {
   const files = listPlanFolder(folder);
   const names = STACK_IDS.map((stack) => `${stack}.json`);
-  const write = (stack: string): string => `terraform show -json PLAN > ${join(folder, `${stack}.json`)}`;
+  const write = (stack: string): string => sh`terraform show -json PLAN > ${join(folder, `${stack}.json`)}`;
   if (files.length > 0 && !files.some((file) => /\.tfplan$/.test(file) || names.includes(file)))
     throw new Error(`${folder} holds no plan: none of ${names.join(", ")}.\nFix: ${write("STACK")}`);
   return async (stack) => {

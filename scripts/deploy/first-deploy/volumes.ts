@@ -3,7 +3,7 @@ import { volumeFolder } from "../../../constructs/cluster/nomad-agent";
 import { kvPaths } from "../../../contracts/kv";
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
-import { quoteShellWord } from "../../../contracts/shell";
+import { quoteShellWord, sh, shellCode } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
 import { VOLUME_INIT_PERMIT_FILE, getVolumeInitConsulKey, hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
@@ -106,8 +106,8 @@ async function inspectVolumes(
     VOLUMES.map(
       ({ job, hasData }, at) =>
         // Report an inaccessible volume as unreadable: without root, the Postgres folder would appear empty.
-        `if ! cd ${quoteShellWord(folders[at])} || [ ! -w . ] || { [ -e pgdata ] && [ ! -x pgdata ]; }; then echo ${job}=unreadable
-elif [ ${hasData} ]; then echo ${job}=data
+        sh`if ! cd ${folders[at]} || [ ! -w . ] || { [ -e pgdata ] && [ ! -x pgdata ]; }; then echo ${job}=unreadable
+elif [ ${shellCode(hasData)} ]; then echo ${job}=data
 elif [ -e ${VOLUME_INIT_PERMIT_FILE} ]; then echo ${job}=permitted
 else echo ${job}=empty; fi`,
     ).join("\n"),

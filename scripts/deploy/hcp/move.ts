@@ -11,6 +11,7 @@ import { pluralize } from "../../command/format";
 import { HcpError, type HcpClient } from "../../systems/hcp";
 import { MOVED_STATE_SUFFIX, type UnmigratedLocalState } from "../../../constructs/state/former-states";
 import { STACK_IDS } from "../../../contracts/stacks";
+import { quoteIfNeeded } from "../../../contracts/shell";
 import { UserError } from "../../command/errors";
 
 const stateSchema = z.object({
@@ -181,7 +182,7 @@ function compareStates(
   if (current?.lineage !== state.lineage || current.serial === state.serial)
     throw new UserError(
       `workspace ${workspace} holds a different state from ${file}, so neither was overwritten.\n` +
-        `  Fix: if the workspace's state is correct, mv ${file} ${file}${MOVED_STATE_SUFFIX}; ` +
+        `  Fix: if the workspace's state is correct, mv ${quoteIfNeeded(file)} ${quoteIfNeeded(file)}${MOVED_STATE_SUFFIX}; ` +
         `if the file is correct, delete the workspace in HCP Terraform, recreate it (${init}), and run this again`,
     );
   return current.serial > state.serial

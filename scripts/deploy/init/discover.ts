@@ -5,6 +5,7 @@ import {
   PINNED_VERSIONS,
   UPGRADE_RUNBOOK,
 } from "../../../contracts/versions";
+import { quoteIfNeeded } from "../../../contracts/shell";
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { appImages, REGISTRY_CREDENTIALS_FILE, buildHashicorpDownloadUrl } from "../../../environments/schema/defaults";
@@ -170,7 +171,7 @@ async function runDiscoveryScript({ script }: DiscoveryContext, target: SshTarge
     const { name, user, host, port } = target;
     throw new UserError(
       `SSH to ${name} failed: ${error.message}\n` +
-        `Fix: make \`ssh -p ${port} ${user}@${host}\` work without a password (ssh-add), or name another user: USER@${name}`,
+        `Fix: make \`ssh -p ${port} ${quoteIfNeeded(`${user}@${host}`)}\` work without a password (ssh-add), or name another user: USER@${name}`,
       { cause: error },
     );
   }

@@ -1,5 +1,5 @@
 /** The questions that `gvfx init` may ask. Each has a flag, so the command also runs without a terminal. */
-import { quoteIfNeeded } from "../../command/invocation";
+import { quoteIfNeeded } from "../../../contracts/shell";
 import { UserError } from "../../command/errors";
 import { askYesNo } from "../../command/confirm";
 

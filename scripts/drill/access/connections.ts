@@ -1,4 +1,5 @@
 /** Opens TCP connections from a machine using only bash, xargs and sleep, because macOS has no `timeout`. */
+import { sh } from "../../../contracts/shell";
 import type { NetworkProbeHost } from "../../systems/connection";
 
 /** Connection timeout. A tailnet silently drops denied packets, and a relayed connection takes up to a second. */
@@ -30,7 +31,7 @@ case $?:$said in
   # Any other error is this machine's own, such as a bash without /dev/tcp: nothing was tried.
   *) echo "$said" ;;
 esac`;
-  const script = `printf '%s\\n' ${targets.join(" ")} | xargs -P ${MAX_PARALLEL_CONNECTIONS} -n 1 bash -c '${attempt.replaceAll("'", "'\\''")}' bash\n`;
+  const script = sh`printf '%s\\n' ${targets} | xargs -P ${MAX_PARALLEL_CONNECTIONS} -n 1 bash -c ${attempt} bash\n`;
   const lines = await run(script, signal);
   const answered = lines.filter((line) => /^(reached|silent) /.test(line));
   if (answered.length !== targets.length)

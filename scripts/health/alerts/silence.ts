@@ -1,7 +1,7 @@
 /** `gvfx alerts silence`: silences an alert for a time, ends a silence, or lists the silences. */
 import { Command, Option } from "commander";
 import { outageSettings } from "../../../constructs/jobs/guardian-outages";
-import { quoteShellWord } from "../../../contracts/shell";
+import { quoteIfNeeded } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
@@ -73,8 +73,6 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
     );
 }
 
-const formatId = (id: string): string => (/^[\w:./-]+$/.test(id) ? id : quoteShellWord(id));
-
 /** Returns the ids of the alerts that can be silenced before they fire, as a map from short or full id to full id. */
 function listPlannableIds(env: Environment): Map<string, string> {
   const outages = [
@@ -111,7 +109,7 @@ async function changeSilence(
   if (!end) {
     if (!duration || duration.milliseconds <= 0 || duration.milliseconds > LONGEST_SILENCE.milliseconds)
       throw new UserError(
-        `A silence needs a duration of at most ${LONGEST_SILENCE}, so that the alert is not forgotten.\nFix: ${gvfx} alerts silence ${formatId(given)} --for 4h`,
+        `A silence needs a duration of at most ${LONGEST_SILENCE}, so that the alert is not forgotten.\nFix: ${gvfx} alerts silence ${quoteIfNeeded(given)} --for 4h`,
       );
     const conditions = plannable
       ? { [id]: { severity: "critical", level: 0 } as const }
@@ -146,6 +144,6 @@ async function changeSilence(
 function findOpenPage(pages: readonly OpenPage[], id: string, { nodes, witness }: Environment): OpenPage {
   const page = pages.find((it) => it.id === id);
   if (page) return page;
-  const ids = [...pages.map((it) => formatId(it.id)), ...[...nodes, witness].map(({ name }) => `node:${name}`)];
+  const ids = [...pages.map((it) => quoteIfNeeded(it.id)), ...[...nodes, witness].map(({ name }) => `node:${name}`)];
   throw new UserError(`No open alert has the id ${id}, so nothing was silenced.\nFix: use one of ${ids.join(", ")}`);
 }

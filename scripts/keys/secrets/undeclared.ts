@@ -5,7 +5,7 @@ import {
   buildSecretCatalog,
   getSecretVariablePath,
 } from "../../../contracts/secrets";
-import { quoteShellWord } from "../../../contracts/shell";
+import { quoteIfNeeded, quoteShellWord } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { secretDisplayPath, type SecretListing, type SecretStore } from "../../systems/secret-store";
@@ -58,15 +58,13 @@ export async function findUndeclaredSecrets(
   };
 }
 
-const shellWord = (text: string): string => (/^[\w./-]+$/.test(text) ? text : quoteShellWord(text));
-
 function buildRemoveCommand({ vault, nomad }: Environment, path: string, field?: string): string {
   if (vault) {
     const namespace = vault.namespace ? `-namespace=${vault.namespace} ` : "";
-    const target = `${namespace}-mount=${vault.kvMount} ${shellWord(path)}`;
+    const target = `${namespace}-mount=${vault.kvMount} ${quoteIfNeeded(path)}`;
     return field === undefined
       ? `vault kv metadata delete ${target}`
-      : `vault kv patch -remove-data=${shellWord(field)} ${target}`;
+      : `vault kv patch -remove-data=${quoteIfNeeded(field)} ${target}`;
   }
   const target = `-namespace=${nomad.namespace} ${getSecretVariablePath(path)}`;
   if (field === undefined) return `nomad var purge ${target}`;

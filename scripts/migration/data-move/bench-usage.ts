@@ -1,6 +1,8 @@
 /** Measures a data move's resource usage on the lab's data node: Postgres's disk space and WAL, and Convex's memory. */
 import { toConvexDatabaseName } from "../../../constructs/jobs/postgres";
 import { containerName } from "../../../constructs/lab/names";
+import { sh } from "../../../contracts/shell";
+import { quoteSqlLiteral } from "../../../contracts/sql";
 import type { Environment } from "../../../environments/schema";
 import { formatBytes, formatColumns } from "../../command/format";
 import {
@@ -19,9 +21,9 @@ interface DataNodeUsage {
 }
 
 export async function readDataNodeUsage({ dataPlane }: Environment): Promise<DataNodeUsage> {
-  const sql = `SELECT pg_database_size('${toConvexDatabaseName(dataPlane.convexInstance)}'), pg_current_wal_lsn() - '0/0'`;
+  const sql = `SELECT pg_database_size(${quoteSqlLiteral(toConvexDatabaseName(dataPlane.convexInstance))}), pg_current_wal_lsn() - '0/0'`;
   // Nomad names a container after its task and its allocation's id.
-  const script = `set -eu
+  const script = sh`set -eu
 container() { docker ps --format '{{.Names}}' | grep -E "^$1-[0-9a-f-]{36}$"; }
 docker exec "$(container postgres)" psql -U postgres -XAtq -F ' ' -c "${sql}"
 for pid in $(docker top "$(container convex)" -o pid | tail -n +2); do cat "/proc/$pid/status"; done |

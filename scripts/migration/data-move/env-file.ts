@@ -3,6 +3,7 @@
  * as Latin-1 strings (one character per byte), as `LegacyHost.readFile` returns them.
  */
 import { detectEncoding } from "../../../contracts/text-file";
+import { quoteShellWord } from "../../../contracts/shell";
 import { parseDotenv } from "../../systems/dotenv";
 
 /** Rewrites the text of each assignment of `key` in an env file with `edit`. An assignment may span several lines. */
@@ -36,7 +37,7 @@ function listAssignments(file: string, key: string): string[] {
  * accepts.
  */
 const quoteEnvValue = (value: string): string =>
-  /^[A-Za-z0-9_.:/@%+,-]*$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`;
+  /^[A-Za-z0-9_.:/@%+,-]*$/.test(value) ? value : quoteShellWord(value);
 
 /** Returns whether an env file's text assigns `key`. Commented-out lines do not count. */
 export function isVariableSetInEnvFile(text: string, key: string): boolean {

@@ -4,6 +4,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { quoteIfNeeded } from "../../../contracts/shell";
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { isRecord } from "../../command/json";
 import { JsonLinesFile as Lines } from "../../procedure/json-lines";
@@ -136,6 +137,6 @@ export function acquireDataMoveFileLock(folder: string): () => void {
   return acquireLockFile(
     path,
     (pid) =>
-      `a data move is already running (process ${pid}); wait for it, or stop it with Ctrl-C. If that process is something else: rm -r ${path}`,
+      `a data move is already running (process ${pid}); wait for it, or stop it with Ctrl-C. If that process is something else: rm -r ${quoteIfNeeded(path)}`,
   );
 }

@@ -1,6 +1,7 @@
 /** Derives the data move's settings and suggested command lines from the environment. */
 import { isStoredInPostgres } from "../../../contracts/app-store";
 import { kvPaths } from "../../../contracts/kv";
+import { quoteIfNeeded } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { buildLeaseCommandHints } from "../../worker/lease-access";
@@ -25,7 +26,7 @@ export function buildDataMoveSettings(env: Environment): DataMoveSettings {
       resumeTrading: `${gvfx} trading resume`,
       giveBack: buildLeaseCommandHints(env).give("legacy"),
       trafficBack: `consul kv put ${kvPaths(env.nomad.namespace).traffic} legacy`,
-      import: (side, file) => `${gvfx} data import ${file} --to ${side} --replace-everything`,
+      import: (side, file) => `${gvfx} data import ${quoteIfNeeded(file)} --to ${side} --replace-everything`,
       adminKey: `${gvfx.replace("npm run", "npm run --silent")} data admin-key`,
     },
   };

@@ -4,6 +4,7 @@
  * back through the API.
  */
 import { z } from "zod";
+import { quoteSqlLiteral } from "../../../contracts/sql";
 import type { AppApiGetter } from "../../../runtime/guardian/agent-runs";
 import { allowInDryRun } from "../../command/write-guard";
 import type { SqlDatabase } from "../legacy/psql";
@@ -53,8 +54,6 @@ export interface FreshnessThresholds {
   store(feeds: readonly FeedThreshold[]): Promise<void>;
 }
 
-const quoteSqlText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
-
 /** @param pairs the ingested pairs */
 export function createFreshnessThresholds(
   readApp: AppApiGetter,
@@ -82,7 +81,7 @@ export function createFreshnessThresholds(
       if (feeds.length === 0) return;
       const rows = feeds.map(
         ({ pair, source, enabled, wantedSeconds }) =>
-          `(gen_random_uuid(), ${quoteSqlText(pair)}, ${quoteSqlText(source)}, ${enabled}, ${wantedSeconds})`,
+          `(gen_random_uuid(), ${quoteSqlLiteral(pair)}, ${quoteSqlLiteral(source)}, ${enabled}, ${wantedSeconds})`,
       );
       await database.query(
         "INSERT INTO data_source_configs (id, pair, source_type, enabled, freshness_threshold_seconds) " +

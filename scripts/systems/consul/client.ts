@@ -1,6 +1,7 @@
 /** Client for one Consul server: status, health checks and ACLs. */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
+import { sh } from "../../../contracts/shell";
 import {
   parseJsonBody,
   request,
@@ -67,7 +68,7 @@ const tokenSchema = z.object({
 
 const checksSchema = z.array(z.object({ ServiceID: z.string() }));
 
-export const consulCurlHint = (address: string): string => `curl ${address}/v1/status/leader`;
+export const consulCurlHint = (address: string): string => sh`curl ${address}/v1/status/leader`;
 
 /** Extracts the allocation ID from the ID of a service that Nomad registered; undefined for any other service. */
 export function parseAllocationId(serviceId: string): string | undefined {

@@ -1,4 +1,5 @@
 /** The troubleshooting commands that messages suggest to the operator of a lab. */
+import { quoteShellWord } from "../../../contracts/shell";
 import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
 import type { SuggestedCommandLines } from "../connection";
 
@@ -23,7 +24,7 @@ export function createLabCommandHints(namespace: string): SuggestedCommandLines 
     vault: `${GVFX_COMMAND} lab logs openbao`,
     sealed: "docker restart gvfx-lab-openbao",
     configuration: (node) => `${GVFX_COMMAND} lab exec ${node} -- ls -l /etc/nomad.d`,
-    onLegacy: (words) => `${GVFX_COMMAND} lab exec legacy -- sh -c '${words}'`,
+    onLegacy: (words) => `${GVFX_COMMAND} lab exec legacy -- sh -c ${quoteShellWord(words)}`,
     vaultName: "OpenBao",
   };
 }

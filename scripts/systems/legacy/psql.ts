@@ -1,5 +1,5 @@
 /** Scripts that run psql on the legacy host. */
-import { quoteShellWord } from "../../../contracts/shell";
+import { hereDocument, quoteShellWord } from "../../../contracts/shell";
 import { IMPORT_LOGIN_SHELL_PATH_SCRIPT } from "./shell";
 import { isDryRun } from "../../command/write-guard";
 
@@ -9,7 +9,7 @@ const SESSION_OPTIONS =
 
 /** Wraps a script to run in bash with the PATH of the user's login shell, which includes Homebrew's programs. */
 export const wrapInBash = (body: string): string =>
-  `${IMPORT_LOGIN_SHELL_PATH_SCRIPT}\nbash <<'GVFX_END_OF_BASH'\nset -euo pipefail\n${body}\nGVFX_END_OF_BASH`;
+  `${IMPORT_LOGIN_SHELL_PATH_SCRIPT}\nbash ${hereDocument("GVFX_END_OF_BASH", `set -euo pipefail\n${body}`)}`;
 
 export const PSQL_COMMAND = "psql -XAtqw -v ON_ERROR_STOP=1 -v VERBOSITY=terse";
 
@@ -24,7 +24,7 @@ export const libpqExportCommand = (variables: string): string =>
   `export ${variables} PGOPTIONS=${quoteShellWord(sessionOptions())} PGCLIENTENCODING=UTF8 PGCONNECT_TIMEOUT=15`;
 
 export const buildPsqlScript = (variables: string, sql: string): string =>
-  `${libpqExportCommand(variables)}\n${PSQL_COMMAND} <<'GVFX_END_OF_SQL'\n${sql}\nGVFX_END_OF_SQL`;
+  `${libpqExportCommand(variables)}\n${PSQL_COMMAND} ${hereDocument("GVFX_END_OF_SQL", sql)}`;
 
 /** Queries a database from the legacy host. @param url postgres://… */
 export const buildSqlQueryScript = (url: string, sql: string): string =>

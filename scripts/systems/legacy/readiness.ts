@@ -1,5 +1,5 @@
 /** Read-only checks that the legacy host supports every operation that the migration to Nomad will run on it. */
-import { quoteShellWord } from "../../../contracts/shell";
+import { pathOperand, quoteShellWord, sh, shellCode } from "../../../contracts/shell";
 import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
 import { LOGIN_ENVIRONMENT_SCRIPT, markReadOnly, type ScriptRunner } from "./shell";
 import { DATABASE_WRITER_PROCESSES, type HostStatus } from "./types";
@@ -29,7 +29,10 @@ export async function findReadinessProblems(
   const probes = [...inSession, ...inLogin];
   const tests = (some: readonly Probe[]): string =>
     some
-      .map((probe) => `if (${probe.test}) </dev/null >/dev/null 2>&1; then echo ok ${probes.indexOf(probe)}; fi`)
+      .map(
+        (probe) =>
+          sh`if (${shellCode(probe.test)}) </dev/null >/dev/null 2>&1; then echo ok ${probes.indexOf(probe)}; fi`,
+      )
       .join("\n");
   const lines = await markReadOnly(run)(
     `(\n${PROCESS_INSPECTION_SHELL_FUNCTIONS}\n${tests(inSession)}\n)\n${LOGIN_ENVIRONMENT_SCRIPT}\nload_login_environment\n${tests(inLogin)}`,
@@ -65,7 +68,7 @@ function inspectionProbes({ writers }: HostStatus): Probe[] {
 }
 
 const fileProbe = (path: string): Probe => ({
-  test: `file=$(target_of ${quoteShellWord(path)}); [ ! -e "$file" ] || { [ -w "$file" ] && [ -w "$(dirname "$file")" ] && [ -w "$(dirname ${quoteShellWord(path)})" ]; }`,
+  test: sh`file=$(target_of ${pathOperand(path)}); [ ! -e "$file" ] || { [ -w "$file" ] && [ -w "$(dirname "$file")" ] && [ -w "$(dirname ${pathOperand(path)})" ]; }`,
   problem: `the SSH user may not replace ${path} in the legacy checkout. Fix: make the file and its directory writable for that user`,
 });
 

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { loadShellScript } from "../../../constructs/shell-script";
-import { quoteShellWord } from "../../../contracts/shell";
+import { hereDocument, pathOperand, quoteShellWord, sh, shellCode } from "../../../contracts/shell";
 import type { Duration } from "../../../contracts/units";
 import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
 import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT_SCRIPT, wrapInLoginEnvironment } from "./shell";
@@ -29,10 +29,7 @@ export function buildHostInspectionScript(
   return [
     PROCESS_INSPECTION_SHELL_FUNCTIONS,
     loadShellScript("scripts/systems/legacy/inspect-host.sh", { VARIABLE_NAMES: variables.join("|") }).trimEnd(),
-    ...writers.flatMap(({ name, pidFile, program }) => [
-      `running ${name} ${quoteShellWord(pidFile)}`,
-      `others ${name} ${quoteShellWord(program)}`,
-    ]),
+    ...writers.flatMap(({ name, pidFile, program }) => [sh`running ${name} ${pidFile}`, sh`others ${name} ${program}`]),
   ].join("\n");
 }
 
@@ -67,17 +64,17 @@ export function buildReplaceFileScript(
   text: Buffer,
   { expected, backup }: { readonly expected: string; readonly backup?: string },
 ): string {
-  return `${BASE_SHELL_FUNCTIONS}
+  const kept = backup === undefined ? undefined : pathOperand(backup);
+  const keep = kept && sh`if [ ! -e ${kept} ]; then cp -p "$file" ${kept}.new; mv ${kept}.new ${kept}; fi`;
+  return sh`${shellCode(BASE_SHELL_FUNCTIONS)}
 set -eu
-file=$(target_of ${quoteShellWord(path)})
-[ "$(sum <"$file")" = ${expected} ] || { echo "${path} was changed by someone else in the meantime" >&2; exit 3; }
-${backup === undefined ? "" : `if [ ! -e ${quoteShellWord(backup)} ]; then cp -p "$file" ${quoteShellWord(`${backup}.new`)}; mv ${quoteShellWord(`${backup}.new`)} ${quoteShellWord(backup)}; fi`}
+file=$(target_of ${pathOperand(path)})
+[ "$(sum <"$file")" = ${expected} ] || { printf '%s\\n' "${path} was changed by someone else in the meantime" >&2; exit 3; }
+${shellCode(keep ?? "")}
 new=$(mktemp "$file.XXXXXX")
 trap 'rm -f "$new"' EXIT
 cp -p "$file" "$new"
-base64 --decode >"$new" <<'GVFX_END_OF_TEXT'
-${text.toString("base64").replace(/.{76}/g, "$&\n")}
-GVFX_END_OF_TEXT
+base64 --decode >"$new" ${shellCode(hereDocument("GVFX_END_OF_TEXT", text.toString("base64").replace(/.{76}/g, "$&\n")))}
 [ "$(sum <"$new")" = ${createHash("sha256").update(text).digest("hex")} ] || { echo "$file is unchanged: its new content was not written completely. Fix: free disk space" >&2; exit 1; }
 sync
 mv -f "$new" "$file"`;
@@ -90,7 +87,7 @@ mv -f "$new" "$file"`;
 export function buildReadEnvValuesScript(path: string, keys: readonly string[]): string {
   const inner =
     'set -a; . "./$1" >/dev/null 2>&1; shift; for key; do if [ -n "${!key+x}" ]; then echo "value $key $(printf %s "${!key}" | base64 | tr -d "\\n")"; fi; done';
-  return `if [ -f ${quoteShellWord(path)} ]; then env -i HOME="$HOME" PATH="$PATH" bash -c ${quoteShellWord(inner)} _ ${[path, ...keys].map(quoteShellWord).join(" ")} </dev/null; fi`;
+  return sh`if [ -f ${path} ]; then env -i HOME="$HOME" PATH="$PATH" bash -c ${inner} _ ${path} ${keys} </dev/null; fi`;
 }
 
 /**
@@ -109,19 +106,19 @@ export function buildStopProcessScript({
   readonly grace: Duration;
 }): string {
   const tenths = Math.ceil(grace.seconds * 10);
-  return `${BASE_SHELL_FUNCTIONS}
-${LOGIN_ENVIRONMENT_SCRIPT}
-file=${quoteShellWord(pidFile)}
+  const stop =
+    command === undefined
+      ? 'kill -TERM "$pid"'
+      : sh`${shellCode(wrapInLoginEnvironment(command))} >/dev/null || { printf '%s\\n' "${command} exited with status $?" >&2; exit 1; }`;
+  return sh`${shellCode(BASE_SHELL_FUNCTIONS)}
+${shellCode(LOGIN_ENVIRONMENT_SCRIPT)}
+file=${pathOperand(pidFile)}
 pid=$(pid_in "$file"); [ -n "$pid" ] || exit 0
 args=$(args_of "$pid") || exit 0
-case "$args" in *${quoteShellWord(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
+case "$args" in *${program}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
 # Waits until the process has exited, or its PID has been reused.
 gone() { n=0; while now=$(args_of "$pid") && [ "$now" = "$args" ]; do n=$((n + 1)); [ "$n" -le "$1" ] || return 1; sleep 0.1; done; }
-${
-  command === undefined
-    ? 'kill -TERM "$pid"'
-    : `${wrapInLoginEnvironment(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} exited with status $?" >&2; exit 1; }`
-}
+${shellCode(stop)}
 gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args\\") is still running after SIGKILL" >&2; exit 4; }; }
 # Remove the PID file, because another process may soon reuse the PID.
 if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;

@@ -3,11 +3,9 @@
  * own scripts.
  */
 import { loadShellScript } from "../../../constructs/shell-script";
-import { quoteShellWord } from "../../../contracts/shell";
+import { hereDocument, pathOperand, quoteShellWord } from "../../../contracts/shell";
 import { allowInDryRun } from "../../command/write-guard";
 
-/** Here-document delimiter, chosen not to match any line of an env file. */
-const HEREDOC_DELIMITER = "GVFX_END_OF_SCRIPT";
 /**
  * Time allowed for the login shell's startup files. They take a second or two, but hang if they wait for a terminal.
  */
@@ -33,13 +31,14 @@ export const markReadOnly =
     allowInDryRun("read", () => run(script));
 
 export function wrapToRunInCheckout(checkout: string, body: string): string {
+  const script = [
+    '[ ! -d "/run/user/$(id -u)" ] || export XDG_RUNTIME_DIR="${XDG_RUNTIME_DIR:-/run/user/$(id -u)}"',
+    `cd ${quoteShellWord(pathOperand(checkout))} || exit 1`,
+    body,
+  ].join("\n");
   return [
     'as_login() { if [ "$(id -u)" -eq 0 ] && [ -n "${SUDO_USER:-}" ]; then sudo -n -H -u "$SUDO_USER" sh -s; else sh -s; fi; }',
-    `as_login <<'${HEREDOC_DELIMITER}'`,
-    '[ ! -d "/run/user/$(id -u)" ] || export XDG_RUNTIME_DIR="${XDG_RUNTIME_DIR:-/run/user/$(id -u)}"',
-    `cd ${quoteShellWord(checkout)} || exit 1`,
-    body,
-    HEREDOC_DELIMITER,
+    `as_login ${hereDocument("GVFX_END_OF_SCRIPT", script)}`,
     "exit $?",
     "",
   ].join("\n");

@@ -3,7 +3,6 @@
  * needs no network, and changes no file that Git tracks (docs/decisions/0040-legacy-worker-guard.md).
  */
 import { loadShellScript } from "../../../constructs/shell-script";
-import { quoteShellWord } from "../../../contracts/shell";
 import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";
 import { DATABASE_WRITER_ENTRY_FILES } from "./types";
 
@@ -73,7 +72,7 @@ export interface WorkerGuard {
 export const buildRemoveWorkerGuardScript = (): string =>
   `${BASE_SHELL_FUNCTIONS}\n${loadShellScript("scripts/systems/legacy/worker-guard-remove.sh", {
     FOLDER,
-    EXCLUDE_PATTERN: quoteShellWord(EXCLUDE_PATTERN),
+    EXCLUDE_PATTERN,
   })}`;
 
 /**
@@ -101,7 +100,7 @@ export function createWorkerGuard(runInCheckout: ScriptRunner, gvfx: string): Wo
       const script = loadShellScript("scripts/systems/legacy/worker-guard-install.sh", {
         FOLDER,
         REFUSED_STATUS,
-        ...Object.fromEntries(Object.entries(texts).map(([name, text]) => [name, quoteShellWord(text)])),
+        ...texts,
       });
       const lines = await runInCheckout([BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT_SCRIPT, script].join("\n"));
       if (!lines.includes("checked")) throw new Error("the legacy host did not finish testing the worker guard");

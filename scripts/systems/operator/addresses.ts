@@ -1,5 +1,6 @@
 /** Resolves the addresses of Consul, Nomad and Vault from the environment file and the CLIs' standard variables. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
+import { quoteIfNeeded } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import type { ProcessEnvVariables } from "../../command/io";
 import { readBooleanVariable, readTrimmedEnvVariable, throwInvalidVariableError } from "../client-variables";
@@ -83,7 +84,7 @@ export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: 
     throwInvalidVariableError(
       "NOMAD_ADDR",
       "is not an https:// address, and the platform's Nomad accepts only TLS",
-      `unset it, or export NOMAD_ADDR=${nomad.address}`,
+      `unset it, or export NOMAD_ADDR=${quoteIfNeeded(nomad.address)}`,
     );
   const region = readTrimmedEnvVariable(variables, "NOMAD_REGION");
   if (region && region !== nomad.region)

@@ -1,5 +1,5 @@
 /** The troubleshooting commands that messages suggest to the operator of a real (non-lab) environment. */
-import { quoteShellWord } from "../../../contracts/shell";
+import { quoteIfNeeded, sh } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { jobEvalCommand, allocStopCommand } from "../nomad/dead-allocations";
@@ -8,11 +8,12 @@ import type { SuggestedCommandLines } from "../connection";
 export function createOperatorCommandHints(env: Environment): SuggestedCommandLines {
   const gvfx = gvfxInvocation(env.name);
   const { namespace, configDir } = env.nomad;
-  const on = (name: string, command: string): string => {
+  // The command is quoted twice, because the node's shell parses it again.
+  const on = (name: string, ...command: readonly string[]): string => {
     const node = env.nodes.find((one) => one.name === name);
     if (!node) return `${gvfx} doctor`;
     const { user, host = node.tailnetAddress, port } = node.ssh;
-    return `ssh -p ${port} ${user}@${host} ${command}`;
+    return sh`ssh -p ${port} ${user}@${host} ${command.map(quoteIfNeeded)}`;
   };
   const { ssh, tailnetAddress } = env.legacy.host;
   return {
@@ -26,12 +27,12 @@ export function createOperatorCommandHints(env: Environment): SuggestedCommandLi
     allocation: (_job, id) => `nomad alloc logs -stderr -namespace ${namespace} ${id.slice(0, 8)}`,
     evaluation: (job) => jobEvalCommand(namespace, job),
     reschedule: (allocation) => allocStopCommand(namespace, allocation),
-    machine: (name, unit = "nomad") => on(name, `sudo journalctl --unit ${unit} --lines 100`),
+    machine: (name, unit = "nomad") => on(name, "sudo", "journalctl", "--unit", unit, "--lines", "100"),
     consul: () => `${gvfx} doctor`,
     vault: `${gvfx} doctor`,
     sealed: "docs/runbooks/vault-sealed.md",
-    configuration: (node) => on(node, `ls -l ${configDir}`),
-    onLegacy: (words) => `ssh -p ${ssh.port} ${ssh.user}@${ssh.host ?? tailnetAddress} ${quoteShellWord(words)}`,
+    configuration: (node) => on(node, "ls", "-l", configDir),
+    onLegacy: (words) => sh`ssh -p ${ssh.port} ${ssh.user}@${ssh.host ?? tailnetAddress} '${words}'`,
     vaultName: "Vault",
   };
 }

@@ -18,6 +18,7 @@ import { terraformBinary } from "./binary";
 import { planConfiguration } from "./configuration";
 import { clearRemovedBlocks, describeKeptTags, isDeviceTagsAddress, planKeepingDeviceTags } from "./device-tags";
 import { requireExistingState } from "../../../constructs/state/former-states";
+import { sh } from "../../../contracts/shell";
 import { createHcpRunWaitReasonLogger } from "./hcp-run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
 import { CommandInterrupted } from "../../command/errors";
@@ -109,7 +110,7 @@ export class Terraform {
 
   /** Returns the command line that runs Terraform in a stack's folder, for messages. */
   commandIn(stack: PlatformOrLabStackId): string {
-    return `${terraformBinary()} -chdir=${this.folder(stack)}`;
+    return sh`${terraformBinary()} -chdir=${this.folder(stack)}`;
   }
 
   /** Synthesizes the stacks from the current environment and its files. Later plans must have this configuration. */

@@ -2,7 +2,7 @@
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { STREAM_FILES, STREAM_SNAPSHOT_PATHS, STREAMS_FOLDER } from "../../../../contracts/backup-stream";
 import { JOBS } from "../../../../contracts/services";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteIfNeeded, quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
 import { RESTORE_STATE_FILE } from "../plan/node-facts";
 import { buildOpenRepositoryCommands, buildResticSecretFiles, type ResticRepository } from "../node/repository";
@@ -47,7 +47,7 @@ export interface ResticSnapshotPath {
 /** Returns a script that writes a snapshot to standard output as a tar archive. */
 export function buildDumpSnapshotScript(repository: ResticRepository, { id, path = "/" }: ResticSnapshotPath): string {
   return wrapRemoteShellScript(
-    `${buildOpenRepositoryCommands(repository)}\nread_repository dump --archive tar ${id} ${path}`,
+    sh`${shellCode(buildOpenRepositoryCommands(repository))}\nread_repository dump --archive tar ${id} ${path}`,
     buildResticSecretFiles(repository),
   );
 }
@@ -70,7 +70,7 @@ export function buildRestoreSnapshotScript(
     `container=gvfx-restore-restic-$$
 mkdir -p ${quoteShellWord(into)}
 ${buildOpenRepositoryCommands(repository, `--name "$container" --volume ${quoteShellWord(into)}:/restore`)}
-read_repository restore ${id} --target /restore ${path ? `--include ${path} ` : ""}>/dev/null &
+read_repository restore ${quoteIfNeeded(id)} --target /restore ${path ? sh`--include ${path} ` : ""}>/dev/null &
 running=$!
 ticks=0
 while kill -0 "$running" 2>/dev/null; do
@@ -106,15 +106,15 @@ export function buildTarLiveBackupStreamScript(
   const replaced = `a new base backup replaced the continuous backup (WAL stream) in ${live} after this restore point was chosen. Fix: repeat the command`;
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/fetch/archive-live-stream.sh", {
-      LIVE_FOLDER: quoteShellWord(live),
-      BASE_FILE: quoteShellWord(`${live}/${STREAM_FILES.base}`),
-      BASE_ID: quoteShellWord(base),
-      REPLACED_MESSAGE: quoteShellWord(replaced),
+      LIVE_FOLDER: live,
+      BASE_FILE: `${live}/${STREAM_FILES.base}`,
+      BASE_ID: base,
+      REPLACED_MESSAGE: replaced,
       IDENTITY_FILE: identity,
       MARK_FILE: mark,
       WAL_FOLDER: wal,
       OBJECTS_FOLDER: objects,
-      PIPE_TO_UNPACK: into === undefined ? "" : `| (${buildUntarCommand(into)})`,
+      PIPE_TO_UNPACK: shellCode(into === undefined ? "" : `| (${buildUntarCommand(into)})`),
     }),
     {},
     '[ -z "${work:-}" ] || rm -rf "$work"',

@@ -2,7 +2,7 @@
  * The per-node restore lock, which keeps concurrent runs from removing each other's work. The lock is a folder in the
  * node's volumesRoot, containing one file named after the owning run's id.
  */
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteIfNeeded, quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
 import { RESTORE_CONTAINER_LABEL, wrapRemoteShellScript, SECRETS_FOLDER_PREFIX } from "./shell";
 import type { RestoreProblem, RestoreLockOwner } from "../types";
 
@@ -44,7 +44,7 @@ export function describeHeldRestoreLock(
   if (!owner)
     return {
       what: `another restore on ${node} is starting or finishing, or was interrupted as it started`,
-      fix: `run this again; if it persists, on ${node}: rmdir ${folder}`,
+      fix: `run this again; if it persists, on ${node}: rmdir ${quoteIfNeeded(folder)}`,
     };
   const { run, host, since } = owner;
   return {
@@ -73,17 +73,18 @@ export function buildAcquireLockScript({ id, owner, takenOver }: RestoreRun, who
   const take =
     takenOver === undefined
       ? ""
-      : `if [ -e "$owner/${takenOver}" ]; then
-${removeRunResourcesCommands(takenOver)}
+      : sh`if [ -e "$owner/${takenOver}" ]; then
+${shellCode(removeRunResourcesCommands(takenOver))}
 fi
 `;
-  return wrapRemoteShellScript(`owner=${quoteShellWord(owner)}
-${take}if ${takenOver === undefined ? "" : `mv "$owner/${takenOver}" "$owner/${id}" 2>/dev/null || `}problem=$(mkdir "$owner" 2>&1); then
-  printf '%s\\n' ${quoteShellWord(who)} >"$owner/${id}"
+  const rename = takenOver === undefined ? "" : sh`mv "$owner/${takenOver}" "$owner/${id}" 2>/dev/null || `;
+  return wrapRemoteShellScript(sh`owner=${owner}
+${shellCode(take)}if ${shellCode(rename)}problem=$(mkdir "$owner" 2>&1); then
+  printf '%s\\n' ${who} >"$owner/${id}"
   echo ${LOCK_ACQUIRED_OUTPUT}
 else
   [ -d "$owner" ] || fail "the restore lock cannot be created on this node: $problem"
-  ${PRINT_LOCK_OWNER_SCRIPT}
+  ${shellCode(PRINT_LOCK_OWNER_SCRIPT)}
 fi`);
 }
 
@@ -95,7 +96,7 @@ export function buildReleaseLockScript({ id, owner }: RestoreRun): string {
 }
 
 function removeRunResourcesCommands(run: string): string {
-  return `docker ps --all --quiet --filter label=${RESTORE_CONTAINER_LABEL}=${run} | xargs -r docker rm --force >/dev/null
+  return sh`docker ps --all --quiet --filter label=${RESTORE_CONTAINER_LABEL}=${run} | xargs -r docker rm --force >/dev/null
 rm -rf ${SECRETS_FOLDER_PREFIX}${run}.*`;
 }
 

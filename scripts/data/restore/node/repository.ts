@@ -1,6 +1,6 @@
 /** Shell code that runs restic on a node, in the platform's restic image. */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteShellWord, shellCode } from "../../../../contracts/shell";
 import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../../contracts/backup";
 import { JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
@@ -83,11 +83,11 @@ export function buildOpenRepositoryCommands(repository: ResticRepository, mount 
   const writable =
     place.kind === "local" ? `[ -w ${quoteShellWord(`${place.volumesRoot}/${hostVolume(JOBS.backup)}`)} ]` : "true";
   return loadShellScript("scripts/data/restore/node/open-repository.sh", {
-    RUN_RESTIC: resticDockerCommand(repository, "restic", mount),
-    IS_WRITABLE: writable,
+    RUN_RESTIC: shellCode(resticDockerCommand(repository, "restic", mount)),
+    IS_WRITABLE: shellCode(writable),
     LOCK_WAIT_SECONDS,
-    IMAGE: quoteShellWord(repository.image),
-    PULL_IMAGE: buildPullImageCommand(repository.image),
-    FAIL_WITH_RESTIC_ERROR: FAIL_WITH_RESTIC_ERROR_SCRIPT,
+    IMAGE: repository.image,
+    PULL_IMAGE: shellCode(buildPullImageCommand(repository.image)),
+    FAIL_WITH_RESTIC_ERROR: shellCode(FAIL_WITH_RESTIC_ERROR_SCRIPT),
   });
 }

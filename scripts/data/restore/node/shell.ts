@@ -3,7 +3,7 @@
  * command line.
  */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { hereDocument, quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
 
 /** Contents of secret files, by name. "key" is written to $secrets/key on the node. */
 export type SecretFiles = Readonly<Record<string, string>>;
@@ -30,10 +30,10 @@ const SECRET_DELIMITER = "GVFX_END_OF_SECRET";
 export function wrapRemoteShellScript(body: string, secrets: SecretFiles = {}, cleanUp = ":"): string {
   const files = Object.entries(secrets);
   return loadShellScript("scripts/data/restore/node/node-script.sh", {
-    CLEAN_UP: cleanUp,
-    CREATE_SECRETS_FOLDER: files.length === 0 ? "" : CREATE_SECRETS_FOLDER,
-    WRITE_SECRETS: files.map(([name, content]) => writeSecretCommand(name, content)).join("\n"),
-    BODY: body,
+    CLEAN_UP: shellCode(cleanUp),
+    CREATE_SECRETS_FOLDER: shellCode(files.length === 0 ? "" : CREATE_SECRETS_FOLDER),
+    WRITE_SECRETS: shellCode(files.map(([name, content]) => writeSecretCommand(name, content)).join("\n")),
+    BODY: shellCode(body),
   });
 }
 
@@ -42,7 +42,7 @@ export function wrapRemoteShellScript(body: string, secrets: SecretFiles = {}, c
  * a newline.
  */
 function writeSecretCommand(name: string, content: string): string {
-  return `base64 -d >"$secrets/${name}" <<'${SECRET_DELIMITER}'\n${Buffer.from(content).toString("base64")}\n${SECRET_DELIMITER}`;
+  return sh`base64 -d >"$secrets/${name}" ` + hereDocument(SECRET_DELIMITER, Buffer.from(content).toString("base64"));
 }
 
 /**

@@ -1,6 +1,6 @@
 /** The read-only script that inspects a node before a restore, and the parser for its output. */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteShellWord, shellCode } from "../../../../contracts/shell";
 import { LOCAL_REPOSITORY, BACKUP_MOUNT } from "../../../../contracts/backup";
 import { JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
@@ -74,20 +74,20 @@ export const LIST_VOLUME_PROCESSES_SHELL_FUNCTION = `users_of() {
 export function buildInspectNodeScript(volumesRoot: string, images: readonly string[]): string {
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/plan/inspect-node.sh", {
-      VOLUMES_ROOT: quoteShellWord(volumesRoot),
-      PROGRAMS: REQUIRED_PROGRAMS.join(" "),
-      REPOSITORY_CONFIG: quoteShellWord(`${resticRepositoryFolder(volumesRoot)}/config`),
-      DEFINE_USERS_OF: LIST_VOLUME_PROCESSES_SHELL_FUNCTION,
-      VOLUMES: RESTORED_VOLUMES.map(quoteShellWord).join(" "),
-      IMAGES: images.map(quoteShellWord).join(" "),
+      VOLUMES_ROOT: volumesRoot,
+      PROGRAMS: REQUIRED_PROGRAMS,
+      REPOSITORY_CONFIG: `${resticRepositoryFolder(volumesRoot)}/config`,
+      DEFINE_USERS_OF: shellCode(LIST_VOLUME_PROCESSES_SHELL_FUNCTION),
+      VOLUMES: RESTORED_VOLUMES,
+      IMAGES: images,
       RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
       STATE_FILE: RESTORE_STATE_FILE,
-      PRINT_RECORD: PRINT_RESTORE_RECORD_SCRIPT,
-      PRINT_UNFINISHED_SWAPS: PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT,
+      PRINT_RECORD: shellCode(PRINT_RESTORE_RECORD_SCRIPT),
+      PRINT_UNFINISHED_SWAPS: shellCode(PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT),
       BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
       UNDONE: UNDONE_RESTORE_FOLDER_INFIX,
-      LOCK_FOLDER: quoteShellWord(restoreLockFolder(volumesRoot)),
-      PRINT_LOCK_OWNER: PRINT_LOCK_OWNER_SCRIPT,
+      LOCK_FOLDER: restoreLockFolder(volumesRoot),
+      PRINT_LOCK_OWNER: shellCode(PRINT_LOCK_OWNER_SCRIPT),
       CONTAINER_LABEL: RESTORE_CONTAINER_LABEL,
     }),
   );

@@ -10,7 +10,7 @@ import {
 } from "../../../../contracts/backup-stream";
 import { ProblemError } from "../../../../contracts/problem";
 import { JOBS } from "../../../../contracts/services";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteShellWord, sh } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
 import { parseClockStep } from "./clock-step";
 import { resticRepositoryFolder } from "../plan/node-facts";
@@ -82,8 +82,8 @@ export function buildPrintManifestsScript(
   volumesRoot: string,
   ids: readonly string[],
 ): string {
-  const dump = `cd "$(mktemp -d)"
-printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
+  const dump = sh`cd "$(mktemp -d)"
+printf '%s\\n' ${ids} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
 for id in *; do printf '%s %s\\n' "$id" "$(tr -d '\\n' <"$id")"; done
 rm -r "$PWD"`;
   const store = `mkdir "$cache" 2>/dev/null || true

@@ -1,7 +1,7 @@
 /** Scripts that swap restored volumes in and out by renaming them. Each can be rerun after an interruption. */
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
 import { backupStreamExtractionFolder } from "../fetch/fetch";
 import {
   PRE_RESTORE_FOLDER_INFIX,
@@ -77,10 +77,10 @@ done`);
 export function buildSwapVolumesScript(volumesRoot: string, folder: string, stamp: string): string {
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/swap/swap.sh", {
-      VOLUMES_ROOT: quoteShellWord(volumesRoot),
-      RESTORE_FOLDER: quoteShellWord(folder),
-      VOLUMES: QUOTED_VOLUME_NAMES,
-      STAMP: quoteShellWord(stamp),
+      VOLUMES_ROOT: volumesRoot,
+      RESTORE_FOLDER: folder,
+      VOLUMES: RESTORED_VOLUMES,
+      STAMP: stamp,
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
       STATE_FILE: RESTORE_STATE_FILE,
       BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
@@ -95,8 +95,8 @@ export function buildSwapVolumesScript(volumesRoot: string, folder: string, stam
  */
 function selectUndoCommands(volumesRoot: string): string {
   return loadShellScript("scripts/data/restore/swap/select-undo.sh", {
-    VOLUMES_ROOT: quoteShellWord(volumesRoot),
-    VOLUMES: QUOTED_VOLUME_NAMES,
+    VOLUMES_ROOT: volumesRoot,
+    VOLUMES: RESTORED_VOLUMES,
     RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
     STAMP_FILE: SWAP_TIMESTAMP_FILE,
     UNDO_FILE: UNDO_IN_PROGRESS_MARKER_FILE,
@@ -120,9 +120,9 @@ export function buildUndoPrecheckScript(volumesRoot: string): string {
 export function buildUndoSwapScript(volumesRoot: string, moment: string): string {
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/swap/undo.sh", {
-      SELECT_UNDO: selectUndoCommands(volumesRoot),
-      VOLUMES: QUOTED_VOLUME_NAMES,
-      UNDO_STAMP: quoteShellWord(moment),
+      SELECT_UNDO: shellCode(selectUndoCommands(volumesRoot)),
+      VOLUMES: RESTORED_VOLUMES,
+      UNDO_STAMP: moment,
       STAMP_FILE: SWAP_TIMESTAMP_FILE,
       UNDO_FILE: UNDO_IN_PROGRESS_MARKER_FILE,
       BEFORE_RESTORE: PRE_RESTORE_FOLDER_INFIX,
@@ -141,13 +141,13 @@ export function buildDiscardOldDataScript(
   what: "all" | "beside" = "all",
   action: "remove" | "list" = "remove",
 ): string {
-  const discard = (path: string): string =>
-    action === "list" ? `echo "would remove ${path}"` : `rm -rf "${path}"\necho "removed ${path}"`;
+  const discard = (variable: string): string =>
+    action === "list" ? sh`echo "would remove $${variable}"` : sh`rm -rf "$${variable}"\necho "removed $${variable}"`;
   const aside = `for volume in ${QUOTED_VOLUME_NAMES}; do
   for old in "$root/$volume${PRE_RESTORE_FOLDER_INFIX}"* "$root/$volume${UNDONE_RESTORE_FOLDER_INFIX}"*; do
     [ -d "$old" ] || continue
     [ -d "$root/$volume" ] || fail "$root/$volume is missing, so $old may be the only copy of the data: nothing more was removed"
-    ${discard("$old")}
+    ${discard("old")}
   done
 done
 `;
@@ -156,7 +156,7 @@ half=$(${PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT.replaceAll("\n", "; ")})
 [ -z "$half" ] || fail "a restore on this node left the volumes partly swapped ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
   [ -f "$folder/${RESTORE_STATE_FILE}" ] || continue
-  ${discard("$folder")}
+  ${discard("folder")}
 done`);
 }
 

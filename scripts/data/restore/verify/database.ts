@@ -5,7 +5,7 @@ import {
   NO_CHECKSUMS_NOTE,
 } from "../../../../constructs/jobs/postgres-integrity";
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
 import { buildPostgresContainerLookupScript } from "../../../systems/platform-postgres";
 import { parseFingerprint } from "./fingerprint";
 import type { DatabaseVerificationResult } from "../operations";
@@ -16,6 +16,7 @@ import {
   SERVER_IDENTITY_SQL,
   TABLE_FINGERPRINTS_SQL,
 } from "../../../../contracts/fingerprint-sql";
+import { DATABASE_URI_SQL, quoteSqlLiteral } from "../../../../contracts/sql";
 import type { WalReplayEnd } from "./wal-replay";
 
 /**
@@ -58,10 +59,10 @@ const POSTGRES_SETTINGS = [
 const REMOVE_STDERR_FILE = '[ -z "${complaints:-}" ] || rm -f "$complaints"';
 
 const psqlCommand = (sql: string, database: string, container: string, onError = "fail"): string =>
-  `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only ` +
-  `--no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || ${onError} "the query of Postgres failed: ` +
-  `$(head -n 2 "$complaints" | tr '\\n' ' ')"
-${sql}GVFX_END_OF_SQL`;
+  sh`docker exec -i ${shellCode(container)} psql --username=postgres --dbname=${shellCode(database)} --no-psqlrc \
+--quiet --tuples-only --no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || ${onError} "the query of Postgres failed: \
+$(head -n 2 "$complaints" | tr '\\n' ' ')"
+${shellCode(sql)}GVFX_END_OF_SQL`;
 
 /**
  * Returns shell code that prints the row count and hash of each table in every database of a running Postgres server.
@@ -69,15 +70,17 @@ ${sql}GVFX_END_OF_SQL`;
  * @param onError shell function to call with the error message if a table query fails
  */
 function fingerprintCommands(container: string, convexDatabase: string, onError?: string): string {
+  const listDatabases =
+    `select datname = ${quoteSqlLiteral(convexDatabase)}, ${DATABASE_URI_SQL} ` +
+    "from pg_database where datallowconn and not datistemplate";
   return (
     `complaints=$(mktemp)
 ${psqlCommand(SERVER_IDENTITY_SQL, "postgres", container)}
 databases=$(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet ` +
-    `--tuples-only --no-align --command 'select datname from pg_database where datallowconn ` +
-    `and not datistemplate') || fail "Postgres did not list its databases"
-while IFS= read -r database; do
+    `--tuples-only --no-align --command ${quoteShellWord(listDatabases)}) || fail "Postgres did not list its databases"
+while IFS='|' read -r is_convex database; do
   ${psqlCommand(TABLE_FINGERPRINTS_SQL, '"$database"', container, onError)}
-  [ "$database" != ${quoteShellWord(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container, onError)}
+  [ "$is_convex" = f ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container, onError)}
 done <<GVFX_END_OF_DATABASES
 $databases
 GVFX_END_OF_DATABASES`
@@ -102,23 +105,23 @@ export function buildVerifyDatabaseScript(
   end?: WalReplayEnd,
 ): string {
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];
-  const settings = [...POSTGRES_SETTINGS, ...target].map((setting) => `-c ${setting}`).join(" ");
+  const settings = [...POSTGRES_SETTINGS, ...target].flatMap((setting) => ["-c", setting]);
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/verify/verify-database.sh", {
-      PG_HBA_RULE: quoteShellWord(PG_HBA_RULE),
-      STANDBY_SIGNAL: quoteShellWord(`${volume}/pgdata/standby.signal`),
-      RECOVERY_SIGNAL: quoteShellWord(`${volume}/pgdata/recovery.signal`),
+      PG_HBA_RULE,
+      STANDBY_SIGNAL: `${volume}/pgdata/standby.signal`,
+      RECOVERY_SIGNAL: `${volume}/pgdata/recovery.signal`,
       REFUSED_PREFIX: POSTGRES_START_FAILURE_PREFIX,
-      RUN_LABEL: DOCKER_RUN_LABEL_OPTION,
+      RUN_LABEL: shellCode(DOCKER_RUN_LABEL_OPTION),
       PGDATA,
       POSTGRES_MOUNT,
-      VOLUME: quoteShellWord(volume),
-      IMAGE: quoteShellWord(image),
+      VOLUME: volume,
+      IMAGE: image,
       SETTINGS: settings,
       START_TIMEOUT_SECONDS,
-      PRINT_FINGERPRINT: fingerprintCommands('"$container"', convexDatabase, "unreadable"),
-      CHECK_RELATIONS: quoteShellWord(CHECK_RELATIONS_SCRIPT),
-      CHECK_PAGES: quoteShellWord(CHECK_PAGES_SCRIPT),
+      PRINT_FINGERPRINT: shellCode(fingerprintCommands('"$container"', convexDatabase, "unreadable")),
+      CHECK_RELATIONS: CHECK_RELATIONS_SCRIPT,
+      CHECK_PAGES: CHECK_PAGES_SCRIPT,
     }),
     {},
     `${REMOVE_STDERR_FILE}; [ -z "\${container:-}" ] || docker rm --force "$container"; [ -z "\${hba:-}" ] || rm -rf "$hba"`,

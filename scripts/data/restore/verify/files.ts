@@ -2,7 +2,7 @@
  * Verifies restored files against the backup's manifests: sizes and hashes must match, and no file may be missing or
  * extra.
  */
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteShellWord, sh } from "../../../../contracts/shell";
 import { createHash, type Hash } from "node:crypto";
 import { z } from "zod";
 import {
@@ -48,9 +48,9 @@ export function buildReadFileScript(path: string): string {
  */
 export function buildHashFilesScript(folder: string, algorithm: HashAlgorithm = "sha256"): string {
   return wrapRemoteShellScript(
-    `[ -d ${quoteShellWord(folder)} ] || return 0
+    sh`[ -d ${folder} ] || return 0
 work=$(mktemp -d)
-cd ${quoteShellWord(folder)}
+cd ${folder}
 find . ! -type d ! -type f -printf 'other\\t%P\\n'
 find . -type f -printf '%s\\t%P\\n' >"$work/sizes"
 find . -type f -print0 | xargs -0 -r -P 2 -n 32 ${algorithm}sum >"$work/hashes"

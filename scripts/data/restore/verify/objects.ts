@@ -3,7 +3,7 @@
  */
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { OBJECT_STORE_EXECUTABLE } from "../../../../contracts/images";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { shellCode } from "../../../../contracts/shell";
 import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
 
 /** Timeout for MinIO to start. It normally responds within seconds, so a minute indicates an unhealthy machine. */
@@ -49,15 +49,15 @@ export function buildLoadObjectsIntoMinioScript({
   });
   return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/verify/load-objects.sh", {
-      VOLUME: quoteShellWord(volume),
-      SOURCE_FOLDER: quoteShellWord(from),
-      READ_BACK_FOLDER: quoteShellWord(readBack),
-      BUCKETS: quoteShellWord(buckets.join(" ")),
-      RUN_LABEL: DOCKER_RUN_LABEL_OPTION,
-      SERVER_IMAGE: quoteShellWord(serverImage),
-      SERVER_COMMAND: quoteShellWord(MINIO_SERVER_COMMAND),
-      CLIENT_IMAGE: quoteShellWord(clientImage),
-      CLIENT_SCRIPT: quoteShellWord(clientScript),
+      VOLUME: volume,
+      SOURCE_FOLDER: from,
+      READ_BACK_FOLDER: readBack,
+      BUCKETS: buckets.join(" "),
+      RUN_LABEL: shellCode(DOCKER_RUN_LABEL_OPTION),
+      SERVER_IMAGE: serverImage,
+      SERVER_COMMAND: MINIO_SERVER_COMMAND,
+      CLIENT_IMAGE: clientImage,
+      CLIENT_SCRIPT: clientScript,
     }),
     { env: formatDockerEnvFile({ MINIO_ROOT_USER: rootUser, MINIO_ROOT_PASSWORD: rootPassword }) },
     '[ -z "${client:-}" ] || docker rm --force "$client"; [ -z "${server:-}" ] || docker rm --force "$server"',

@@ -9,6 +9,7 @@ import {
 import { ingestedPairs } from "../../../../contracts/markets";
 import { Duration, Size } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
+import { quoteIfNeeded } from "../../../../contracts/shell";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { readNumericWorkerSetting } from "../../../../environments/worker-tuning";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
@@ -208,12 +209,12 @@ export function checkHostVolumesFolderExists(node: ProbedNode, root: string, { f
   if (facts.state === "absent")
     return failedOutcome(
       `${root} does not exist: ${node.holdsData ? "Postgres and the object store keep everything" : "backups are kept"} below it`,
-      `On ${node.name}: mount the disk there (/etc/fstab), or: sudo install -d -m 0755 ${root}`,
+      `On ${node.name}: mount the disk there (/etc/fstab), or: sudo install -d -m 0755 ${quoteIfNeeded(root)}`,
     );
   return facts.isFolder
     ? passedOutcome(root)
     : failedOutcome(
         `${root} is not a folder`,
-        `On ${node.name}: ls -ld ${root}; correct nodes[].volumesRoot in the environment file`,
+        `On ${node.name}: ls -ld ${quoteIfNeeded(root)}; correct nodes[].volumesRoot in the environment file`,
       );
 }

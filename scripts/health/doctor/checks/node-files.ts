@@ -1,6 +1,7 @@
 /** Checks the files on a node that the operator provides instead of a deploy: the gossip key and CA certificates. */
 import type { X509Certificate } from "node:crypto";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
+import { quoteIfNeeded, sh } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
@@ -23,9 +24,12 @@ export function findSecretFileProblem(
 ): CheckOutcome | undefined {
   if (!facts || facts.state === "hidden") return inconclusiveOutcome(`${path} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent") return failedOutcome(`${path} does not exist`, fixIfAbsent);
-  if (facts.isFolder) return failedOutcome(`${path} is a folder`, `sudo rm -r ${path}; ${fixIfAbsent}`);
+  if (facts.isFolder) return failedOutcome(`${path} is a folder`, `sudo rm -r ${quoteIfNeeded(path)}; ${fixIfAbsent}`);
   if ((facts.mode & GROUP_AND_OTHER_PERMISSIONS) !== 0)
-    return failedOutcome(`${path} has mode 0${facts.mode.toString(8)}, and holds a secret`, `sudo chmod 0600 ${path}`);
+    return failedOutcome(
+      `${path} has mode 0${facts.mode.toString(8)}, and holds a secret`,
+      sh`sudo chmod 0600 ${path}`,
+    );
   return undefined;
 }
 
@@ -36,7 +40,7 @@ export function checkGossipKeyFile(
   const path = consul.gossipKeyFile;
   const fix =
     `Copy it from a Consul server or a node that has it: ` +
-    `ssh OTHER sudo cat ${path} | ssh THIS 'sudo sh -c "umask 077; cat >${path}"' ` +
+    sh`ssh OTHER sudo cat ${quoteIfNeeded(path)} | ssh THIS '${sh`sudo sh -c "${sh`umask 077; cat >${path}`}"`}' ` +
     `(one line, base64; the servers have it in their configuration as "encrypt")`;
   const wrong = findSecretFileProblem(path, files.get(path), fix);
   if (wrong) return wrong;

@@ -1,4 +1,5 @@
 /** Checks a node's tailnet address and key, outbound connections, public address and DNS resolvers. */
+import { quoteIfNeeded } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
@@ -103,7 +104,10 @@ export function checkEgressIpOnExchangeAllowlist(
           "no exit node responds; this is expected until the foundation stack has configured one",
           `If foundation has been deployed: on ${node.name}, journalctl -u gvfx-egress -n 20`,
         )
-      : inconclusiveOutcome("no public IP lookup service responded", `On ${node.name}: curl ${addressServices[0]}`);
+      : inconclusiveOutcome(
+          "no public IP lookup service responded",
+          `On ${node.name}: curl ${quoteIfNeeded(addressServices[0])}`,
+        );
   return addresses.includes(publicAddress)
     ? passedOutcome(publicAddress)
     : failedOutcome(

@@ -1,6 +1,7 @@
 /** Checks a node's login, host key, OS and architecture, tools, Docker and clock. */
 import { BlockList, isIP } from "node:net";
 import { compareVersions } from "../../../../contracts/versions";
+import { quoteIfNeeded, sh } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
@@ -14,7 +15,7 @@ export function checkLoginHasRootAccess(node: ProbedNode, { login, root }: NodeF
     ? passedOutcome(`${login}, with root privileges`)
     : failedOutcome(
         `${login} may not use sudo without a password: Nomad and Consul are installed as system services`,
-        `On ${node.name}, as root: echo '${login} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx`,
+        sh`On ${node.name}, as root: echo '${login} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx`,
       );
 }
 
@@ -38,7 +39,7 @@ export function checkPinnedSshHostKey(
     return passedOutcome(`${pinned}${there.length > 1 ? ", before the others" : ""}`);
   return failedOutcome(
     `the ${pinned} host key is pinned, but the node would present ${first} to Terraform, so a deploy would fail`,
-    `Pin that key in the environment file (ssh.hostKey of ${name}): ssh ${host} cat ${first}`,
+    `Pin that key in the environment file (ssh.hostKey of ${name}): ssh ${quoteIfNeeded(host)} cat ${first}`,
   );
 }
 

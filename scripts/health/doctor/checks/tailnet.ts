@@ -4,6 +4,7 @@ import { hasTailnet } from "../../../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredScopes } from "../../../../constructs/tailnet/requirements";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
+import { sh } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { TailscaleAccessDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
 import type { DoctorCheck, DoctorCheckSelection } from "../check";
@@ -44,7 +45,7 @@ export function tailnetChecks(env: Environment, { forDeploy }: DoctorCheckSelect
   if (!hasTailnet(env)) return [];
   const { controlServer } = env.tailnet;
   const service = controlServer
-    ? { name: "headscale's API", address: controlServer, checkCommand: `curl -I ${controlServer}` }
+    ? { name: "headscale's API", address: controlServer, checkCommand: sh`curl -I ${controlServer}` }
     : TAILSCALE_SERVICE;
   const check = (
     id: string,

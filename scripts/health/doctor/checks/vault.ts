@@ -2,6 +2,7 @@
 import { compareVersions } from "../../../../contracts/versions";
 import { JOBS } from "../../../../contracts/services";
 import { vaultRole } from "../../../../contracts/identity";
+import { quoteIfNeeded } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { vaultCurlHint, type VaultHealth, type VaultMount } from "../../../systems/vault";
 import { findAuthMethodConflict, findKvMountConflict } from "../../../systems/vault-ownership";
@@ -139,17 +140,17 @@ export function checkVaultUnsealed(
   if (!initialized)
     return failedOutcome(
       "is not initialized",
-      `VAULT_ADDR=${address} vault operator init, once; keep the unseal keys apart from each other`,
+      `VAULT_ADDR=${quoteIfNeeded(address)} vault operator init, once; keep the unseal keys apart from each other`,
     );
   if (sealed)
     return failedOutcome(
       "is sealed: no task would get its secrets",
-      `VAULT_ADDR=${address} vault operator unseal, until the threshold is reached`,
+      `VAULT_ADDR=${quoteIfNeeded(address)} vault operator unseal, until the threshold is reached`,
     );
   if (apart !== undefined)
     return failedOutcome(
       `is unsealed, and ${apart}: this server responds only to health requests`,
-      `VAULT_ADDR=${address} vault status; then check the server's log, and port 8201 between Vault's servers`,
+      `VAULT_ADDR=${quoteIfNeeded(address)} vault status; then check the server's log, and port 8201 between Vault's servers`,
     );
   return passedOutcome(standby ? "unsealed, standby" : "unsealed, active");
 }

@@ -3,7 +3,7 @@
  * and never runs them.
  */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteIfNeeded, quoteShellWord, sh } from "../../../../contracts/shell";
 import { consulCurlHint } from "../../../systems/consul/client";
 import type { ConsulAgentProcess, InspectedConsulAgent, ConsulAgentTokenRole } from "./agent";
 import { formatHcl, type ConsulAgentSettings } from "./settings";
@@ -89,14 +89,14 @@ function restartCommands(process: ConsulAgentProcess): string[] {
   const lines = listMissingSystemdUnitSettings(process);
   const folder = `/etc/systemd/system/${unit}.d`;
   const dropIn = [
-    `sudo mkdir -p ${folder}`,
-    `sudo tee -a ${folder}/zz-gvfx.conf >/dev/null <<'EOF'`,
+    sh`sudo mkdir -p ${folder}`,
+    `sudo tee -a ${quoteIfNeeded(folder)}/zz-gvfx.conf >/dev/null <<'EOF'`,
     "[Service]",
     ...lines,
     "EOF",
     "sudo systemctl daemon-reload",
   ];
-  return [...(lines.length > 0 ? dropIn : []), `sudo systemctl restart ${unit}`, AWAIT_LEADER_COMMAND];
+  return [...(lines.length > 0 ? dropIn : []), sh`sudo systemctl restart ${unit}`, AWAIT_LEADER_COMMAND];
 }
 
 /** Returns commands that create and store the agent's tokens without printing their secrets. */

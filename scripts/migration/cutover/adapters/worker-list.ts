@@ -1,7 +1,7 @@
 /** Finds the workers in a machine's process list, and counts their connections to the exchange. */
 import { isIP } from "node:net";
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteShellWord, shellCode } from "../../../../contracts/shell";
 import { WORKER_LEASE_WRAPPER_NAME } from "../../../systems/legacy/connect";
 import { PROCESS_INSPECTION_SHELL_FUNCTIONS, isDescendant, parseParentPids } from "../../../systems/legacy/processes";
 import { DATABASE_WRITER_ENTRY_FILES } from "../../../systems/legacy/types";
@@ -16,7 +16,7 @@ import type { WorkerProcess } from "../clients";
 export function buildListWorkersScript(exchange: readonly string[]): string {
   const lookups = exchange.map((host) => `${isIP(host) ? "echo" : "addresses_of"} ${quoteShellWord(host)}`);
   const script = loadShellScript("scripts/migration/cutover/adapters/list-workers.sh", {
-    PRINT_EXCHANGE_ADDRESSES: [...lookups, ":"].join("; "),
+    PRINT_EXCHANGE_ADDRESSES: shellCode([...lookups, ":"].join("; ")),
     WORKER_PROGRAM: DATABASE_WRITER_ENTRY_FILES.worker,
     LEASE_PROGRAM: WORKER_LEASE_WRAPPER_NAME,
   });

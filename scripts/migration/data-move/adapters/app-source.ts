@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { cp, mkdir, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { ProblemError } from "../../../../contracts/problem";
+import { quoteIfNeeded } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import type { ProcessEnvVariables } from "../../../command/io";
 import type { ConvexFunctionsSourceCode } from "../clients";
@@ -92,7 +93,7 @@ async function checkoutAppSource(
       await read("cat-file", "-e", `${revision}^{commit}`).catch((error: Error) => {
         throw new Error(
           `${folder} does not have the commit ${revision} that the environment pins (dataMove.app.revision; ` +
-            `${error.message}); fetch it there: git -C ${folder} fetch origin ${revision}`,
+            `${error.message}); fetch it there: git -C ${quoteIfNeeded(folder)} fetch origin ${revision}`,
         );
       });
       const changed = await read("status", "--porcelain", "--", DEFAULT_FUNCTIONS_FOLDER, CONVEX_CONFIG_FILE);
@@ -125,8 +126,8 @@ function repositoryAppSource(
     if (await hasCommit()) return;
     refuseExampleHost(repository);
     // Some Git servers refuse to fetch a commit by id, so fall back to fetching all branches.
-    await git(["-C", cache, "fetch", "--quiet", "--depth", "1", repository, revision]).catch(() =>
-      git(["-C", cache, "fetch", "--quiet", repository, "+refs/heads/*:refs/heads/*"]),
+    await git(["-C", cache, "fetch", "--quiet", "--depth", "1", "--", repository, revision]).catch(() =>
+      git(["-C", cache, "fetch", "--quiet", "--", repository, "+refs/heads/*:refs/heads/*"]),
     );
     if (!(await hasCommit()))
       throw new Error(

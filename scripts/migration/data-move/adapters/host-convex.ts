@@ -78,4 +78,4 @@ echo "answer $(field "$answer")"`;
 }
 
 /** Quotes a value for a curl config file. */
-const quoteForCurlConfig = (text: string): string => `"${text.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
+const quoteForCurlConfig = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;

@@ -1,4 +1,5 @@
 /** Finds the database objects that depend on the Timescale extension, which the platform's Postgres does not have. */
+import { quoteSqlLiteral } from "../../../../contracts/sql";
 
 interface TimescaleDependentObjects {
   /** Hypertables need a separate copy: their rows are stored in chunks in another schema, which pg_dump would omit. */
@@ -13,8 +14,6 @@ interface TimescaleDependentObjects {
  * Extended regular expression that matches pg_dump's statements for the triggers that Timescale adds to a hypertable.
  */
 export const TIMESCALE_TRIGGER_DDL_PATTERN = "^CREATE TRIGGER .* EXECUTE FUNCTION _timescaledb_(internal|functions)\\.";
-
-export const quoteSqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 
 /**
  * Lists the objects that depend on Timescale, with schema-qualified, quoted names.

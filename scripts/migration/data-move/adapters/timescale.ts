@@ -2,7 +2,9 @@
  * Copies the app's Postgres database by running pg_dump and psql on the legacy host, which can reach both servers.
  * Passwords are sent to the host on standard input, and to the programs in environment variables.
  */
+import { unescape } from "node:querystring";
 import { quoteShellWord } from "../../../../contracts/shell";
+import { quoteSqlIdentifier, quoteSqlLiteral } from "../../../../contracts/sql";
 import type { Environment } from "../../../../environments/schema";
 import { allowInDryRun, isDryRun } from "../../../command/write-guard";
 import type { CutoverSide } from "../../../systems/sides";
@@ -15,7 +17,7 @@ import {
   buildPsqlScript,
   formatLibpqEnvAssignments,
 } from "../../../systems/legacy/psql";
-import { TIMESCALE_TRIGGER_DDL_PATTERN, quoteSqlLiteral, readTimescaleDependentObjects } from "./timescale-extension";
+import { TIMESCALE_TRIGGER_DDL_PATTERN, readTimescaleDependentObjects } from "./timescale-extension";
 
 type TimescaleSettings = NonNullable<Environment["dataMove"]["timescale"]>;
 const REQUIRED_PROGRAMS = ["pg_dump", "pg_restore", "psql"] as const;
@@ -90,7 +92,7 @@ export function createTimescaleMover({
     // Select by `--table`, so that the dump does not recreate the schema itself.
     const dump = [
       "pg_dump -w --no-owner --no-privileges",
-      `--table=${quoteShellWord(`"${named.schema}".*`)}`,
+      `--table=${quoteShellWord(`${quoteSqlIdentifier(named.schema)}.*`)}`,
       ...views.map((name) => `--exclude-table=${quoteShellWord(name)}`),
       ...hypertables.map(({ name }) => `--exclude-table-data=${quoteShellWord(name)}`),
     ].join(" ");
@@ -141,7 +143,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
       const problems: string[] = [];
       const url = await sourceUrl();
       const parsedUrl = url !== undefined && URL.canParse(url) ? new URL(url) : undefined;
-      const found = parsedUrl && `${parsedUrl.hostname}:${parsedUrl.port || 5432}/${parsedUrl.pathname.slice(1)}`;
+      const found =
+        parsedUrl && `${parsedUrl.hostname}:${parsedUrl.port || 5432}/${unescape(parsedUrl.pathname.slice(1))}`;
       const wanted = `${named.host}:${named.port}/${named.database}`;
       if (found !== wanted)
         return [
@@ -229,7 +232,7 @@ SELECT format('SELECT json_build_array(%L::text, count(*), coalesce(sum(hashtext
       // Verify the dump before renaming it, because it is about to become the only copy of this data.
       await bash(`umask 077
 export ${await target()}
-pg_dump --format=custom --table=${quoteShellWord(`"${named.schema}".*`)} --no-owner --no-privileges --file=${quoteShellWord(`${file}.part`)}
+pg_dump --format=custom --table=${quoteShellWord(`${quoteSqlIdentifier(named.schema)}.*`)} --no-owner --no-privileges --file=${quoteShellWord(`${file}.part`)}
 pg_restore --list ${quoteShellWord(`${file}.part`)} >/dev/null
 sync
 mv -f ${quoteShellWord(`${file}.part`)} ${quoteShellWord(file)}`);

@@ -1,6 +1,7 @@
 /**
  * The data move's preflight: checks every precondition before anything is changed, and reports all problems together.
  */
+import { quoteIfNeeded } from "../../../../contracts/shell";
 import {
   describeFreeSpaceReadError,
   findCapacityProblems,
@@ -158,7 +159,7 @@ export async function runPreflight(
         problems.push(
           `the legacy host cannot reach ${settings.convexUrl}, its new CONVEX_URL (dataMove.convexUrl): ` +
             `it could not write there after the move. ` +
-            `Fix: check on that host: curl ${settings.convexUrl}/version; ` +
+            `Fix: check on that host: curl ${quoteIfNeeded(settings.convexUrl)}/version; ` +
             `use an address instead of a name if it cannot resolve Consul's names`,
         );
       // Check only that the legacy host can reach the URL. Whether the URL leads to the platform's Convex can be

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { createDataMoveRefusalError, type DataMoveSettings, type DataMoveStepContext } from "../step";
 import { isEnvFlagEnabled } from "../../../../contracts/app-store";
+import { quoteIfNeeded } from "../../../../contracts/shell";
 import {
   CONVEX_URL_VARIABLE,
   TIMESCALE_URL_VARIABLE,
@@ -65,7 +66,7 @@ export async function requireHostReachesTargetConvex(
   imported = true,
 ): Promise<void> {
   const { convexUrl } = settings;
-  const fixHint = `Check on the legacy host: ping -c 1 ${new URL(convexUrl).hostname}; curl ${convexUrl}/version. Fix: correct name resolution there, or dataMove.convexUrl`;
+  const fixHint = `Check on the legacy host: ping -c 1 ${new URL(convexUrl).hostname}; curl ${quoteIfNeeded(convexUrl)}/version. Fix: correct name resolution there, or dataMove.convexUrl`;
   const [targetImports, importsSeenByHost] = await Promise.all([
     clients.target.imports(),
     clients.importsFromHost(convexUrl).catch((error: Error) => {
