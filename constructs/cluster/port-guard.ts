@@ -4,7 +4,7 @@
  */
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { CLUSTER_PORTS, EGRESS_NETWORK, NOMAD_DYNAMIC_PORTS } from "../../contracts/services";
-import { quoteShellWord } from "../../contracts/shell";
+import { shellCode } from "../../contracts/shell";
 import { hasExistingConsul, type Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
 import { metricsPort, sshPort } from "../tailnet/access-grants";
@@ -62,15 +62,15 @@ export function portGuardFiles(env: Environment, node: ClusterNode): { path: str
   );
   const script = loadShellScript("constructs/cluster/port-guard.sh", {
     NAME: PORT_GUARD_SERVICE,
-    ADDRESS: quoteShellWord(node.address),
-    PORTS: quoteShellWord(ports.join(" ")),
+    ADDRESS: node.address,
+    PORTS: ports.join(" "),
     SSH_PORT: sshPort(node.ssh),
     EGRESS_BRIDGE: EGRESS_NETWORK,
-    TASK_BRIDGES: quoteShellWord(node.role === "app" ? `docker0 ${EGRESS_NETWORK}` : ""),
-    NAMESPACE: quoteShellWord(env.nomad.namespace),
-    NOMAD_SECRETS: quoteShellWord(nomadPaths(env).secrets),
+    TASK_BRIDGES: node.role === "app" ? `docker0 ${EGRESS_NETWORK}` : "",
+    NAMESPACE: env.nomad.namespace,
+    NOMAD_SECRETS: nomadPaths(env).secrets,
     CONSUL_PORT: CLUSTER_PORTS.consulHttp,
-    FUNCTIONS: loadShellScript("constructs/cluster/port-guard-rules.sh"),
+    FUNCTIONS: shellCode(loadShellScript("constructs/cluster/port-guard-rules.sh")),
   });
   return [
     { path: PORT_GUARD_PROGRAM, content: script, mode: "0755" },
