@@ -53,8 +53,10 @@ const SCHEDULED_PROGRAMS = [
   "data/rehearsal/",
   "deploy/images/reproducible.",
   "deploy/preview/",
+  "drill/neighbour.",
   "drill/report.",
   "jobs/gateway-rollout.",
+  "jobs/guard-proxy.",
   "jobs/postgres-maintenance.",
   "lab/",
   // The lifecycle test already covers a data move on every commit.
