@@ -55,6 +55,7 @@ const SCHEDULED_PROGRAMS = [
   "deploy/preview/",
   "drill/neighbour.",
   "drill/report.",
+  "gateway/browser.",
   "jobs/gateway-rollout.",
   "jobs/guard-proxy.",
   "jobs/postgres-maintenance.",

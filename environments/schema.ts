@@ -67,7 +67,7 @@ export const environmentSchema = z.strictObject({
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
   /**
-   * Browser origins from which the gateway accepts write requests. If omitted, only the frontend's built-in origins.
+   * Origins and host names under which the app may be used. If omitted, only the built-in ones.
    */
   gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */

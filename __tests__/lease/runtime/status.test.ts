@@ -70,6 +70,12 @@ test("/healthz reports whether the lease program's main loop is healthy", async 
   });
 });
 
+test("a web page is refused", async () => {
+  const { server } = await startServer({ active: true });
+  const { status } = await fetch(`http://127.0.0.1:${portOf(server)}/state`, { headers: { origin: "http://a.test" } });
+  expect(status).toBe(403);
+});
+
 test("/state returns the full lease state", async () => {
   const began = Date.now();
   const { get } = await startServer({ active: true });
