@@ -91,9 +91,14 @@ describeUnless(missing, "the real dashboard in Chromium", () => {
     await page.close();
   });
 
-  test("a page that reaches a node through DNS rebinding gets 403 for a write", async () => {
+  test("a page that reaches a node through DNS rebinding gets 403 for a read and for a write", async () => {
     const page = await open("http://rebound.test:3000/controls");
-    expect([await click(page, "Enable Agent"), (await readConfig()).enabled]).toEqual([403, false]);
+    expect(await page.content()).toContain("gateway.allowedOrigins");
+    const statuses = await page.evaluate(`Promise.all([
+      fetch("/api/backend/agent/config"),
+      fetch("/api/backend/agent/enable", { method: "POST" }),
+    ]).then((responses) => responses.map(({ status }) => status))`);
+    expect([statuses, (await readConfig()).enabled]).toEqual([[403, 403], false]);
     await page.close();
   });
 

@@ -2,6 +2,7 @@
 import { connect } from "node:net";
 import { allowedOrigins } from "../../constructs/gateway/origins";
 import { API_WRITES } from "../../contracts/http-writes";
+import { METRICS_SCRAPE_TARGETS } from "../../contracts/services";
 import { TRADING_HALTED_HTTP_STATUS } from "../../contracts/trading";
 import { readGatewayTradingState } from "../../scripts/systems/app/gateway";
 import { request } from "../../scripts/systems/http";
@@ -80,7 +81,7 @@ describeWithHaproxy("the gateway's protections", () => {
           send(gateway.api, `POST ${path}`),
           send(gateway.frontend, `POST /api/backend${path}`),
         ]),
-        send(gateway.api, "POST http://gateway:8787/agent/enable"),
+        send(gateway.api, "POST http://gvfx-api.service.consul:8787/agent/enable"),
         send(gateway.api, "post /agent/enable"),
         send(gateway.api, "POST /ideas", ["Host: gateway/agent/enable?"]),
       ]);
@@ -202,6 +203,13 @@ describeWithHaproxy("the gateway's protections", () => {
       expect([await allowed(OWN), await allowed("http://foreign.test")]).toEqual([OWN, undefined]);
       expect((await request(`${gateway[port]}/trades`)).headers["access-control-allow-origin"]).toBeUndefined();
     });
+  });
+
+  test("the gateway's exporter refuses a foreign Host, and a browser cannot embed its response", async () => {
+    const { path } = METRICS_SCRAPE_TARGETS.find(({ name }) => name === "gateway")!;
+    expect(await send(gateway.rlService, `GET ${path}`, ["Host: rebound.test:9101"])).toBe(403);
+    const { status, headers } = await request(`${gateway.rlService}${path}`);
+    expect([status, headers["cross-origin-resource-policy"]]).toEqual([200, "same-origin"]);
   });
 
   test("the dashboard's Content-Security-Policy forbids other origins to embed it in a frame", async () => {

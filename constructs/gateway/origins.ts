@@ -47,7 +47,7 @@ interface BrowserPolicyOptions {
   readonly sameOrigin?: boolean;
 }
 
-/** Returns a port's policy. It accepts IP addresses, localhost, Consul's and the nodes' names, and the origins' hosts. */
+/** Returns a port's policy, which accepts the hosts of `hostPattern`, of the nodes and of the origins. */
 export function browserPolicy(
   env: Environment,
   {
@@ -93,11 +93,10 @@ export function browserRules({ hosts, origins, sameOrigin, hostRefusal, originRe
     `  acl listed_origin var(txn.origin) -m found`,
     refuse(originRefusal, "{ req.fhdr_cnt(origin) gt 0 } !listed_origin || { req.fhdr_cnt(origin) gt 1 }"),
     `  # Servers allow any origin. A page could request a response without Origin, then read it from the browser's cache.`,
-    `  http-after-response del-header access-control-allow-origin unless listed_origin`,
-    `  http-after-response replace-header access-control-allow-origin .+ %[var(txn.origin)]`,
+    `  http-response del-header access-control-allow-origin unless listed_origin`,
+    `  http-response replace-header access-control-allow-origin .+ %[var(txn.origin)]`,
     ...Object.entries(EMBEDDING_HEADERS).map(
-      ([name, value]) =>
-        `  http-after-response add-header ${name} "${value}" unless { res.fhdr(${name}) -m str "${value}" }`,
+      ([name, value]) => `  http-response add-header ${name} "${value}" unless { res.fhdr(${name}) -m str "${value}" }`,
     ),
   ];
 }

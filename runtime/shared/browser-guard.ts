@@ -63,7 +63,7 @@ export function guardBunServers(bun: BunRuntime, policy: BrowserPolicy = readPol
       if (!response) return response;
       const { headers } = response;
       for (const [name, value] of Object.entries(EMBEDDING_HEADERS)) if (!headers.has(name)) headers.set(name, value);
-      // The app allows any origin. A page could request a response without Origin, then read it from the browser's cache.
+      // The app allows any origin. A page could request a response without Origin, then read it from the cache.
       if (origin === null) headers.delete(ALLOW_ORIGIN);
       else if (headers.has(ALLOW_ORIGIN)) headers.set(ALLOW_ORIGIN, origin);
       return response;
