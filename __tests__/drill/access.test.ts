@@ -8,6 +8,9 @@ import { drillCommand } from "../../scripts/drill/command";
 import { loadEnvironment } from "../../environments/load";
 import { planConnectionAttempts, listTailnetPortsToTest } from "../../scripts/drill/access/attempts";
 import { findReachableTargets } from "../../scripts/drill/access/connections";
+import type { NodeShell } from "../../scripts/drill/access/neighbour";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../scripts/health/doctor/probe/markers";
+import { SshFailure } from "../../scripts/systems/ssh";
 import { run } from "../../scripts/systems/run";
 import type { NetworkProbeHost } from "../../scripts/systems/connection";
 import { expectTranscript } from "../command/support/transcript";
@@ -57,7 +60,13 @@ describe("the network access drill's command", () => {
         reached.includes(target) ? `reached ${target}` : `silent ${target}`,
       ),
   });
-  async function call(name: string, probeHosts: readonly NetworkProbeHost[]) {
+  /** Double of the neighbour's script on server-1. */
+  const neighbour =
+    (...facts: string[]): NodeShell["run"] =>
+    async () => [PROBE_BEGIN_MARKER, ...facts, PROBE_END_MARKER];
+  const CLOSED = "target=100.127.0.11:4646|open|dropped|open";
+  const IDLE = "target=100.127.0.11:20001|refused|dropped|refused";
+  async function call(name: string, probeHosts: readonly NetworkProbeHost[], runOnNode = neighbour(CLOSED, IDLE)) {
     const [written, errorOutput]: string[][] = [[], []];
     const before = process.exitCode;
     const command = drillCommand({
@@ -65,6 +74,7 @@ describe("the network access drill's command", () => {
       write: (text) => written.push(text),
       logError: (text) => errorOutput.push(text),
       probeHosts: () => probeHosts,
+      nodeShells: () => [{ name: "server-1", role: "app", address: "100.127.0.11", run: runOnNode }],
     });
     try {
       await parsed(command, ["access"], (text) => errorOutput.push(text));
@@ -88,6 +98,26 @@ describe("the network access drill's command", () => {
     const said = await call("lab", [vantage("device", "group:gvfx-users", [...app, legacy[0], "100.127.0.11:5432"])]);
     expectTranscript("drill access", [], said, [], "otherwise than the policy says");
     expect(said.status).toBe(1);
+  });
+
+  test("fails if a LAN neighbour connects, although the tailnet matches the policy", async () => {
+    const open = ["172.17.0.2:3000", "100.127.0.11:3000"].map((target) => `target=${target}|open|open|open`);
+    const device = vantage("device", "group:gvfx-users", [...app, ...legacy]);
+    const said = await call("lab", [device], neighbour(CLOSED, ...open));
+    expectTranscript("drill access", [], said, [], "open to the LAN");
+    expect(said.status).toBe(1);
+  });
+
+  test.each<[string, NodeShell["run"]]>([
+    ["its control fails", neighbour(CLOSED, "problem=the neighbour's packets do not reach 100.127.0.11")],
+    ["nothing listens", neighbour(IDLE)],
+    ["a port closes during the attempt", neighbour(CLOSED, "target=100.127.0.11:3000|open|refused|refused")],
+    ["an attempt does not start", neighbour(CLOSED, "target=100.127.0.11:3000|open|unknown|open")],
+    ["its script ends early", async () => [PROBE_BEGIN_MARKER, CLOSED]],
+    ["SSH fails", () => Promise.reject(new SshFailure("unreachable", "Connection timed out"))],
+  ])("the LAN neighbour's result is inconclusive if %s", async (_title, shell) => {
+    const said = await call("lab", [vantage("device", "group:gvfx-users", [...app, ...legacy])], shell);
+    expect([said.status, said.written]).toEqual([1, expect.stringMatching(/server-1 +inconclusive: /)]);
   });
 
   test.each([

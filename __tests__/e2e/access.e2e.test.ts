@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { containerAddress } from "../../constructs/lab/names";
+import type { NeighbourResult } from "../../scripts/drill/access/neighbour";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { environment, GVFX_LAB, inMachine, lab, labMissing } from "./support/lab-fixture";
@@ -14,13 +15,18 @@ interface Connection {
   readonly reached: boolean;
 }
 
-async function drillAccess(): Promise<readonly Connection[]> {
+interface AccessResult {
+  readonly connections: readonly Connection[];
+  readonly neighbours: readonly NeighbourResult[];
+}
+
+async function drillAccess(): Promise<AccessResult> {
   const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "drill", "access", "--json"], {
     env: GVFX_LAB,
     // Exit status 1 means a deviation from the policy, which the tests report in detail.
     accept: [0, 1],
   });
-  return (JSON.parse(output) as { connections: readonly Connection[] }).connections;
+  return JSON.parse(output) as AccessResult;
 }
 
 /** Edits the tailnet's policy manually, as its other users may. @param change a jq filter */
@@ -35,8 +41,8 @@ const editPolicy = (change: string) =>
 const missing = labMissing() ?? (lab.tailnet ? undefined : "the lab has no tailnet");
 
 describeUnless(missing, "access on the tailnet", () => {
-  test("every member reaches what the policy grants it, and nothing else", async () => {
-    const seen = await drillAccess();
+  test("every member reaches what the policy grants it and nothing else, and a LAN neighbour reaches nothing", async () => {
+    const { connections: seen, neighbours } = await drillAccess();
     expect(seen.filter(({ granted, reached }) => granted !== reached)).toEqual([]);
     expect(seen.length).toBeGreaterThan(1_000);
     const reaches = (from: string, to: string): number[] =>
@@ -48,6 +54,16 @@ describeUnless(missing, "access on the tailnet", () => {
     expect(reaches("witness", "vault")).toEqual([]);
     expect(reaches("exchange", "server-1")).toEqual([]);
     expect(seen.filter(({ from, reached }) => from === "guest" && reached)).toEqual([]);
+    expect(neighbours).toMatchObject(["server-1", "server-2", "witness"].map((node) => ({ node, verdict: "pass" })));
+    const { tailnetAddress } = environment.nodes[0];
+    expect(neighbours[0].closed).toEqual(
+      expect.arrayContaining([
+        ...[3000, 3210, 4646, 5432, 8500, 8787, 9000, 9101].map((port) => `${tailnetAddress}:${port}`),
+        // A dynamic port, and a container's own address.
+        expect.stringMatching(/^100\..*:[23]\d{4}$/),
+        expect.stringMatching(/^172\..*:5432$/),
+      ]),
+    );
   });
 
   test("no lab container can route an unassigned tailnet address, or internet traffic, out through the Docker host", async () => {
@@ -72,7 +88,7 @@ describeUnless(missing, "access on the tailnet", () => {
   test("gvfx drill access detects a grant that an operator added to the tailnet policy by hand", async () => {
     await editPolicy(`.grants += [{ src: ["trader@lab.internal"], dst: ["tag:gvfx-db"], ip: ["tcp:5432"] }]`);
     try {
-      const wrong = (await drillAccess()).filter(({ granted, reached }) => granted !== reached);
+      const wrong = (await drillAccess()).connections.filter(({ granted, reached }) => granted !== reached);
       expect(wrong).toMatchObject([{ from: "device", to: "server-1", port: 5432, granted: false, reached: true }]);
     } finally {
       await inMachine("control", "headscale", "policy", "set", "--file", "/tmp/before");

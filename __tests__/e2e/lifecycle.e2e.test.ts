@@ -38,6 +38,7 @@ import {
   selectEnvironment,
 } from "./support/lab-cli";
 import { expectLegacyWorkerRefused, expectNoWorkerGuard } from "./support/legacy-guard";
+import { expectFrontendClosedToLan } from "./support/neighbour";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
 import { loseDataNodeAndRecover, replaceDataNode } from "./support/runbook-data-node";
 import { readRunbook } from "./support/runbook-parts";
@@ -114,6 +115,8 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("legacy");
     expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
   });
+
+  check("a LAN neighbour with a route to an app node cannot open the frontend", 2, expectFrontendClosedToLan);
 
   check("cdktf diff app reports no changes in a shell with the variables that gvfx open --env exports", 3, async () => {
     const script = 'eval "$(npm run -s gvfx -- open --env)"; npx --no-install cdktf diff app --skip-provider-lock';

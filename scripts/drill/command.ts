@@ -6,10 +6,9 @@ import type { CommandIo } from "../command/io";
 import { parseList, parsePositiveInteger } from "../command/options";
 import { EXIT_CODE, declareExitCodes } from "../command/exit-codes";
 import { declareModes } from "../command/modes";
-import type { Connection, NetworkProbeHost } from "../systems/connection";
 import { requireLab } from "../systems/connect";
 import { replaceFile } from "../systems/replace-file";
-import { registerAccessDrill } from "./access/command";
+import { registerAccessDrill, type AccessDrillDependencies } from "./access/command";
 import { DRILL_CASES, findCasesById } from "./cases";
 import { openDrillLab } from "./local-lab";
 import { createDrillProgressDisplay } from "./progress";
@@ -20,15 +19,13 @@ import { hasRunPassed } from "./result";
 import { ResultFolder } from "./result-folder";
 import { runSingletonDrill, writeDrillReportFiles } from "./singleton";
 
-interface DrillDependencies extends CommandIo {
+interface DrillDependencies extends CommandIo, AccessDrillDependencies {
   /** Whether to show a live progress line. @default true if standard output is a terminal, outside CI */
   readonly terminal?: boolean;
   /** Runs the singleton drill. @default runSingletonDrill, on the local lab */
   readonly drill?: typeof runSingletonDrill;
   /** Opens the lab for the recovery drill. @default openRecoveryLab, on the local lab */
   readonly recovery?: typeof openRecoveryLab;
-  /** Machines of the tailnet from which access is tested. @default the environment's own machines */
-  readonly probeHosts?: (connection: Connection) => readonly NetworkProbeHost[];
 }
 
 interface SingletonFlags {
@@ -110,7 +107,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       }),
     );
 
-  registerAccessDrill(command, run, io.probeHosts);
+  registerAccessDrill(command, run, io);
   registerRecoveryDrill(command, run, io.recovery);
 
   declareModes(declareExitCodes(command.command("report"), { onError: EXIT_CODE.failed }), "reads")

@@ -42,6 +42,12 @@ test.each([
   expect(check(recorded(`${name}-fixed`))).toMatchObject({ verdict: "pass" });
 });
 
+test("the port guard's rules are not taken for a firewall that blocks the platform, and hide no other firewall", () => {
+  for (const node of [dataNode, witnessNode])
+    expect(check(recorded("port-guard"), node, withExitNode).verdict).toBe("pass");
+  expect(check([...recorded("port-guard"), ...recorded("ufw")])).toEqual(check(recorded("ufw")));
+});
+
 test("a failed firewall check names only the ports that are blocked", () => {
   expect(check(recorded("nftables"), witnessNode).detail).toBe(
     "nftables (inet filter input) blocks 4648/udp, 8301/udp, 53/udp from tailscale0",

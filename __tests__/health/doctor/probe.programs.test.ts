@@ -60,6 +60,18 @@ test("the probe script quotes configured values, so shell substitutions in a fil
   expect(readdirSync(files)).not.toContain("planted");
 });
 
+test.each<[string, Partial<FakeNodeState>, string | undefined]>([
+  ["a new node", {}, "installable"],
+  ["a kernel without nftables", { unsupported: ["nft"] }, "installable"],
+  ["a kernel without netfilter", { unsupported: ["nft", "iptables"] }, "not-installable"],
+  ["a guarded node", { portGuard: { status: 0, line: "the rules are in force (nft)" } }, "in-force"],
+  ["a node that lost its rules", { portGuard: { status: 1, line: "missing or changed" } }, "not-in-force"],
+  ["a check that timed out", { portGuard: { status: 124, line: "" } }, "unknown"],
+  ["a login without sudo", { root: false, portGuard: { status: 0, line: "" } }, undefined],
+])("the probe reports the port guard's state for %s", async (_title, change, state) => {
+  expect((await probe((it) => void Object.assign(it, change))).portGuard?.state).toBe(state);
+});
+
 test("the probe reports a node's OS, memory, login user, program versions, addresses, Tailscale state and listening sockets", async () => {
   const facts = await probe((state) => {
     state.nomad = "2.0.5";

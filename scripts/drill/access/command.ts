@@ -1,4 +1,7 @@
-/** `gvfx drill access`: opens real connections across the tailnet, and compares the results with the policy. */
+/**
+ * `gvfx drill access`: opens real connections across the tailnet and compares the results with the policy, then tries
+ * the nodes' ports from outside the tailnet.
+ */
 import { networkInterfaces } from "node:os";
 import type { Command } from "commander";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
@@ -11,6 +14,14 @@ import { groupBy } from "../../command/collections";
 import { declareModes } from "../../command/modes";
 import { planConnectionAttempts, identifyLocalHost, type ConnectionAttempt } from "./attempts";
 import { findReachableTargets } from "./connections";
+import { attemptNeighbourConnections, formatNeighbourReport, listNodesOverSsh, type NodeShell } from "./neighbour";
+
+export interface AccessDrillDependencies {
+  /** Machines of the tailnet from which access is tested. @default the environment's own machines */
+  readonly probeHosts?: (connection: Connection) => readonly NetworkProbeHost[];
+  /** Nodes that get a LAN neighbour. @default the environment's nodes, over SSH */
+  readonly nodeShells?: (connection: Connection) => readonly NodeShell[];
+}
 
 interface ConnectionResult {
   readonly from: string;
@@ -24,25 +35,26 @@ interface ConnectionResult {
   readonly conclusive: boolean;
 }
 
-/**
- * Registers `gvfx drill access`.
- * @param listProbeHosts returns the machines to connect from; by default, the connection's probe hosts
- */
+/** Registers `gvfx drill access`. */
 export function registerAccessDrill(
   drill: Command,
   run: CommandActionFactory,
-  listProbeHosts: (connection: Connection) => readonly NetworkProbeHost[] = (connection) => connection.probeHosts(),
+  {
+    probeHosts: listProbeHosts = (connection) => connection.probeHosts(),
+    nodeShells = listNodesOverSsh,
+  }: AccessDrillDependencies = {},
 ): void {
-  declareModes(drill.command("access"), "reads")
-    .description("test tailnet access against the policy, with real connections")
+  declareModes(drill.command("access"), "writes")
+    .description("test access from the tailnet and from each node's LAN, with real connections")
     .option("--json", "print the result as JSON")
     .addHelpText(
       "after",
       `
-Opens and closes connections; sends no data and changes nothing.
+Opens and closes connections; sends no data and interrupts nothing.
 In a lab it connects from every member, elsewhere from this machine and those that it can log in to.
+On each node, a temporary network namespace acts as a LAN neighbour outside the tailnet. That needs root.
 TCP only: a denied UDP packet looks the same as an unanswered one.
-Exit status: 0 access matches the policy, 1 it does not, or no connection succeeded.`,
+Exit status: 0 access matches the policy and the neighbour reaches nothing, 1 otherwise, or if inconclusive.`,
     )
     .action(
       run(async ({ env: given, connection, say, printResult, signal }) => {
@@ -80,8 +92,13 @@ Exit status: 0 access matches the policy, 1 it does not, or no connection succee
           ),
         );
         const wrong = all.filter(({ granted, reached }) => granted !== reached);
-        printResult({ connections: all }, () => formatAccessReport(all, wrong));
-        return wrong.length === 0 && all.some(({ conclusive }) => conclusive) ? EXIT_CODE.ok : EXIT_CODE.failed;
+        const neighbours = await attemptNeighbourConnections(env, nodeShells(connection), { signal });
+        printResult(
+          { connections: all, neighbours },
+          () => `${formatAccessReport(all, wrong)}\n\n${formatNeighbourReport(neighbours)}`,
+        );
+        const matchesPolicy = wrong.length === 0 && all.some(({ conclusive }) => conclusive);
+        return matchesPolicy && neighbours.every(({ verdict }) => verdict === "pass") ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
 }

@@ -5,6 +5,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PORT_GUARD_SERVICE } from "../../../../contracts/port-guard";
 import { PINNED_VERSIONS } from "../../../../contracts/versions";
 
 // ECDSA, because Terraform would be offered this key before any other host key of the test machine.
@@ -38,6 +39,10 @@ export interface FakeNodeState {
   dockerRoot?: string;
   nomad?: string;
   consul?: string;
+  /** Exit status and output of the port guard's check. @default it is not installed */
+  portGuard?: { status: number; line: string };
+  /** Firewall tools that the kernel does not support. @default none */
+  unsupported?: ("nft" | "iptables")[];
   freeGiB: number;
   /** Seconds of each synchronous write, cycled; undefined for the real dd. */
   writes: number[] | undefined;
@@ -157,7 +162,10 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
     awk: `${rest}\ncase $2 in /proc/meminfo) printf 'MemTotal:       65536000 kB\\nMemFree: 1024 kB\\n' | awk "$1" ;; *) exec awk "$@" ;; esac`,
     systemctl: "exit 0",
     ps: "echo 1",
-    nft: `echo '{"nftables":[]}'`,
+    nft: state.unsupported?.includes("nft") ? "exit 1" : `echo '{"nftables":[]}'`,
+    iptables: state.unsupported?.includes("iptables") ? "exit 3" : "exit 0",
+    "iptables-restore": "cat >/dev/null",
+    ...(state.portGuard && { [PORT_GUARD_SERVICE]: `echo '${state.portGuard.line}'; exit ${state.portGuard.status}` }),
     "iptables-nft-save": "exit 0",
     "iptables-legacy-save": "exit 0",
     unzip: "exit 0",

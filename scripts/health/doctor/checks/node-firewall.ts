@@ -1,6 +1,6 @@
 /**
  * Checks whether a node's host firewall blocks platform traffic from other nodes or containers, or through a Tailscale
- * exit node.
+ * exit node. It reads the input and forward hooks only, and so never the port guard's rules (node-port-guard.ts).
  */
 import type { Environment } from "../../../../environments/schema";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";

@@ -28,6 +28,7 @@ import {
   checkDnsRecursors,
 } from "./node-network";
 import { checkNodeOwner, checkNoUnmanagedNomadOrConsul } from "./node-ownership";
+import { checkPortGuard } from "./node-port-guard";
 import { checkLegacyPortConflicts, checkRequiredPortsFree } from "./node-ports";
 import { checkPostgresChecksumsAndCollation } from "./node-postgres";
 import { checkNodeRegistryCredentials } from "./node-registry";
@@ -129,6 +130,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
           check("firewall", "host firewall", (facts) => checkFirewallAllowsPlatformPorts(env, node, facts)),
         ]
       : []),
+    check("port-guard", "ports closed to the LAN", (facts) => checkPortGuard(node, facts)),
     check("reach", "outbound connections", (facts) => checkNodeReachesEndpoints(env, node, facts)),
     check("recursors", "resolvers", (facts) => checkDnsRecursors(node, facts, resolvedName)),
     ...(app && egress

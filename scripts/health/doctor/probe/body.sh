@@ -128,6 +128,26 @@ firewall() {
   say firewall known
 }
 
+# Reports the port guard's own verdict. Without one, tests the matches that its rules use, and commits nothing.
+port_guard() {
+  [ "$(id -u)" -eq 0 ] || return 0
+  if has "$port_guard_program"; then
+    bounded "$port_guard_program" check >"$work/guard" 2>&1
+    case $? in 0) state=in-force ;; 1) state=not-in-force ;; *) state=unknown ;; esac
+    say port_guard "$state|$(flat <"$work/guard")"
+  elif ! has ip; then
+    say port_guard "not-installable|the node has no ip command"
+  elif bounded nft --check 'table inet gvfx-doctor { chain test { type filter hook prerouting priority -150;
+    ct direction reply fib daddr type != local; }; }' >/dev/null 2>&1; then
+    say port_guard "installable|nft"
+  elif printf '%s\n' '*mangle' '-A PREROUTING -m conntrack --ctdir REPLY -m addrtype ! --dst-type LOCAL' COMMIT |
+    bounded iptables-restore --test --noflush >/dev/null 2>&1 && bounded iptables -t mangle -S >/dev/null 2>&1; then
+    say port_guard "installable|iptables"
+  else
+    say port_guard "not-installable|neither nft nor iptables works"
+  fi
+}
+
 # Reports whether foundation has deployed here, for which environment, and any Nomad or Consul that it did not install.
 ownership() {
   if is_ours; then say marked yes; fi
@@ -252,6 +272,7 @@ look() {
   tailnet
   listeners
   firewall
+  port_guard
   ownership
   file_facts
   docker_config

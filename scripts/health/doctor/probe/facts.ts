@@ -66,6 +66,13 @@ export interface TailscaleFacts {
     | undefined;
 }
 
+export interface PortGuardFacts {
+  /** The two `installable` states describe a node that has no port guard. */
+  readonly state: "in-force" | "not-in-force" | "unknown" | "installable" | "not-installable";
+  /** The reason for the state; for "installable", the tool that would write the rules. */
+  readonly detail: string;
+}
+
 export type ConnectionAttemptResult = "open" | "refused" | "silent" | "unresolved" | "unrouted" | "other";
 
 export interface NodeFacts {
@@ -91,6 +98,8 @@ export interface NodeFacts {
   readonly uplink?: string;
   /** The firewall's base chains; undefined if the rules could not be read. */
   readonly firewall: readonly BaseChain[] | undefined;
+  /** Undefined if the login is not root. */
+  readonly portGuard?: PortGuardFacts;
   /** Running, or else installed, version by program name; undefined for a program that is not installed. */
   readonly programs: Readonly<Record<string, string | undefined>>;
   readonly docker: DockerFacts | undefined;

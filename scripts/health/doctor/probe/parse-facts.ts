@@ -14,6 +14,7 @@ import type {
   FileFacts,
   ListeningSocket,
   NodeFacts,
+  PortGuardFacts,
   ConnectionAttemptResult,
   TailscaleFacts,
 } from "./facts";
@@ -47,6 +48,7 @@ export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffse
     interfaces: new Map(parts("address").map(([address, name]) => [address, name])),
     uplink: one("uplink"),
     firewall: firewallFacts(facts),
+    portGuard: parts("port_guard").map(([state, detail]) => ({ state, detail }) as PortGuardFacts)[0],
     programs: Object.fromEntries(
       parts("program").map(([name, text]) => [name, /v?(\d+\.\d+\.\d+)/.exec(text ?? "")?.[1]]),
     ),

@@ -6,6 +6,7 @@
  * list, and `|` separates the parts of a value.
  */
 import { quoteShellWord } from "../../../../contracts/shell";
+import { PORT_GUARD_SERVICE } from "../../../../contracts/port-guard";
 import { OWNER_FUNCTIONS } from "../../../../constructs/cluster/apply/owner";
 import { LIST_FOREIGN_AGENTS_FUNCTION } from "../../../../constructs/cluster/apply/ownership";
 import { NODE_BIN_DIR } from "../../../../constructs/cluster/paths";
@@ -41,6 +42,7 @@ export function buildProbeScript(plan: ProbePlan): string {
   const settings: Readonly<Record<string, string>> = {
     ...plan.ownership,
     programs: NODE_BIN_DIR,
+    port_guard_program: PORT_GUARD_SERVICE,
     gossip_key_file: plan.gossipKeyFile ?? "",
     registry_file: plan.registryFile ?? "",
     registry_host: plan.registryHost,
