@@ -21,6 +21,7 @@ export const labExistingMachines: EnvironmentInput = {
   ...withoutVault,
   tailnet: { ...tailnet, legacyIdentity: "user" },
   nomad: { ...lab.nomad, dataDir: "/opt/nomad/data", adopt: { clients: [EXTRA_CLIENT_ADDRESS] } },
+  declined: { ...lab.declined, nomadRpcTls: "the extra client must keep its job" },
   consul: {
     ...lab.consul,
     address: "http://100.127.0.11:8500",

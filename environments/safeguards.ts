@@ -9,7 +9,7 @@ interface Safeguard {
   readonly name: string;
   /** The risk of lacking it. */
   readonly risk: string;
-  /** The field that configures it, and the guide to that field. The recovery kit has none. */
+  /** The field that configures it, and the guide to that field. Omitted if no field does. */
   readonly setting?: { readonly field: string; readonly guide: string };
 }
 
@@ -30,6 +30,10 @@ export const SAFEGUARDS: Readonly<Record<SafeguardId, Safeguard>> = {
     setting: { field: "egress", guide: "docs/guides/network.md#egress-to-the-exchange" },
   },
   recoveryKit: { name: "recovery kit", risk: "losing this machine or the secret store loses the keys of every backup" },
+  nomadRpcTls: {
+    name: "TLS on Nomad's RPC",
+    risk: "any device that reaches port 4647 can act as a server, bypass the ACLs and read every secret",
+  },
 };
 
 const SAFEGUARD_IDS = Object.keys(SAFEGUARDS) as SafeguardId[];
@@ -83,4 +87,31 @@ export function validateDeclinedSafeguards(env: Environment): ValidationFinding[
       message: `declines the ${SAFEGUARDS[id].name}, but ${SAFEGUARDS[id].setting?.field} configures it: remove one of them`,
     }),
   );
+}
+
+/** Returns whether the operator has chosen that Nomad's servers accept RPC without TLS, for other clients. */
+export function allowsPlaintextRpc({ nomad, declined }: Pick<Environment, "nomad" | "declined">): boolean {
+  return Boolean(nomad.adopt?.clients.length) && declined?.nomadRpcTls !== undefined;
+}
+
+/** Describes the choice that other clients of an adopted Nomad cluster leave to the operator. */
+export function describePlaintextRpcChoice(clients: readonly string[]): MissingSafeguard {
+  return {
+    id: "nomadRpcTls",
+    what:
+      `Nomad's other clients (${clients.join(", ")}) have no certificate. With TLS they lose their servers and their ` +
+      `allocations. Without it, ${SAFEGUARDS.nomadRpcTls.risk}`,
+    fix:
+      "drain and stop them, and set nomad.adopt.clients to []. To keep them and go without TLS, list them there and " +
+      "give a reason in declined.nomadRpcTls (docs/guides/adopt.md#other-clients-weaken-the-cluster)",
+  };
+}
+
+/**
+ * Returns that choice if it is still open. It is no validation error, because a halt or an old recovery kit must still
+ * load such a file. Only a deploy of foundation is refused.
+ */
+export function findOpenPlaintextRpcChoice(env: Pick<Environment, "nomad" | "declined">): MissingSafeguard | undefined {
+  const clients = env.nomad.adopt?.clients ?? [];
+  return clients.length === 0 || allowsPlaintextRpc(env) ? undefined : describePlaintextRpcChoice(clients);
 }

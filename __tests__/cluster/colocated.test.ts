@@ -8,6 +8,9 @@ import { consulJwksUrl } from "../../constructs/consul/jwks";
 import { INITIAL_KEY_ROTATION_STATE } from "../../contracts/rotation";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
+import { renderVersionCheckScript } from "../../constructs/cluster/version-check";
+import { findOpenPlaintextRpcChoice } from "../../environments/safeguards";
+import { refusePlaintextRpcChoice } from "../../scripts/deploy/adopt/review";
 import { FoundationStack } from "../../stacks/foundation";
 import { colocated } from "../environments/support/colocated";
 import { cluster, existing, one, secretsOf, type Synthesized } from "./support/cluster";
@@ -53,13 +56,26 @@ test("on an adopted Nomad client, the platform does not override the plugins, no
   expect(config).toHaveProperty("client.meta.gvfx_role", "app");
 });
 
-test("an adopted Nomad cluster accepts RPC without TLS only while nomad.adopt.clients lists clients outside the platform", () => {
+test("an adopted Nomad cluster accepts RPC without TLS only while it has other clients, and TLS is declined", () => {
   expect(nomadAgentConfig(env, server1, all).tls).toMatchObject({
     rpc_upgrade_mode: true,
     verify_server_hostname: false,
   });
   const alone: Environment = { ...env, nomad: { ...env.nomad, adopt: { clients: [] } } };
   expect(nomadAgentConfig(alone, server1, all).tls).toEqual(nomadAgentConfig(existing(), server1, all).tls);
+  const undecided: Environment = { ...env, declined: undefined };
+  expect(nomadAgentConfig(undecided, server1, all).tls).toEqual(nomadAgentConfig(existing(), server1, all).tls);
+});
+
+test("with other clients and no choice, the file loads, but gvfx and Terraform refuse to change a node", () => {
+  const undecided = parseEnvironment("production", { ...colocated, declined: undefined });
+  const refusal = /100\.64\.0\.14[^]*Fix: drain and stop them.*declined\.nomadRpcTls/;
+  expect(() => refusePlaintextRpcChoice(findOpenPlaintextRpcChoice(undecided))).toThrow(refusal);
+  expect(renderVersionCheckScript(undecided, "server-1").match(/^fail .*/m)?.[0]).toMatch(refusal);
+  expect([findOpenPlaintextRpcChoice(env), renderVersionCheckScript(env, "server-1")]).toEqual([
+    undefined,
+    expect.not.stringMatching(refusal),
+  ]);
 });
 
 test("during adoption, no server starts the new Nomad agent before all three have backed up their old files", () => {

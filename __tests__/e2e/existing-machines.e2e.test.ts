@@ -73,6 +73,7 @@ function initFlags(): string {
     ...Object.fromEntries(input.nodes.map(({ reserved }, n) => [`nodes[${n}].reserved.disk`, reserved.disk])),
     "dataPlane.postgres": dataPlane.postgres,
     "nomad.maxSyncLatency": input.nomad.maxSyncLatency,
+    "declined.nomadRpcTls": input.declined!.nomadRpcTls,
     "legacy.commands": legacy.commands,
     "legacy.acceptedDifferences": legacy.acceptedDifferences,
     "tailnet.exitNodeTag": EXIT_NODE_TAG,

@@ -74,11 +74,10 @@ for (const [runtime, command] of RUNTIMES) {
       await harness.start(command, "advise");
       const listPages = async (): Promise<string[]> =>
         JSON.parse(await harness.get("/pages")).pages.map(({ id }: { id: string }) => id);
-      const isStored = (id: string) =>
-        harness.nomad.entries.get("gvfx/guardian/incidents")?.state.includes(`"id":"${id}"`);
+      const isStored = (id: string) => harness.nomad.entries.get("gvfx/guardian/incidents")?.state.includes(`"${id}"`);
       await harness.testAlerts();
       harness.convexStatus = 503;
-      await harness.waitFor("the stored pages", () => isStored("outage") && isStored("late:backup"));
+      await harness.waitFor("the stored pages", () => isStored("service:convex") && isStored("late:backup"));
       expect(await listPages()).toEqual(expect.arrayContaining(["outage:service:convex", "late:backup"]));
       expect(await harness.get("/pages")).not.toContain("test alert");
 

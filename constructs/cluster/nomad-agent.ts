@@ -11,6 +11,7 @@ import { MAX_KILL_TIMEOUT } from "../../contracts/singleton";
 import { CLUSTER_PORTS, HOST_NETWORK, NODE_CLASS, TAILNET_CIDR } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { hostVolume, VOLUME_JOBS } from "../../contracts/volumes";
+import { allowsPlaintextRpc } from "../../environments/safeguards";
 import type { Environment } from "../../environments/schema";
 import { nomadPaths } from "./paths";
 import type { AppClusterNode, ClusterNode } from "./node";
@@ -60,7 +61,7 @@ const METRICS_INTERVAL = Duration.seconds(15);
 export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: readonly ClusterNode[]): AgentConfigBlock {
   const { nomad } = env;
   const paths = nomadPaths(env);
-  const hasPlainClients = Boolean(nomad.adopt?.clients.length);
+  const hasPlainClients = allowsPlaintextRpc(env);
   return {
     name: node.name,
     region: nomad.region,

@@ -3,6 +3,7 @@ import { type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { quoteShellWord } from "../../contracts/shell";
 import { oldestUpgradableVersion, UPGRADE_RUNBOOK } from "../../contracts/versions";
+import { findOpenPlaintextRpcChoice } from "../../environments/safeguards";
 import type { Environment } from "../../environments/schema";
 import { findUnusableVersions, listInstalledPrograms } from "../../environments/unusable-versions";
 import { loadShellScript } from "../shell-script";
@@ -15,7 +16,10 @@ import { NODE_BIN_DIR, ROLLOUT_STATE_DIR } from "./paths";
 
 const VERSION_CHECK_FUNCTION = loadShellScript("constructs/cluster/version-check.sh", { RUNBOOK: UPGRADE_RUNBOOK });
 
-/** Checks every node whenever `versions` changes. It refuses a downgrade, and a jump over too many release lines. */
+/**
+ * Checks every node whenever `versions` changes. It refuses a downgrade, a jump over too many release lines, and a
+ * configuration that would cut off the other clients in `nomad.adopt.clients`.
+ */
 export class VersionCheck extends Construct {
   /** Resources that complete once every node can change to the environment's versions. */
   readonly passed: ITerraformDependable[];
@@ -33,6 +37,7 @@ export class VersionCheck extends Construct {
           unusable: findUnusableVersions(env)
             .map(({ program }) => program)
             .join(" "),
+          ...(findOpenPlaintextRpcChoice(env) && { undecided: "nomadRpcTls" }),
         },
         provisioners: createCheckProvisioners(node, script, sshPrivateKey),
         dependsOn,
@@ -43,7 +48,9 @@ export class VersionCheck extends Construct {
 
 /** @param root prefix of every path, for tests */
 export function renderVersionCheckScript(env: Environment, node: string, root: string = ""): string {
-  const unusable = findUnusableVersions(env).map(({ what, fix }) => `${what}. No node was changed. Fix: ${fix}`);
+  const unusable = [...findUnusableVersions(env), findOpenPlaintextRpcChoice(env) ?? []]
+    .flat()
+    .map(({ what, fix }) => `${what}. No node was changed. Fix: ${fix}`);
   return [
     "#!/bin/sh\nset -eu",
     REMOVE_CHECK_DIRECTORY_ON_EXIT,

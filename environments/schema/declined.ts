@@ -14,4 +14,9 @@ export const declinedSchema = z.strictObject({
   recoveryKit: reason("the state and the secrets are in our own backup"),
   /** Why the exchange's API key has no IP allowlist. If omitted, the cutover requires `egress`. */
   exchangeAllowlist: reason("our public addresses change"),
+  /**
+   * Why Nomad's servers may accept RPC without TLS for `nomad.adopt.clients`. Any device that reaches port 4647 can
+   * then bypass the ACLs and read every secret. If omitted, foundation refuses a cluster with other clients.
+   */
+  nomadRpcTls: reason("the NAS must keep its jobs, and only our own machines reach the port"),
 });

@@ -6,6 +6,7 @@ import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { STACK_IDS } from "../../contracts/stacks";
 import { ProblemError } from "../../contracts/problem";
+import { findOpenPlaintextRpcChoice } from "../../environments/safeguards";
 import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
@@ -25,7 +26,7 @@ import { approveNodeSshLogins } from "../systems/machines";
 import { openRegistry } from "../systems/registry-access";
 import { SshFailure } from "../systems/ssh";
 import { requireNoVaultMountConflicts } from "../systems/vault-ownership";
-import { describeNomadAdoptionPlan } from "./adopt/review";
+import { describeNomadAdoptionPlan, refusePlaintextRpcChoice } from "./adopt/review";
 import {
   needsFirstDeploy,
   runFirstDeploy,
@@ -104,6 +105,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
         ) => {
           const stacks = parseStackNames(names);
           if (stacks.includes("foundation")) requireUsableVersions(env);
+          if (stacks.includes("foundation")) refusePlaintextRpcChoice(findOpenPlaintextRpcChoice(env));
           await requireNoRestoreInProgress(connection, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(

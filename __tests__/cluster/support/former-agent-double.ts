@@ -15,6 +15,7 @@ export class FormerAgentDouble extends NodeDouble {
   constructor() {
     super("server-1", (input) => {
       input.nomad.adopt = { clients: ["100.64.0.14"] };
+      input.declined = { nomadRpcTls: "the laptop must keep its job" };
       input.consul.servers = SERVERS;
     });
     this.write("etc/nomad.d/nomad.hcl", FORMER_CONFIG);

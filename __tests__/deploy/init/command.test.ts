@@ -145,9 +145,12 @@ test("gvfx init inspects three existing machines and writes an environment file 
       timescale: { host: "localhost", port: 5433, database: "gold" },
     },
   });
-  expect(env.vault).toBeUndefined();
+  expect([env.vault, env.declined]).toEqual([undefined, undefined]);
   synthesize(env, join(folder, "out"));
   expect(existsSync(join(folder, "out", "stacks", "app", "cdk.tf.json"))).toBe(true);
+  expect(readFileSync(join(folder, "out", "stacks", "foundation", "cdk.tf.json"), "utf8")).not.toMatch(
+    /rpc_upgrade_mode\W+true/,
+  );
 });
 
 test("gvfx init has at most ten questions, and they can be answered interactively instead of with flags", async () => {
@@ -186,9 +189,9 @@ describe("safeguards", () => {
   test.each([
     ["without a terminal", { prompt: undefined }],
     ["with empty answers", { prompt: async () => " " }],
-  ])("%s, none is declined, and init lists all three as open", async (_, more) => {
+  ])("%s, none is declined, and init lists all three as open, and the choice about TLS", async (_, more) => {
     const { status, written } = await init(ALL, more);
-    expect([status, written.match(/declined\.\w+/g)?.length]).toEqual([0, 3]);
+    expect([status, written.match(/declined\.\w+/g)?.length]).toEqual([0, 4]);
     expect(readFileSync(FILE, "utf8")).not.toContain("declined");
   });
 

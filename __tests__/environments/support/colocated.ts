@@ -23,6 +23,7 @@ export const colocated = {
     legacyIdentity: "user",
   },
   nomad: { ...production.nomad, adopt: { clients: ["100.64.0.14"] } },
+  declined: { nomadRpcTls: "the other client must keep its jobs" },
   consul: {
     ...production.consul,
     address: "http://100.64.0.11:8500",

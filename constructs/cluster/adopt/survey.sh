@@ -91,7 +91,8 @@ survey_clients() {
     # A client may advertise a different address from the one it connects from. Then only the counts can be compared.
     elif printf '%s' "$at" | grep -Eq '^100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7])\.' ||
       [ "$(printf '%s\n' "$clients" | grep -vc ' down ')" -gt "$(echo "$client_addresses" | wc -w)" ]; then
-      problem "client $name ($at) would lose its servers, and its allocations" "Add its tailnet address to nomad.adopt.clients, or drain and stop it"
+      problem "client $name ($at) would lose its servers, and its allocations" \
+        "Drain and stop it. To keep it and go without TLS, add its tailnet address to nomad.adopt.clients, and give a reason in declined.nomadRpcTls"
     fi
   done
 }

@@ -5,6 +5,7 @@ import {
   buildForeignAgentCheckSettings,
 } from "../../../constructs/cluster/apply/ownership";
 import { formatSettings } from "../../../constructs/cluster/apply/script";
+import { allowsPlaintextRpc } from "../../../environments/safeguards";
 import type { Environment } from "../../../environments/schema";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
 import { findReplacedSettings, formatReplacedSetting, type ReplacedNomadAgentSetting } from "./replaced-settings";
@@ -186,7 +187,7 @@ export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes 
       "Other clients, which keep their configuration:",
       clients.map(({ name, address, status }) => `${name} (${address}, ${status})`),
     ),
-    ...(env.nomad.adopt?.clients.length
+    ...(allowsPlaintextRpc(env)
       ? [
           "  For them the servers accept RPC without TLS: any device that can reach port 4647 can act as a server,",
           "  bypass the ACLs and read every secret. Only the tailnet policy prevents that.",

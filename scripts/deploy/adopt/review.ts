@@ -1,13 +1,19 @@
 /** Shows how `gvfx deploy` would take over (adopt) an existing Nomad cluster, before it asks for confirmation. */
 import { clusterNodes } from "../../../constructs/cluster/node";
+import {
+  allowsPlaintextRpc,
+  describePlaintextRpcChoice,
+  type MissingSafeguard,
+} from "../../../environments/safeguards";
 import { UserError } from "../../command/errors";
 import type { Connection } from "../../systems/connection";
 import type { SshTarget } from "../../systems/ssh";
+import { inspectRpc } from "./plaintext-rpc";
 import { formatAdoptionPlan, planAdoption } from "./plan";
 
 /**
  * Returns the adoption plan as text, or undefined if there is nothing to adopt.
- * @throws UserError if the cluster cannot be adopted
+ * @throws UserError if the cluster cannot be adopted, or if requiring TLS would cut off a client of an adopted one
  */
 export async function describeNomadAdoptionPlan(
   connection: Connection,
@@ -22,7 +28,11 @@ export async function describeNomadAdoptionPlan(
     identityFile: connection.identityFile(),
   });
   const plan = await planAdoption(env, machine, { signal });
-  if (!plan) return undefined;
+  if (!plan) {
+    const clients = allowsPlaintextRpc(env) ? [] : (await inspectRpc(env, machine, { signal })).clients;
+    if (clients.length > 0) refusePlaintextRpcChoice(describePlaintextRpcChoice(clients));
+    return undefined;
+  }
   if (plan.problems.length === 0) return formatAdoptionPlan(plan).join("\n");
   const problems = plan.problems.map(({ node, detail, fix }) => `${node}: ${detail}.\n  Fix: ${fix}.`);
   throw new UserError(
@@ -32,4 +42,10 @@ export async function describeNomadAdoptionPlan(
       unchanged: true,
     },
   );
+}
+
+/** @throws UserError if there is an open choice */
+export function refusePlaintextRpcChoice(choice: MissingSafeguard | undefined): void {
+  if (choice)
+    throw new UserError(`foundation was not deployed: ${choice.what}.\nFix: ${choice.fix}`, { unchanged: true });
 }

@@ -1,6 +1,6 @@
 /** Formats the final output of `gvfx init`: the written file, the remaining tasks, and the next command. */
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
-import { listUndecidedSafeguards } from "../../../environments/safeguards";
+import { findOpenPlaintextRpcChoice, listUndecidedSafeguards } from "../../../environments/safeguards";
 import type { Environment } from "../../../environments/schema";
 import { GVFX_BASE_COMMAND } from "../../command/invocation";
 import type { ProcessEnvVariables } from "../../command/io";
@@ -16,11 +16,13 @@ export function formatNewEnvironmentSummary(
 ): string {
   const section = (title: string, lines: readonly string[]): string[] =>
     lines.length > 0 ? ["", title, ...lines.map((line) => `  ${line}`)] : [];
+  const rpc = findOpenPlaintextRpcChoice(env);
   const selected = (variables.GVFX_ENV || DEFAULT_ENVIRONMENT) === env.name;
   const gvfx = `${selected ? "" : `GVFX_ENV=${env.name} `}${GVFX_BASE_COMMAND}`;
   return [
     `Wrote ${path}. Review it, and commit it.`,
     ...section("Notes:", [...notes, ...oauthNote(env, variables)]),
+    ...section("Your choice; the deploy refuses to start without it:", rpc ? [rpc.what, `  Fix: ${rpc.fix}`] : []),
     ...section(
       "Still open; the migration refuses to proceed until each is set or declined:",
       listUndecidedSafeguards(env).flatMap(({ what, fix }) => [what, `  Fix: ${fix}`]),

@@ -2,6 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { Command, Option } from "commander";
 import { Duration } from "../../../contracts/units";
+import { findOpenPlaintextRpcChoice } from "../../../environments/safeguards";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -110,6 +111,8 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is ope
             const status = await readStatus(connection);
             if (watch && terminal) clearScreen();
             write(json ? formatJson(status) : formatPlatformStatus(status));
+            const rpc = findOpenPlaintextRpcChoice(env);
+            if (rpc && !json) write(`\nWarning: ${rpc.what}.\nFix: ${rpc.fix}`);
             if (watch) await pause(WATCH_INTERVAL.milliseconds, undefined, { signal }).catch(() => undefined);
             if (watch && !signal.aborted) continue;
             return status.problems.length > 0
