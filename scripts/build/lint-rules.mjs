@@ -6,6 +6,7 @@ import { dirname, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkDirectOutput } from "./direct-output.mjs";
 import { checkDirectWrites } from "./direct-writes.mjs";
+import { checkShellValues } from "./shell-values.mjs";
 
 const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
 
@@ -128,5 +129,6 @@ export default {
     "api-paths": { create: checkApiPaths },
     "filtered-output": { create: checkDirectOutput },
     "whole-files": { create: checkDirectWrites },
+    "shell-values": { create: checkShellValues },
   },
 };

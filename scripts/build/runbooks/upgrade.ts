@@ -7,6 +7,7 @@ import {
   PINNED_VERSIONS,
   PROGRAM_TITLES,
 } from "../../../contracts/versions";
+import { sh } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import type { Runbook } from "./runbook";
 import { inlineCode, managementLoginParagraphs } from "./shell";
@@ -94,8 +95,8 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
           "If the deploy stops at a node, later nodes are untouched and the other two keep the quorum. Fix the reported error, and deploy again.",
           "If Nomad's new version does not start, revert it in the environment file. " +
             `On the failed node, run ${inlineCode("nomad node drain -enable -self")} if it runs jobs, ` +
-            `then ${inlineCode("systemctl stop nomad")} and ${inlineCode(`rm -r ${env.nomad.dataDir}`)}. ` +
-            `If Consul was upgraded there too, also run ${inlineCode("systemctl stop consul")} and ${inlineCode(`rm -r ${env.consul.dataDir}`)}, but never on an agent of your own. ` +
+            `then ${inlineCode("systemctl stop nomad")} and ${inlineCode(sh`rm -r ${env.nomad.dataDir}`)}. ` +
+            `If Consul was upgraded there too, also run ${inlineCode("systemctl stop consul")} and ${inlineCode(sh`rm -r ${env.consul.dataDir}`)}, but never on an agent of your own. ` +
             "Deploy again: it joins as a new server. " +
             "**Do this on one node only:** without Vault, that directory holds the secrets. On an adopted cluster, first check that it holds no volume and no Consul data.",
           `If only Consul's new version does not start, revert it, remove only ${inlineCode(env.consul.dataDir)} on that node, and deploy again.`,

@@ -3,6 +3,7 @@
  * (docs/decisions/0011-system-jobs.md); the platform's watchdog job (the guardian) does, if it is running.
  */
 import { z } from "zod";
+import { sh } from "../../../contracts/shell";
 import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills";
 import { parseBody, type NomadApi } from "./api";
 import { formatTaskEvent, type AllocationListEntry } from "./schemas";
@@ -36,7 +37,7 @@ function excludesNode({ TaskGroups }: z.infer<typeof jobSchema>, name: string): 
 
 /** The command that reschedules a job's failed allocations without changing the job. */
 export function jobEvalCommand(namespace: string, job: string): string {
-  return `nomad job eval -namespace ${namespace} -force-reschedule ${job}`;
+  return sh`nomad job eval -namespace ${namespace} -force-reschedule ${job}`;
 }
 
 /**
