@@ -89,6 +89,8 @@ test.each(["lab status", "docs", "drill clean"])(
 
 test("in a project without a .gitignore, git stages no state, plan or unpacked kit after a synth", () => {
   const git = (...args: string[]): string => execFileSync("git", args, { cwd: folder, encoding: "utf8" });
+  // An earlier test's preview wrote one, because the folder was no repository yet.
+  rmSync(join(folder, ".gitignore"), { force: true });
   git("init", "-q");
   // The command of cdktf.json, as cdktf's CLI runs it.
   execFileSync(process.execPath, [join(installed, "scripts/synth.cjs")], {
@@ -110,6 +112,6 @@ test("in a project without a .gitignore, git stages no state, plan or unpacked k
     mkdirSync(dirname(join(folder, file)), { recursive: true });
     writeFileSync(join(folder, file), "");
   }
-  git("add", "-A", "--", ".", ":!node_modules", ":!*.tgz");
+  git("add", "-A", "--", ".", ":!node_modules", ":!*.tgz", ":!dist");
   expect(git("ls-files")).toBe("environments/production.ca.pem\nmy.ts\npackage.json\n");
 });

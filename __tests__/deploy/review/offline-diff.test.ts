@@ -121,14 +121,32 @@ describe("the offline diff of the platform's stacks", () => {
       const others = Object.fromEntries([..."ABCDEFGHIJKLMNOPQRST"].map((key) => [key, `${other}`]));
       const EmbeddedTmpl = JSON.stringify({ ...others, alerts: { [field]: value } });
       const task = { Name: "guardian", Env: others, Templates: [{ DestPath: "local/settings.json", EmbeddedTmpl }] };
-      const jobspec = JSON.stringify({ Job: { ID: "x", TaskGroups: [{ Name: "guardian", Tasks: [task] }] } });
+      const jobspec = JSON.stringify({ ID: "x", TaskGroups: [{ Name: "guardian", Tasks: [task] }] });
       return { cutover: resource("nomad_job", { jobspec, json: true }) };
     };
     const { text, json, markdown } = await diff(stack(was, 1), stack(is, 2));
-    for (const output of [text, json, markdown]) {
+    for (const output of [text, json, markdown.replaceAll("\\_", "_")]) {
       expect(output).toContain(`alerts.${field} ${line}`);
       expect(output).not.toContain("private-key");
     }
+  });
+
+  test("the upgrade from a literal webhook to its secret shows in the guardian's and the backup's jobs", async () => {
+    const destination = String(environment.alerts.destination);
+    const after = synthesizeStacks(
+      {
+        ...environment,
+        alerts: { ...environment.alerts, destination: SECRET, deadManUrl: undefined },
+        dataPlane: { ...environment.dataPlane, backup: { ...environment.dataPlane.backup, deadManUrl: undefined } },
+      },
+      pinImages("a"),
+    );
+    const { text, markdown, json } = await diff(replaceText(base, destination, SLACK), after);
+    for (const job of ["gvfx-backup", "gvfx-guardian"])
+      expect(text).toMatch(
+        new RegExp(`${job}\\n(.*\\n)?.*alerts.destination https://hooks.slack.com/.secret. to ${NAMED}`),
+      );
+    expect(text + markdown + json).not.toContain("private-key");
   });
 
   test("moving the database to another node is flagged as dangerous", () => {
