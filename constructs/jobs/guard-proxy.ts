@@ -41,7 +41,7 @@ export function withGuardProxy(props: GuardProxyProps, task: TaskSpec): TaskSpec
   const script = loadShellScript("constructs/jobs/guard-proxy/start.sh", {
     FOLDER,
     CONFIG_FILE: `/${GUARD_CONFIG_PATH}`,
-    HEX_PORTS: props.ports.map((it) => it.toString(16).toUpperCase().padStart(4, "0")).join(" "),
+    HEX_PORTS: props.ports.map((it) => it.toString(16).toUpperCase().padStart(4, "0")),
   });
   return {
     ...task,
@@ -92,6 +92,11 @@ const COMMON_SECTIONS = `global
   maxconn 4096
   # Limits a request's URL and headers. Bodies are streamed.
   tune.bufsize 65536
+.if streq("$USER_ID",0)
+  chroot "$FOLDER"
+  uid 65534
+  gid 65534
+.endif
 
 defaults
   mode http

@@ -1,7 +1,9 @@
 #!/bin/sh
 # Copies HAProxy, its libraries and their loader to the allocation's directory, so that it runs in any Linux image.
 set -eu
-folder=@@FOLDER@@
+# A restart of all tasks repeats this one, possibly while another task reads the files.
+[ ! -d @@FOLDER@@ ] || exit 0
+folder=@@FOLDER@@.new
 haproxy=$(command -v haproxy)
 rm -rf "$folder"
 mkdir "$folder"
@@ -16,3 +18,5 @@ for library in $(ldd "$haproxy" | grep -o '/[^ ]*'); do
 done
 # Nomad does not repeat this task after a power loss.
 sync "$folder"/* "$folder"
+mv "$folder" @@FOLDER@@
+sync "${folder%/*}"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# start.sh COMMAND...: becomes COMMAND, which so receives the task's signals and decides its exit status.
+# start.sh COMMAND...: replaces itself with COMMAND, so that COMMAND receives the signals and decides the exit status.
 # HAProxy runs in the background, and ends with the container.
 set -eu
 # Run a copy, because Nomad's data directory may be mounted with noexec.
@@ -12,7 +12,8 @@ guard() {
     until grep -q " 0100007F:$port 00000000:0000 0A " /proc/net/tcp; do sleep 0.2; done
   done
   while :; do
-    env -i "$folder/loader" --library-path "$folder" "$folder/haproxy" -db -f @@CONFIG_FILE@@ ||
+    env -i USER_ID="$(id -u)" FOLDER="$folder" \
+      "$folder/loader" --library-path "$folder" "$folder/haproxy" -db -f @@CONFIG_FILE@@ ||
       echo "guard proxy: HAProxy exited with status $?, and restarts in 1 s" >&2
     sleep 1
   done
