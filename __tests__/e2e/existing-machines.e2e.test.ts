@@ -11,10 +11,12 @@ import { containerName } from "../../constructs/lab/names";
 import { NON_PLATFORM_SERVICE_PORT } from "../../constructs/lab/tailnet";
 import { DAY_MS } from "../../contracts/candle-interval";
 import { IMAGE_ROLES } from "../../contracts/images";
+import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { quoteShellWord } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
 import { LAB_S3 } from "../../environments/lab-s3";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
+import type { NeighbourResult } from "../../scripts/drill/access/neighbour";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { PREEXISTING_CONSUL_KV_PATH, SAMPLE_NOMAD_JOB_OUTPUT_FOLDER } from "../../scripts/lab/existing-cluster";
@@ -270,6 +272,18 @@ describeUnless(labMissing(), "existing machines", () => {
     );
     const url = `http://${environment.nodes[0].tailnetAddress}:${NON_PLATFORM_SERVICE_PORT}`;
     await eventually(30, async () => void (await shell("guest", `curl --silent --max-time 3 ${url}`)));
+  });
+
+  check("a LAN neighbour reaches no port after ufw is reloaded and the guard's rules are deleted", 3, async () => {
+    for (const node of NODES) await shell(node, `ufw reload; nft delete table inet ${PORT_GUARD_SERVICE}`);
+    await eventually(30, async () => {
+      for (const node of NODES) await shell(node, `${PORT_GUARD_SERVICE} check`);
+    });
+    // The exit status also depends on the tailnet's policy, which has the operator's own rules here.
+    const { output } = await onLaptop(`${GVFX} drill access --json`, { accept: [0, 1] });
+    const { neighbours }: { neighbours: NeighbourResult[] } = JSON.parse(output);
+    expect(neighbours).toMatchObject(NODES.map((node) => ({ node, verdict: "pass" })));
+    expect(neighbours[0].closed).toContain(`${environment.nodes[0].tailnetAddress}:${environment.ports.frontend}`);
   });
 
   check("cdktf diff app is empty, and a second deploy changes nothing", 6, async () => {
