@@ -88,7 +88,8 @@ describe("the Consul ACLs of Nomad jobs", () => {
         .TaskGroups[0].Services.map((service) => service.Name)
         .sort();
       expect([...listJobConsulServices(JOBS[key])].sort()).toEqual(registered);
-      expect(Object.keys(labelled(policy(`nomad-gvfx-${JOBS[key]}`), "service", "policy")).sort()).toEqual(registered);
+      const rights = Object.entries(labelled(policy(`nomad-gvfx-${JOBS[key]}`), "service", "policy"));
+      expect(rights.flatMap(([name, access]) => (access === "read" ? [] : [name])).sort()).toEqual(registered);
     },
   );
 

@@ -169,7 +169,7 @@ test("the guardian reads only the alert and API tokens, and only the backup and 
 
 test("the guardian's Consul policy allows writing the worker owner and traffic keys only in act mode, not in advise mode", () => {
   const keys = (guardianMode: "advise" | "act") =>
-    jobRules("gvfx", JOBS.guardian, { leaseNodes: ["server-1"], guardianMode });
+    jobRules("gvfx", JOBS.guardian, { leaseNodes: ["server-1"], guardedNodes: ["witness"], guardianMode });
   const each = (policy: string) => ({
     "gvfx/worker-owner": { policy },
     "gvfx/traffic": { policy },
@@ -178,6 +178,10 @@ test("the guardian's Consul policy allows writing the worker owner and traffic k
     "gvfx/evidence/data-move.lock": { policy: "read" },
     "gvfx/trading-halt": { policy: "write" },
   });
-  expect(keys("advise")).toEqual({ service: { "gvfx-guardian": { policy: "write" } }, key: each("read") });
-  expect(keys("act")).toEqual({ service: { "gvfx-guardian": { policy: "write" } }, key: each("write") });
+  const always = {
+    service: { "gvfx-guardian": { policy: "write" }, "gvfx-port-guard": { policy: "read" } },
+    node: { witness: { policy: "read" } },
+  };
+  expect(keys("advise")).toEqual({ ...always, key: each("read") });
+  expect(keys("act")).toEqual({ ...always, key: each("write") });
 });

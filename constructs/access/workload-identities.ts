@@ -50,6 +50,7 @@ export function declareWorkloadIdentities(scope: Construct, props: WorkloadIdent
     domain: consul.domain,
     jwksUrl: consulJwksUrl(environment),
     appNodes: environment.nodes.map((node) => node.name),
+    guardedNodes: [...environment.nodes, environment.witness].map((node) => node.name),
     declaredJobs: listDeclaredJobs(environment).map(({ job }) => job),
     // Once the legacy host is retired, the cutover cannot be rolled back. Put the guardian (monitoring service) in
     // `advise` mode, which removes its write access to the Consul keys that trigger a rollback.

@@ -44,10 +44,13 @@ export interface JobRulesOptions {
    * may only read those keys (`advise`).
    */
   readonly guardianMode: "advise" | "act";
+  /** Nodes whose port guard the guardian checks. @default none */
+  readonly guardedNodes?: readonly string[];
 }
 
 /** Returns a job's Consul rules: register its own services, and read or write the keys that it uses. */
-export function jobRules(namespace: string, job: JobName, { leaseNodes, guardianMode }: JobRulesOptions): ConsulRules {
+export function jobRules(namespace: string, job: JobName, options: JobRulesOptions): ConsulRules {
+  const { leaseNodes, guardianMode, guardedNodes = [] } = options;
   const { workerOwner, workerLease, traffic, sections, tradingHalt, claims, dataMove } = kvPaths(namespace);
   const service = grantToEach(listJobConsulServices(job), WRITE);
   switch (job) {
@@ -57,7 +60,8 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
       return { service, key: grantToEach([traffic, sections, tradingHalt], READ) };
     case JOBS.guardian:
       return {
-        service,
+        service: { ...service, [PORT_GUARD_SERVICE]: READ },
+        node: grantToEach(guardedNodes, READ),
         key: {
           ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
           ...grantToEach([workerLease, claims, dataMove], READ),

@@ -17,6 +17,8 @@ export interface ConsulWorkloadsProps {
   readonly domain: string;
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];
+  /** Consul node names of the nodes whose port guard the guardian checks. @default none */
+  readonly guardedNodes?: readonly string[];
   /** In `act` mode, the guardian job may write the Consul keys that roll back a cutover (`worker-owner`, `traffic`). */
   readonly guardianMode: "advise" | "act";
   /** Sets `prevent_destroy` on the auth method. Destroying it revokes the tokens of all running allocations. */
@@ -76,7 +78,11 @@ export class ConsulWorkloads extends Construct {
         namespace,
         job,
         name: consulRole(namespace, job),
-        rules: jobRules(namespace, job, { leaseNodes: props.appNodes, guardianMode: props.guardianMode }),
+        rules: jobRules(namespace, job, {
+          leaseNodes: props.appNodes,
+          guardianMode: props.guardianMode,
+          guardedNodes: props.guardedNodes,
+        }),
       });
     }
   }

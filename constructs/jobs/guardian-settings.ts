@@ -189,6 +189,7 @@ export function guardianSettings(env: Environment, places: GuardianAddresses): G
     },
     storage: storageSettings(env),
     ...(env.egress && { addressCheckingJob: JOBS.worker }),
+    guardedNodes: [...env.nodes, env.witness].map(({ name }) => name),
     periodicJobs: selectMonitoredJobs(listJobRecords({ ...env, app: undefined })),
     declaredJobs: Object.fromEntries(
       Object.entries(env.app?.jobs ?? {}).map(([name, { onFailure, paused = false }]) => [

@@ -50,6 +50,8 @@ export interface GuardianConfig {
    * environment file has no `egress` setting.
    */
   addressCheckingJob?: string;
+  /** Consul node names of the nodes that run the port guard. @default none */
+  guardedNodes?: readonly string[];
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;

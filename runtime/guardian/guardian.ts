@@ -31,6 +31,7 @@ import { Outbox } from "./paging/outbox";
 import { isSilenceActive, type OpenPagesResponse } from "./paging/silences";
 import { PageStore } from "./paging/store";
 import { resolvePagesOfRemovedChecks } from "./unmonitored-pages";
+import { createPortGuardCheck } from "./port-guard-monitor";
 import { PositionMonitor } from "./position-monitor";
 import { PrometheusAlertMonitor } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
@@ -72,6 +73,7 @@ export class Guardian {
   private readonly runs: PeriodicRunMonitor;
   private readonly declaredRuns: AppBatchJobMonitor;
   private readonly checkAddresses: () => Promise<void>;
+  private readonly checkPortGuards: () => Promise<void>;
   private readonly ledgerRetention: LedgerEntryPruner;
   private readonly rollback: AutoRollback;
   private readonly triggers: RollbackTriggerEvaluator;
@@ -138,6 +140,7 @@ export class Guardian {
     this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, pages);
     this.declaredRuns = new AppBatchJobMonitor(settings.declaredJobs ?? {}, nomad, runtime, pages, memory);
     this.checkAddresses = createIpAllowlistCheck(settings.addressCheckingJob, nomad, runtime, pages);
+    this.checkPortGuards = createPortGuardCheck(settings.guardedNodes ?? [], access.consul, now, pages);
     this.ledgerRetention = new LedgerEntryPruner(settings, nomad, runtime);
     const rollback = (this.rollback = new AutoRollback(observer, runtime, pages, this.ledger));
     const { byTrigger } = this.samples;
@@ -301,6 +304,7 @@ export class Guardian {
     void this.runs.check();
     if (this.state.hasLoaded()) void this.declaredRuns.check();
     void this.checkAddresses();
+    void this.checkPortGuards();
     void this.ledgerRetention.pruneIfDue();
     await this.samples.readIngestion(fresh);
   }

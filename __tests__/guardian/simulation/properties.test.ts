@@ -54,6 +54,7 @@ const FAULTS: Readonly<Record<string, Expectation>> = {
     text: /version 0 on server-2/,
     unless: ["nomad", "node:server-2"],
   },
+  "port-guard:witness": { page: "port-guard:lost", text: /gvfx-port-guard on witness/, unless: ["consul"] },
   stream: {
     page: "backup-stream",
     text: /not reported/,

@@ -45,6 +45,8 @@ export const INHIBITION_RULES: readonly InhibitionRule[] = [
   { by: ["outage:consul"], hides: [...outages("service:*", "api", "frontend", "rl-service"), "measured:NodeAway:*"] },
   { by: outages(...INGESTION, "api"), hides: ["outage:data"] },
   { by: ["outage:node:*"], hides: ["measured:NodeAway:$"], lingerMs: 60_000 },
+  { by: ["outage:consul"], hides: ["port-guard:unread:*"] },
+  { by: ["outage:node:*", "measured:NodeAway:*"], hides: ["port-guard:unread:$"] },
   {
     by: [...PLANNED, ...outages("nomad", "node:*")],
     hides: ["backup-stream:silent", "backup-stream:lag", ...UNREPORTED_STORAGE],

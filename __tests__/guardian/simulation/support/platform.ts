@@ -59,11 +59,21 @@ export class PlatformDouble {
   }
 
   private answerConsul(method: string, path: string, body: string): Answer {
+    if (path.startsWith("/v1/health/node/")) return this.answerNodeChecks(path.slice("/v1/health/node/".length));
     const { now } = this.clock;
     this.kv.set(KEYS.workerLease, "", this.has("worker") ? undefined : "7d1f");
     const claim = { kind: "restore", by: "operator", run: "r", beat: now, downtime: { until: "2100-01-01" } };
     this.kv.set(KEYS.claims, this.has("downtime") ? JSON.stringify([claim]) : "[]");
     return this.kv.answer({ method, path, body });
+  }
+
+  private answerNodeChecks(node: string): Answer {
+    const check = (CheckID: string, ...faults: string[]) => ({
+      CheckID,
+      Status: this.has(...faults) ? "critical" : "passing",
+    });
+    const guard = this.has(`no-port-guard:${node}`) ? [] : [check("service:gvfx-port-guard", `port-guard:${node}`)];
+    return ok([check("serfHealth", `node:${node}`, `agent:${node}`), ...guard]);
   }
 
   private answerApi(path: string): Answer {
