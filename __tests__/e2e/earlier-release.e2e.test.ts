@@ -1,6 +1,6 @@
 /**
  * Upgrades a release's lab to HEAD as docs/guides/upgrading.md says, with that release's environment file, state, lock
- * file and data: `npm run test:earlier-release`. The app and Convex are that release's doubles.
+ * file and data: `npm run test:earlier-release`. The API, the worker and the frontend are that release's doubles.
  */
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -92,6 +92,14 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
   const readJson = async (command: string) => JSON.parse((await gvfx(`${command} --json`, true)).output);
   const pin = (versions: object): void =>
     appendFileSync(join(clone, ENVIRONMENT_FILE), `Object.assign(lab.versions, ${JSON.stringify(versions)});\n`);
+  /** The jobs start Convex and the RL service by their real commands, which the earlier doubles lack. */
+  const replaceStartedDoubles = async () => {
+    await inClone("node scripts/lab/images.mjs convex rl-service", true);
+    const push = `const env = require("./environments/load").loadEnvironment("lab");
+      new (require("./scripts/lab/registry").LabRegistry)(env, env.lab).distribute(console.log)`;
+    await run("npx", ["tsx", "--eval", push], { cwd: clone, env: { GVFX_ENV: "lab", CI: "true" } });
+    lock = readFileSync(join(clone, LOCK_FILE), "utf8");
+  };
   const awaitHealthy = () => eventually(420, async () => void (await gvfx("status", true)));
   const expectData = async () => {
     expect(await readRows("e2e_upgrade")).toEqual([expect.objectContaining({ written: "before" })]);
@@ -139,7 +147,6 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     model = await storeModel();
     await awaitHealthy();
     await eventually(300, async () => void (backup = (await readJson("data backups")).points[0].id));
-    lock = readFileSync(join(clone, LOCK_FILE), "utf8");
     await openPage();
   });
 
@@ -151,6 +158,7 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     // The release's file has checksums but no versions.
     await expect(gvfx("deploy --yes")).rejects.toThrow("has a checksum but no version");
     pin(await provideArchives(FORMER_DEFAULT_VERSIONS));
+    await replaceStartedDoubles();
     await gvfx("deploy foundation data-plane app --yes");
     await expectRunning(FORMER_DEFAULT_VERSIONS);
     const ca = (await inClone("terraform -chdir=cdktf.out.lab/stacks/foundation output -raw nomad-ca", true)).output;

@@ -1,6 +1,8 @@
 /** Derives the network flows from the job specifications, so that the topology diagram always matches them. */
+import { BROWSER_POLICY_ENV_VARIABLE } from "../../../../contracts/hosts";
 import { secretPathsFor, buildSecretCatalog } from "../../../../contracts/secrets";
 import { CLUSTER_PORTS, JOBS, type JobName } from "../../../../contracts/services";
+import { GUARD_CONFIG_PATH } from "../../../../constructs/jobs/guard-proxy";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import { hasTailnet, tailnetPolicy, tailnetTags } from "../../../../constructs/tailnet/policy";
 import { consulServers, legacyHost, vaultServers } from "../../../../constructs/tailnet/selectors";
@@ -122,7 +124,11 @@ function mergeFlows(known: NetworkFlow, flow: NetworkFlow): NetworkFlow {
  */
 function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): NetworkFlow[] {
   const text = spec.group.tasks
-    .flatMap((task) => [...Object.values(task.env ?? {}), ...(task.templates ?? []).map((template) => template.data)])
+    .flatMap(({ env: variables = {}, templates = [] }) => [
+      // A browser policy names the pages that may call the task, not servers that the task calls.
+      ...Object.entries(variables).flatMap(([name, value]) => (name === BROWSER_POLICY_ENV_VARIABLE ? [] : [value])),
+      ...templates.flatMap(({ destination, data }) => (destination === GUARD_CONFIG_PATH ? [] : [data])),
+    ])
     .join("\n");
   const from = spec.id;
   const found: NetworkFlow[] = [];
