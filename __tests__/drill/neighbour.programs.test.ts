@@ -32,7 +32,10 @@ describeUnless(CAN_LINK_NODES && hasTools ? undefined : "no network namespaces, 
     await nodes.create();
     onNode(`ip address add ${ADDRESS}/32 dev near`);
     nodes.start("local", [process.execPath, "-e", AGENT]);
-    await waitUntil(() => onNode("ss -Hlnt").includes(":4647"), "the agent's double listens", { ms: 30_000 });
+    await waitUntil(() => onNode("ss -Hlnt").includes(":4647"), "the agent's double listens", {
+      ms: 30_000,
+      everyMs: 100,
+    });
   });
   afterAll(() => nodes.destroy());
 
