@@ -7,7 +7,7 @@ import { CLUSTER_PORTS, EGRESS_NETWORK, NOMAD_DYNAMIC_PORTS } from "../../contra
 import { shellCode } from "../../contracts/shell";
 import { hasExistingConsul, type Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
-import { metricsPort, sshPort } from "../tailnet/access-grants";
+import { sshPort } from "../tailnet/access-grants";
 import type { PortRange } from "../tailnet/ports";
 import type { ClusterNode } from "./node";
 import { NODE_BIN_DIR, nomadPaths, SYSTEMD_UNIT_DIR } from "./paths";
@@ -48,7 +48,7 @@ export function listGuardedPorts(env: Environment, { name, role }: Pick<ClusterN
     ...(hasExistingConsul(env, name) ? [] : [tcp(consulHttp), both(consulSerfLan), both(dns)]),
     ...(role === "app"
       ? [
-          ...[...Object.values(env.ports), ...metricsPort(env)].map((port) => tcp(port)),
+          ...[...Object.values(env.ports), ...(env.metrics ? [env.metrics.port] : [])].map((port) => tcp(port)),
           both(NOMAD_DYNAMIC_PORTS.min, NOMAD_DYNAMIC_PORTS.max),
         ]
       : []),
