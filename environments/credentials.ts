@@ -48,9 +48,8 @@ export function findCredentialFields(environment: object): string[] {
 function describeRemedy(path: string): string {
   if (path in URL_SECRETS)
     return `write { secret: "${URL_SECRETS[path]}" }, and store the URL: gvfx secrets put ${URL_SECRETS[path]}`;
-  return /^(tuning|app)\./.test(path)
-    ? "remove it, and declare a secret in app.secrets (docs/guides/app.md)"
-    : "use a URL without a user, password or token";
+  const alternative = /^(tuning|app)\./.test(path) ? ". A variable that you added can move to app.secrets" : "";
+  return `use a URL without a user, password or token${alternative}`;
 }
 
 /** @throws ProblemError that names the fields with a credential, and quotes none */

@@ -46,9 +46,9 @@ export interface TreeOutcome {
 const ROOT = join(__dirname, "../../..");
 const READS =
   /^(GET|HEAD) |^POST \S+(\/v1\/internal\/acl\/authorize|\/api\/query)$|^PUT \S+\/v1\/txn$|^ssh |^terraform (init|plan|show|output|version|state list)\b/;
-/** Caches, logs, and the output that a command line requests. */
+/** Caches, logs, the output that a command line requests, and the rules that keep these and the states out of git. */
 const WRITABLE =
-  /^(calls|engine\/calls|requested\/|dist\/|cdktf\.out|\.gvfx\/(cache|.*logs|tree\/environment\.json)\/)/;
+  /^(calls|engine\/calls|requested\/|dist\/|cdktf\.out|(\.gvfx|state)\/\.gitignore\/|\.gvfx\/(cache|.*logs|tree\/environment\.json)\/)/;
 
 /** The double of ssh runs a restore's scripts in the nodes' folders. Other scripts would call the real machines. */
 const PROGRAMS = {

@@ -205,6 +205,16 @@ describe("safeguards", () => {
     expect([env.dataPlane.backup.s3?.region, env.alerts.deadManUrl]).toEqual(["eu-west-1", { secret: "DEAD_MAN_URL" }]);
   });
 
+  test("a webhook's URL becomes a secret, and any other URL with a credential is refused", async () => {
+    const { status, errorOutput } = await init([...ALL, "--set", "legacy.convexUrl=http://private-key@100.80.0.31"]);
+    expect([status, errorOutput]).toEqual([2, expect.stringContaining("legacy.convexUrl")]);
+    expect(errorOutput).not.toContain("private-key");
+    const fields = ["alerts.destination=https://ntfy.sh/private-key", `dataPlane.backup.deadManUrl=${PING}`];
+    const env = await initialized([...ALL, ...fields.flatMap((field) => ["--set", field])], { prompt: undefined });
+    expect(env.alerts.destination).toEqual({ secret: "ALERT_URL" });
+    expect(readFileSync(FILE, "utf8")).not.toContain("private-key");
+  });
+
   test("after a failure, the printed flags repeat the answers, without the switch's URL", async () => {
     const { errorOutput } = await init([...ALL, "--set", "replicas.api=none"], typing(BUCKET, "eu", PING, "", "none"));
     expect(errorOutput).toMatch(/--set .*s3\.repository=.* --set .*DEAD_MAN_URL.* --set .*exchangeAllowlist/);
