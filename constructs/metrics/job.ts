@@ -120,7 +120,8 @@ function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
       ...Object.entries(files).map(([name, text]) => literalTemplate(name, text)),
     ],
     readsConsul: true,
-    // Prometheus and the exporter are limited to 256 MiB in total. Measured: 91 MiB and 15 MiB.
+    // Prometheus and the exporter are limited to 256 MiB in total. Measured: 91 MiB and 15 MiB, plus 10 MiB for
+    // the guard proxy of each.
     resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(192) },
   });
 }
