@@ -1,5 +1,6 @@
 /** Doubles of the app's functions that runtime/app-preload calls. */
 import type { AppMarketDataFunctions } from "../../../runtime/app-preload/app-functions";
+import type { SqlExecutor } from "../convex/store/sql";
 import { BingxClient } from "./bingx";
 import { fetchCandleRows, toIsoTime, writeFeedRows } from "./feeds";
 import { MarketStreamParser } from "./jobs/stream";
@@ -15,7 +16,12 @@ interface AppFunctionDoubles extends AppMarketDataFunctions {
   parseBingxWsMessage(text: string, intervalMsByKey: ReadonlyMap<string, number>): StoredRow[];
 }
 
-export function createAppFunctionDoubles(settings: BackendSettings, store: BackendStore): AppFunctionDoubles {
+/** @param openSql returns the process's Postgres connections */
+export function createAppFunctionDoubles(
+  settings: BackendSettings,
+  store: BackendStore,
+  openSql: () => SqlExecutor,
+): AppFunctionDoubles {
   const list = async <Row>(table: string, filter: object): Promise<Row[]> =>
     settings.sink === "none" ? [] : store.query(`${table}:listByRange`, { ...filter, order: "asc" });
   const write = async (feed: "candles" | "funding", rows: readonly StoredRow[]): Promise<void> => {
@@ -49,11 +55,7 @@ export function createAppFunctionDoubles(settings: BackendSettings, store: Backe
       await write("candles", rows);
       return rows.length;
     },
-    getTimescaleSql() {
-      throw new Error(
-        "the backend test double has no SQL client: its candle rows already include their write time, so no SQL query is expected",
-      );
-    },
+    getTimescaleSql: () => ({ unsafe: (text, parameters) => openSql().all(text, parameters) }),
     // The double has no gap monitor, so it has no events to resolve.
     listOpenDataGapEvents: async () => [],
     resolveDataGapEvent: async () => undefined,

@@ -1,6 +1,6 @@
 /** Exports the doubles of the app's functions. bundle.json puts this file at the path of each of the app's modules. */
 import { createAppFunctionDoubles } from "./app-functions";
-import { openBackendStore } from "./open-store";
+import { openBackendSql, openBackendStore } from "./open-store";
 import { readBackendSettings } from "./settings";
 
 const settings = readBackendSettings("worker", process.env);
@@ -18,4 +18,4 @@ export const {
   shouldRunIngestion,
   toBingxSymbol,
   upsertBingxFundingRates,
-} = createAppFunctionDoubles(settings, openBackendStore(settings));
+} = createAppFunctionDoubles(settings, openBackendStore(settings), () => openBackendSql(settings));

@@ -1,23 +1,27 @@
 /** Returns a store that routes each table to Convex or Postgres, according to the app's settings. */
 import { openPostgres } from "../convex/store/postgres";
+import type { SqlExecutor } from "../convex/store/sql";
 import { PostgresMarketDataStore } from "./market-store";
 import type { BackendSettings } from "./settings";
 import { ConvexStore, type BackendStore } from "./store";
 import { PostgresTradingStore } from "./trading-store";
 
-/**
- * Returns the process's store. It is kept on `globalThis`, because each of the app's modules is a separate bundle here,
- * and they must share one connection pool, as in the app.
- */
+/** Each of the app's modules is a separate bundle here, and they must share one connection pool, as in the app. */
+const shared = globalThis as { gvfxDoubleStore?: BackendStore; gvfxDoubleSql?: SqlExecutor };
+
+/** Returns the process's store. */
 export function openBackendStore(settings: BackendSettings): BackendStore {
-  const shared = globalThis as { gvfxDoubleStore?: BackendStore };
   return (shared.gvfxDoubleStore ??= createStore(settings));
 }
 
-function createStore({ convexUrl, postgres, inPostgres }: BackendSettings): BackendStore {
+/** Returns the process's Postgres connections. As in the app, they exist even if all tables are in Convex. */
+export function openBackendSql({ postgres: { url, connections } }: BackendSettings): SqlExecutor {
+  return (shared.gvfxDoubleSql ??= openPostgres({ url, maxConnections: connections, tls: false }).reads);
+}
+
+function createStore(settings: BackendSettings): BackendStore {
+  const { convexUrl, inPostgres } = settings;
   const convex = new ConvexStore(convexUrl);
-  if (!inPostgres.marketData && !inPostgres.trading) return convex;
-  const sql = openPostgres({ url: postgres.url, maxConnections: postgres.connections, tls: false }).reads;
-  const store = inPostgres.marketData ? new PostgresMarketDataStore(convex, sql) : convex;
-  return inPostgres.trading ? new PostgresTradingStore(store, sql) : store;
+  const store = inPostgres.marketData ? new PostgresMarketDataStore(convex, openBackendSql(settings)) : convex;
+  return inPostgres.trading ? new PostgresTradingStore(store, openBackendSql(settings)) : store;
 }
