@@ -31,8 +31,9 @@ nft_remove() { nft delete table inet "$name"; }
 
 # unhook ip|ip6: prints the iptables-restore lines that empty the chain and delete the jumps to it.
 unhook() {
-  printf '%s\n' '*mangle' ":$name - [0:0]"
-  "$1tables" -w 5 -t mangle -S PREROUTING | sed -n "s/^-A \(PREROUTING -j $name\)\$/-D \1/p"
+  # List first: iptables-legacy-restore holds the lock from the table's line on.
+  jumps=$("$1tables" -w 5 -t mangle -S PREROUTING | sed -n "s/^-A \(PREROUTING -j $name\)\$/-D \1/p")
+  printf '%s\n' '*mangle' ":$name - [0:0]" "$jumps"
 }
 
 iptables_write() {

@@ -40,14 +40,16 @@ ask_docker() {
   named_bridges=$answer
 }
 
-# Finds the interfaces that may reach the ports, and what to guard. It fails if it has to be repeated soon.
+find_holder() { ip -o -4 address show to "$address" | awk '{ print $2 }'; }
+
+# Finds the interfaces that may reach the ports, and what to guard. It fails if Docker did not answer.
 survey() {
   bridges=$(for it in /sys/class/net/*/bridge; do echo "$it"; done | cut -d / -f 5 | grep -xE '[A-Za-z0-9_.-]+')
   # The names that Docker, Nomad and Podman give their bridges. Any other bridge may be the LAN's, unless Docker made it.
   usual='docker0|docker_gwbridge|@@EGRESS_BRIDGE@@|br-[0-9a-f]{12}|nomad|(cni-)?podman[0-9]+'
   ask_docker "$(printf %s "$bridges" | grep -qvxE "$usual" && echo yes)"
   answered=$?
-  holder=$(ip -o -4 address show to "$address" | awk '{ print $2 }')
+  holder=$(find_holder)
   # shellcheck disable=SC2086 # One line per name.
   interfaces=$({
     printf '%s\n' lo tailscale0 $holder $task_bridges
@@ -70,7 +72,7 @@ survey() {
       }
       print $2 ":" $3
     }' | sort -u)"
-  [ "$answered" = 0 ] && [ -n "$holder" ]
+  return $answered
 }
 
 # write_rules BACKEND: replaces the rules in one transaction, and records them.
@@ -110,13 +112,14 @@ consul() {
 report() {
   read_token || return 0
   # Consul keeps the token of a registration, so a new token needs a new one.
-  [ "$registered" = "$token" ] && consul "check/update/service:$name" "{\"Status\":\"$1\"}" && return
-  consul service/register "{\"Name\":\"$name\",\"Check\":{\"TTL\":\"60s\",\"Status\":\"$1\"}}" && registered=$token
+  [ "$registered" = "$token" ] || consul service/register "{\"Name\":\"$name\",\"Check\":{\"TTL\":\"60s\"}}" || return 0
+  registered=$token
+  consul "check/update/service:$name" "{\"Status\":\"$1\"}" || registered=''
 }
 
 # Each pass costs one listing. A survey follows when an interface comes or goes, as it does with every container.
 keep() {
-  pass=0 links=''
+  pass=0 due=0 links='' holder=''
   while :; do
     status=passing
     if [ -n "$backend" ] && ! in_force; then
@@ -124,11 +127,13 @@ keep() {
       install_rules || status=critical
     fi
     set -- /sys/class/net/*
-    if [ "$*" != "$links" ] || [ $((pass % 60)) = 0 ]; then
-      if survey; then links=$*; else links=''; fi
+    if [ "$*" != "$links" ] || [ $pass -ge $due ] || { [ -z "$holder" ] && [ -n "$(find_holder)" ]; }; then
+      links=$*
+      if survey; then due=$((pass + 60)); else due=$((pass + 5)); fi
       [ "$written" = "$interfaces $ports $subnets $foreign" ] || install_rules || status=critical
     fi
-    [ -n "$backend" ] || links='' status=critical
+    [ -n "$backend" ] || status=critical
+    [ $status = passing ] || due=0
     [ $((pass % 10)) != 0 ] || report $status
     pass=$((pass + 1))
     sleep 1
