@@ -81,9 +81,8 @@ export function browserRules({ hosts, origins, sameOrigin, hostRefusal, originRe
   return [
     `  acl own_host req.fhdr(host) -i -m reg '${hosts}'`,
     refuse(hostRefusal, "{ req.fhdr_cnt(host) gt 0 } !own_host || { req.fhdr_cnt(host) gt 1 }"),
-    ...origins.map(
-      (origin) => `  http-request set-var(txn.origin) req.fhdr(origin) if { req.fhdr(origin) -i -m str ${origin} }`,
-    ),
+    ...origins.map((origin) => `  acl on_list req.fhdr(origin) -i -m str ${origin}`),
+    ...(origins.length > 0 ? [`  http-request set-var(txn.origin) req.fhdr(origin) if on_list`] : []),
     ...(sameOrigin
       ? [
           `  http-request set-var(txn.host) req.fhdr(host)`,
