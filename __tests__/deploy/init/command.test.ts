@@ -207,7 +207,7 @@ describe("safeguards", () => {
 
   test("a webhook's URL becomes a secret, and any other URL with a credential is refused", async () => {
     const { status, errorOutput } = await init([...ALL, "--set", "legacy.convexUrl=http://private-key@100.80.0.31"]);
-    expect([status, errorOutput]).toEqual([2, expect.stringContaining("legacy.convexUrl")]);
+    expect([status, errorOutput]).toEqual([1, expect.stringContaining("legacy.convexUrl")]);
     expect(errorOutput).not.toContain("private-key");
     const fields = ["alerts.destination=https://ntfy.sh/private-key", `dataPlane.backup.deadManUrl=${PING}`];
     const env = await initialized([...ALL, ...fields.flatMap((field) => ["--set", field])], { prompt: undefined });

@@ -7,7 +7,7 @@ import {
   localEnvironmentFileName,
   requireUnusedEnvironmentName,
 } from "../../../environments/load";
-import { requireNoCredentials } from "../../../environments/credentials";
+import { findCredentialFields } from "../../../environments/credentials";
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import { EnvironmentError } from "../../../environments/parse";
 import { RUNS_IN_SOURCE_CHECKOUT, rejectCheckoutSubdirectory } from "../../../environments/source-root";
@@ -153,7 +153,8 @@ function validate(name: string, file: EnvironmentFile): Environment {
   };
   try {
     const environment = validateLocalEnvironmentFile(name, file);
-    requireNoCredentials(environment);
+    const exposed = findCredentialFields(environment);
+    if (exposed.length > 0) refuse(exposed.map((path) => `${path}: has a URL with a key, which would be committed`));
     const left = findPlaceholders(environment);
     if (hasClusterPlaceholders(left)) refuse(left.map(({ path }) => `${path}: is a value of the shipped example`));
     return environment;
