@@ -7,6 +7,7 @@
 const SLOW = [
   // Model runs, simulated hours, and procedures that are interrupted at every step.
   "app-preload/failing-pairs.",
+  "contracts/shell.",
   "data/backfill/",
   "data/snapshot/damage.",
   "deploy/hcp/init.",
@@ -42,8 +43,10 @@ const SLOW = [
  * pages.
  */
 const SCHEDULED_PROGRAMS = [
+  "cluster/port-guard.programs.",
   "cluster/quiet-week.",
   "command/npm-versions.",
+  "contracts/shell.",
   "data/backfill/",
   "data/backup/mirror.",
   "data/backup/off-site.",

@@ -6,7 +6,7 @@ runs:
     - shell: bash
       run: |
         sudo apt-get update --quiet
-        sudo apt-get install --quiet --yes --no-install-recommends age haproxy lsof postgresql tini zsh
+        sudo apt-get install --quiet --yes --no-install-recommends age haproxy iptables lsof nftables postgresql tini zsh
         copy() { sudo bash .ci/copy-from-image.sh "$1" "$2" /usr/local/bin; }
         copy hashicorp/nomad:2.1.1 /bin/nomad
         copy hashicorp/consul:2.1.1 /bin/consul
