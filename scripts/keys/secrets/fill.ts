@@ -16,6 +16,7 @@ import {
   type SecretStore,
   type StoredSecret,
 } from "../../systems/secret-store";
+import { refuseLostSecrets } from "./lost-store";
 import { prepareSecretValue } from "./stored-value";
 import { readSecretPaths, computeSecretsState, secretValuesByField, type SecretPathReadResult } from "./state";
 import { requireSecretDerivationRule, generateSecretValue } from "./values";
@@ -47,6 +48,7 @@ export async function fillMissingSecrets(
   const paths = await readSecretPaths(store, env);
   const state = computeSecretsState(env, paths);
   refuseDeleted([...state.deletedPaths]);
+  refuseLostSecrets(env, state);
   const values: Record<string, string> = { ...secretValuesByField(paths, env) };
   const fresh = new Map<string, Record<string, string>>();
   const add = ({ path, field }: Secret, value: string): void => {

@@ -1,0 +1,59 @@
+/** `secrets init` after the secret store was lost, over a double of Vault's key-value engine. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SECRETS } from "../../../contracts/secrets";
+import { JOBS } from "../../../contracts/services";
+import type { Environment } from "../../../environments/schema";
+import { fillMissingSecrets, putSecrets } from "../../../scripts/keys/secrets/fill";
+import { environment } from "../../jobs/support/example-environment";
+import { KeyValueDouble } from "./support/vault-double";
+
+let folder: string;
+let env: Environment;
+let vault: KeyValueDouble;
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), "gvfx-lost-store-"));
+  env = { ...environment, backend: { kind: "local", folder } };
+  vault = new KeyValueDouble();
+});
+afterEach(() => rmSync(folder, { recursive: true }));
+
+const init = () => fillMissingSecrets(env, vault.store, async () => undefined);
+
+function recordDeployed(...jobs: string[]): void {
+  const resources = jobs.map((name) => ({ mode: "managed", type: "nomad_job", name, instances: [{}] }));
+  writeFileSync(join(folder, "data-plane.tfstate"), JSON.stringify({ version: 4, resources }));
+}
+
+test("after the data plane has run, init writes nothing to an empty store, and names the kit", async () => {
+  recordDeployed(JOBS.postgres, JOBS.objectstore, JOBS.convex);
+  await expect(init()).rejects.toMatchObject({
+    id: "secrets-lost",
+    data: { fields: ["POSTGRES_PASSWORD", "INSTANCE_SECRET", "BACKUP_KEY"] },
+    message: expect.stringContaining("Fix: gvfx kit restore KIT --secrets"),
+  });
+  expect(vault.writes).toEqual([]);
+});
+
+test("a lost backup key alone is refused too, until the operator stores one", async () => {
+  await init();
+  recordDeployed(JOBS.convex);
+  vault.paths.delete("ops/backup");
+  await expect(init()).rejects.toMatchObject({ id: "secrets-lost", data: { fields: ["BACKUP_KEY"] } });
+  await putSecrets(env, vault.store, new Map([[SECRETS.find(({ field }) => field === "BACKUP_KEY")!, "chosen-key"]]));
+  await init();
+  expect(vault.field("BACKUP_KEY")).toBe("chosen-key");
+});
+
+test("a deployed platform still gets a generated secret that a later version adds", async () => {
+  await init();
+  recordDeployed(JOBS.convex);
+  vault.paths.delete("data/postgres-backup");
+  expect((await init()).written).toEqual(["BACKUP_DB_PASSWORD"]);
+});
+
+test("jobs that were registered before their secrets existed, as by cdktf alone, do not block init", async () => {
+  recordDeployed(JOBS.postgres, JOBS.objectstore);
+  expect((await init()).written).toContain("BACKUP_KEY");
+});
