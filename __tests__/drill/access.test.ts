@@ -25,11 +25,9 @@ const granted = (known: readonly string[], address = ""): string[] =>
     .map(({ to, port }) => `${to.name}:${port}`);
 
 test("the tailnet policy grants users only DNS and the app's ports, and grants a device with an unrelated tag nothing", () => {
-  expect(granted([PRODUCTION.tailnet.userGroup])).toEqual([
-    ...["server-1", "server-2"].flatMap((node) => [53, 3000, 8787].map((port) => `${node}:${port}`)),
-    "legacy:3000",
-    "legacy:8787",
-  ]);
+  expect(granted([PRODUCTION.tailnet.userGroup])).toEqual(
+    ["server-1", "server-2"].flatMap((node) => [53, 3000, 8787].map((port) => `${node}:${port}`)),
+  );
   expect(granted(["tag:printer"])).toEqual([]);
 });
 
@@ -86,23 +84,22 @@ describe("the network access drill's command", () => {
   const app = ["100.127.0.11", "100.127.0.12"].flatMap((address) =>
     [53, 3000, 8787].map((port) => `${address}:${port}`),
   );
-  const legacy = [3000, 8787].map((port) => `100.127.0.61:${port}`);
 
   test("prints what each host reaches, and that it matches the policy", async () => {
-    const said = await call("lab", [vantage("device", "group:gvfx-users", [...app, ...legacy])]);
+    const said = await call("lab", [vantage("device", "group:gvfx-users", app)]);
     expectTranscript("drill access", [], said);
     expect(said.status).toBe(0);
   });
 
   test("reports open and closed ports that contradict the policy", async () => {
-    const said = await call("lab", [vantage("device", "group:gvfx-users", [...app, legacy[0], "100.127.0.11:5432"])]);
+    const said = await call("lab", [vantage("device", "group:gvfx-users", [...app.slice(0, -1), "100.127.0.11:5432"])]);
     expectTranscript("drill access", [], said, [], "otherwise than the policy says");
     expect(said.status).toBe(1);
   });
 
   test("fails if a LAN neighbour connects, although the tailnet matches the policy", async () => {
     const open = ["172.17.0.2:3000", "100.127.0.11:3000"].map((target) => `target=${target}|open|open|open`);
-    const device = vantage("device", "group:gvfx-users", [...app, ...legacy]);
+    const device = vantage("device", "group:gvfx-users", app);
     const said = await call("lab", [device], neighbour(CLOSED, ...open));
     expectTranscript("drill access", [], said, [], "open to the LAN");
     expect(said.status).toBe(1);
@@ -116,7 +113,7 @@ describe("the network access drill's command", () => {
     ["its script ends early", async () => [PROBE_BEGIN_MARKER, CLOSED]],
     ["SSH fails", () => Promise.reject(new SshFailure("unreachable", "Connection timed out"))],
   ])("the LAN neighbour's result is inconclusive if %s", async (_title, shell) => {
-    const said = await call("lab", [vantage("device", "group:gvfx-users", [...app, ...legacy])], shell);
+    const said = await call("lab", [vantage("device", "group:gvfx-users", app)], shell);
     expect([said.status, said.written]).toEqual([1, expect.stringMatching(/server-1 +inconclusive: /)]);
   });
 
@@ -129,7 +126,7 @@ describe("the network access drill's command", () => {
   });
 
   test("reports an open port that the policy does not grant, even if every connection timed out on the first probe pass", async () => {
-    const busy = vantage("device", "group:gvfx-users", [...app, ...legacy, "100.127.0.11:5432"]);
+    const busy = vantage("device", "group:gvfx-users", [...app, "100.127.0.11:5432"]);
     let rounds = 0;
     const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> =>
       (rounds += 1) === 1 ? vantage("", "", []).run(script, signal) : busy.run(script, signal);
@@ -138,7 +135,7 @@ describe("the network access drill's command", () => {
   });
 
   test("retries a granted port separately if it did not respond", async () => {
-    const busy = vantage("device", "group:gvfx-users", [...app, ...legacy]);
+    const busy = vantage("device", "group:gvfx-users", app);
     const requested: number[] = [];
     const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> => {
       const lines = await busy.run(script, signal);
@@ -148,7 +145,7 @@ describe("the network access drill's command", () => {
         : lines;
     };
     expect((await call("lab", [{ ...busy, run }])).status).toBe(0);
-    expect(requested.slice(1)).toEqual([1, 168]);
+    expect(requested.slice(1)).toEqual([1, 170]);
   });
 
   test("an environment without a tailnet has no policy to check", async () => {

@@ -24,6 +24,7 @@ describe("reachability", () => {
   test.each([
     ["a user", [USERS], DATA_NODE, "tcp", [53, 3000, 8787]],
     ["a user", [USERS], OTHER_NODE, "udp", [53]],
+    ["a user", [USERS], [LEGACY], "tcp", []],
     ["an operator", [OPERATORS], DATA_NODE, "tcp", [22, 53, 3000, 3210, 3211, 4646, 8787, 9101, 20000, 32000]],
     ["an operator", [OPERATORS], WITNESS_NODE, "tcp", [22, 4646]],
     ["an operator", [OPERATORS], ["tag:consul"], "tcp", [8500, 8501]],
@@ -98,8 +99,8 @@ describe("reachability", () => {
     expect(onNode.tagOwners).not.toHaveProperty([LEGACY]);
     expect([13000, 18787, 19101].every((port) => mayReach(onNode, APP, APP, "tcp", port))).toBe(true);
     expect([13000, 18787, 19101, 13210].map((port) => mayReach(onNode, USERS, APP, "tcp", port))).toEqual([
-      true,
-      true,
+      false,
+      false,
       false,
       false,
     ]);

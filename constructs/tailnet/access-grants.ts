@@ -212,6 +212,7 @@ export const metricsPort = ({ metrics }: TailnetEnvironment): number[] => (metri
 /** Returns the ports of the app's processes on the pre-Nomad (legacy) host, grouped by who must reach them. */
 export function legacyPorts({ legacy }: TailnetEnvironment): {
   readonly gateway: readonly number[];
+  /** Granted to no user, who reaches them through the gateway. A rule of the operator may open them. */
   readonly users: readonly number[];
   readonly operators: readonly number[];
 } {
@@ -225,7 +226,10 @@ export function legacyPorts({ legacy }: TailnetEnvironment): {
   };
 }
 
-/** Returns the tailnet grants that are needed only until the pre-Nomad (legacy) host is retired. */
+/**
+ * Returns the tailnet grants that are needed only until the pre-Nomad (legacy) host is retired. Users get none:
+ * legacy's own ports check neither `Origin` nor a halt, so any page in a user's browser could trade through them.
+ */
 function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGrant[] {
   const { legacy, tailnet, ports, dataMove } = environment;
   if (legacy.retired) return [];
@@ -237,12 +241,6 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
         dst: [tags.app],
         ip: tcp(...own.gateway),
         purpose: "the gateway on either node reaches the legacy processes until traffic is switched",
-      },
-      {
-        src: [tailnet.userGroup],
-        dst: [tags.app],
-        ip: tcp(...own.users),
-        purpose: "users keep the legacy app until it is retired",
       },
       {
         src: [tailnet.operatorGroup],
@@ -258,12 +256,6 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
       dst: legacyHost(environment),
       ip: tcp(...own.gateway),
       purpose: "the gateway reaches the legacy processes until traffic is switched",
-    },
-    {
-      src: [tailnet.userGroup],
-      dst: legacyHost(environment),
-      ip: tcp(...own.users),
-      purpose: "users keep the legacy app until it is retired",
     },
     {
       src: [tailnet.operatorGroup],

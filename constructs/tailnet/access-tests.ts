@@ -309,11 +309,9 @@ function legacyTests(environment: TailnetEnvironment, tags: TailnetTags): Access
   if (legacy.retired) return [];
   const own = legacyPorts(environment);
   const user = userTestSource(environment);
-  const group = user?.startsWith("group:") ? user : undefined;
   if (legacy.host.node !== undefined) {
     return [
       accept(tags.app, "tcp", ...hostPortTargets(tags.app, ...own.gateway)),
-      ...(group ? [accept(group, "tcp", ...hostPortTargets(tags.app, ...own.users))] : []),
       accept(tailnet.operatorGroup, "tcp", ...hostPortTargets(tags.app, ...own.operators)),
     ];
   }
@@ -321,7 +319,6 @@ function legacyTests(environment: TailnetEnvironment, tags: TailnetTags): Access
   const tests = [
     accept(tags.app, "tcp", ...hostPortTargets(host, ...own.gateway)),
     deny(tags.app, "tcp", ...hostPortTargets(host, sshPort(legacy.host.ssh))),
-    ...(group ? [accept(group, "tcp", ...hostPortTargets(host, ...own.users))] : []),
     ...(user
       ? [
           deny(
