@@ -105,8 +105,11 @@ function describeNeededRelease({ action, type, address, before, after }: Planned
     : [];
 }
 
+/** Returns the change of a job's own image. The task that installs the guard proxy has the gateway's. */
 function findImageChange(before: JsonObject | undefined, after: JsonObject | undefined): LeafChange | undefined {
-  return findChangedLeaves(before, after).find(({ path }) => path.slice(-2).join() === "Config,image");
+  return findChangedLeaves(before, after).find(
+    ({ path }) => path.slice(-2).join() === "Config,image" && path.at(-3) !== "install-proxy",
+  );
 }
 
 function describeChange(
