@@ -115,6 +115,7 @@ job "gvfx-api" {
         BUN_OPTIONS                   = "--preload=/local/app-preload.mjs"
         CONVEX_URL                    = "http://gvfx-convex.service.consul:3210"
         DISABLE_TEST_DATA_IN_DB       = "true"
+        GVFX_BROWSER_POLICY           = "{\"hosts\":\"^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\\\\[[0-9a-f:.]+\\\\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul|server-1[.]example-tailnet[.]ts[.]net|server-1|server-2[.]example-tailnet[.]ts[.]net|server-2)[.]?(:[0-9]*)?$\",\"origins\":[\"http://gvfx-frontend.service.consul:3000\",\"http://gvfx-frontend.service.dc1.consul:3000\",\"http://server-1.example-tailnet.ts.net:3000\",\"http://server-1:3000\",\"http://100.64.0.11:3000\",\"http://server-1.node.consul:3000\",\"http://server-1.node.dc1.consul:3000\",\"http://server-2.example-tailnet.ts.net:3000\",\"http://server-2:3000\",\"http://100.64.0.12:3000\",\"http://server-2.node.consul:3000\",\"http://server-2.node.dc1.consul:3000\"],\"hostRefusal\":\"This host name is not on the list, so a foreign page may be using it. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app.\",\"originRefusal\":\"This page may not send requests here, because its origin is not on the list. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app.\"}"
         GVFX_WORK_FOLDER              = "/secrets/work"
         NODE_ENV                      = "production"
         PORT                          = "8787"

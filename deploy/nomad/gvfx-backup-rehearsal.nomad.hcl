@@ -533,11 +533,11 @@ job "gvfx-backup-rehearsal" {
           export PGUSER=postgres
           export PGOPTIONS='-c statement_timeout=0 -c default_transaction_read_only=off'
 
-          query() { PGDATABASE=$1 psql --no-psqlrc --no-password --quiet --tuples-only --no-align --command "$2" </dev/null; }
+          query() { psql --dbname="$1" --no-psqlrc --no-password --quiet --tuples-only --no-align --command "$2" </dev/null; }
 
-          databases=$(query postgres 'select datname from pg_database where datallowconn and datconnlimit <> -2') || exit
+          databases=$(query postgres "select "''\''postgresql:///'\'' || regexp_replace(encode(convert_to(datname, '\''UTF8'\''), '\''hex'\''), '\''(?=(..)+$)'\'', '\''%'\'', '\''g'\'')'" from pg_database where datallowconn and datconnlimit <> -2") || exit
           without_amcheck=$(printf '%s\n' "$databases" | while IFS= read -r database; do
-            query "$database" "select current_database() where not exists (select from pg_extension where extname = 'amcheck')" || exit
+            query "$database" "select '$database' where not exists (select from pg_extension where extname = 'amcheck')" || exit
           done) || exit
 
           status=0
@@ -680,7 +680,9 @@ job "gvfx-backup-rehearsal" {
         data = <<-EOT
           {
             "alerts": {
-              "destination": "https://alerts.example.com/hooks/gvfx"
+              "destination": {
+                "secret": "ALERT_URL"
+              }
             },
             "environment": "production",
             "namespace": "gvfx",

@@ -298,7 +298,9 @@ job "gvfx-backup" {
         data = <<-EOT
           {
             "alerts": {
-              "destination": "https://alerts.example.com/hooks/gvfx"
+              "destination": {
+                "secret": "ALERT_URL"
+              }
             },
             "backupNode": "server-2",
             "buckets": [
@@ -1397,7 +1399,9 @@ job "gvfx-backup" {
         data = <<-EOT
           {
             "alerts": {
-              "destination": "https://alerts.example.com/hooks/gvfx"
+              "destination": {
+                "secret": "ALERT_URL"
+              }
             },
             "backupNode": "server-2",
             "buckets": [

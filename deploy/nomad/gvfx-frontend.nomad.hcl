@@ -109,8 +109,10 @@ job "gvfx-frontend" {
 
       env {
         API_BASE_URL             = "http://gvfx-api.service.consul:8787"
+        BUN_OPTIONS              = "--preload=/local/browser-preload.mjs"
+        GVFX_BROWSER_POLICY      = "{\"hosts\":\"^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\\\\[[0-9a-f:.]+\\\\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul|server-1[.]example-tailnet[.]ts[.]net|server-1|server-2[.]example-tailnet[.]ts[.]net|server-2)[.]?(:[0-9]*)?$\",\"origins\":[\"http://gvfx-frontend.service.consul:3000\",\"http://gvfx-frontend.service.dc1.consul:3000\",\"http://server-1.example-tailnet.ts.net:3000\",\"http://server-1:3000\",\"http://100.64.0.11:3000\",\"http://server-1.node.consul:3000\",\"http://server-1.node.dc1.consul:3000\",\"http://server-2.example-tailnet.ts.net:3000\",\"http://server-2:3000\",\"http://100.64.0.12:3000\",\"http://server-2.node.consul:3000\",\"http://server-2.node.dc1.consul:3000\"],\"hostRefusal\":\"This host name is not on the list, so a foreign page may be using it. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app.\",\"originRefusal\":\"This page may not send requests here, because its origin is not on the list. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app.\"}"
         NEXT_PUBLIC_API_BASE_URL = "http://gvfx-api.service.consul:8787"
-        NODE_OPTIONS             = "--require=/local/keepalive.cjs"
+        NODE_OPTIONS             = "--require=/local/keepalive.cjs --import=/local/browser-preload.mjs"
       }
 
       resources {
@@ -169,6 +171,15 @@ job "gvfx-frontend" {
             return setKeepAlive.call(this, enable, idleMs > 15000 ? 15000 : idleMs, ...rest);
           };
         EOT
+      }
+
+      template {
+        destination          = "local/browser-preload.mjs"
+        data                 = file("runtime/browser-preload.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
       }
     }
   }

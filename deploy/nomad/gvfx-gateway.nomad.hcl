@@ -214,24 +214,28 @@ job "gvfx-gateway" {
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             http-request disable-l7-retry if { req.hdr(x-gvfx-no-retry) -m found }
-            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.11:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.12:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
-            acl has_origin req.fhdr_cnt(origin) gt 0
-            http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
-            acl foreign_origin var(txn.foreign) -m found
-            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
-            # The app allows any origin to read its responses, and its frontend adds the API token.
-            http-response del-header access-control-allow-origin if foreign_origin
+            acl own_host req.fhdr(host) -i -m reg '^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\[[0-9a-f:.]+\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul|server-1[.]example-tailnet[.]ts[.]net|server-1|server-2[.]example-tailnet[.]ts[.]net|server-2)[.]?(:[0-9]*)?$'
+            http-request return status 403 content-type application/json string '{"error":"This host name is not on the list, so a foreign page may be using it. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(host) gt 0 } !own_host || { req.fhdr_cnt(host) gt 1 }
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.11:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.12:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
+            http-request set-var(txn.origin) req.fhdr(origin) if on_list
+            acl listed_origin var(txn.origin) -m found
+            http-request return status 403 content-type application/json string '{"error":"This page may not send requests here, because its origin is not on the list. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(origin) gt 0 } !listed_origin || { req.fhdr_cnt(origin) gt 1 }
+            # Servers allow any origin. A page could request a response without Origin, then read it from the browser's cache.
+            http-response del-header access-control-allow-origin unless listed_origin
+            http-response replace-header access-control-allow-origin .+ %[var(txn.origin)]
+            http-response add-header content-security-policy "frame-ancestors 'self'" unless { res.fhdr(content-security-policy) -m str "frame-ancestors 'self'" }
+            http-response add-header cross-origin-resource-policy "same-origin" unless { res.fhdr(cross-origin-resource-policy) -m str "same-origin" }
             http-request set-var(txn.trading) str(trading),map(/local/switches.map,halted)
             http-request return status 200 content-type application/json lf-string '{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(orders_in_flight)]}' if safe_method { path /.gvfx/trading }
             acl halted var(txn.trading) -m str halted
@@ -313,7 +317,6 @@ job "gvfx-gateway" {
             http-request return status 400 content-type text/plain string "This path is not readable." if to_nomad !sections_open !page_readable
             http-request return status 400 content-type text/plain string "This path is not readable." if to_nomad !sections_open page_unclear
             http-request return status 404 content-type text/plain string "This section is not open yet." if to_nomad !sections_open section_route
-            http-response add-header content-security-policy "frame-ancestors 'self'"
             use_backend frontend_unchecked if { var(txn.traffic) -m str nomad } safe_method { nbsrv(frontend_nomad) eq 0 }
             use_backend frontend_nomad if { var(txn.traffic) -m str nomad }
             default_backend frontend_legacy
@@ -342,24 +345,28 @@ job "gvfx-gateway" {
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             http-request disable-l7-retry if { req.hdr(x-gvfx-no-retry) -m found }
-            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.11:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.12:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
-            acl has_origin req.fhdr_cnt(origin) gt 0
-            http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
-            acl foreign_origin var(txn.foreign) -m found
-            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
-            # The app allows any origin to read its responses, and its frontend adds the API token.
-            http-response del-header access-control-allow-origin if foreign_origin
+            acl own_host req.fhdr(host) -i -m reg '^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\[[0-9a-f:.]+\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul|server-1[.]example-tailnet[.]ts[.]net|server-1|server-2[.]example-tailnet[.]ts[.]net|server-2)[.]?(:[0-9]*)?$'
+            http-request return status 403 content-type application/json string '{"error":"This host name is not on the list, so a foreign page may be using it. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(host) gt 0 } !own_host || { req.fhdr_cnt(host) gt 1 }
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.11:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.12:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
+            http-request set-var(txn.origin) req.fhdr(origin) if on_list
+            acl listed_origin var(txn.origin) -m found
+            http-request return status 403 content-type application/json string '{"error":"This page may not send requests here, because its origin is not on the list. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(origin) gt 0 } !listed_origin || { req.fhdr_cnt(origin) gt 1 }
+            # Servers allow any origin. A page could request a response without Origin, then read it from the browser's cache.
+            http-response del-header access-control-allow-origin unless listed_origin
+            http-response replace-header access-control-allow-origin .+ %[var(txn.origin)]
+            http-response add-header content-security-policy "frame-ancestors 'self'" unless { res.fhdr(content-security-policy) -m str "frame-ancestors 'self'" }
+            http-response add-header cross-origin-resource-policy "same-origin" unless { res.fhdr(cross-origin-resource-policy) -m str "same-origin" }
             http-request set-var(txn.trading) str(trading),map(/local/switches.map,halted)
             http-request return status 200 content-type application/json lf-string '{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(orders_in_flight)]}' if safe_method { path /.gvfx/trading }
             acl halted var(txn.trading) -m str halted
@@ -506,24 +513,28 @@ job "gvfx-gateway" {
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
             http-request disable-l7-retry if { req.hdr(x-gvfx-no-retry) -m found }
-            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.11:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://100.64.0.12:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.consul:3000
-            acl listed_origin req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
-            acl has_origin req.fhdr_cnt(origin) gt 0
-            http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
-            acl foreign_origin var(txn.foreign) -m found
-            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
-            # The app allows any origin to read its responses, and its frontend adds the API token.
-            http-response del-header access-control-allow-origin if foreign_origin
+            acl own_host req.fhdr(host) -i -m reg '^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\[[0-9a-f:.]+\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul|server-1[.]example-tailnet[.]ts[.]net|server-1|server-2[.]example-tailnet[.]ts[.]net|server-2)[.]?(:[0-9]*)?$'
+            http-request return status 403 content-type application/json string '{"error":"This host name is not on the list, so a foreign page may be using it. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(host) gt 0 } !own_host || { req.fhdr_cnt(host) gt 1 }
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.11:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.12:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
+            http-request set-var(txn.origin) req.fhdr(origin) if on_list
+            acl listed_origin var(txn.origin) -m found
+            http-request return status 403 content-type application/json string '{"error":"This page may not send requests here, because its origin is not on the list. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(origin) gt 0 } !listed_origin || { req.fhdr_cnt(origin) gt 1 }
+            # Servers allow any origin. A page could request a response without Origin, then read it from the browser's cache.
+            http-response del-header access-control-allow-origin unless listed_origin
+            http-response replace-header access-control-allow-origin .+ %[var(txn.origin)]
+            http-response add-header content-security-policy "frame-ancestors 'self'" unless { res.fhdr(content-security-policy) -m str "frame-ancestors 'self'" }
+            http-response add-header cross-origin-resource-policy "same-origin" unless { res.fhdr(cross-origin-resource-policy) -m str "same-origin" }
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
             # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy

@@ -113,8 +113,9 @@ job "gvfx-guardian" {
       }
 
       env {
-        CONSUL_HTTP_ADDR = "http://$${meta.tailnet_address}:8500"
-        NODE_NAME        = "$${node.unique.name}"
+        CONSUL_HTTP_ADDR    = "http://$${meta.tailnet_address}:8500"
+        GVFX_BROWSER_POLICY = "{\"hosts\":\"^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\\\\[[0-9a-f:.]+\\\\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul|server-1[.]example-tailnet[.]ts[.]net|server-1|server-2[.]example-tailnet[.]ts[.]net|server-2)[.]?(:[0-9]*)?$\",\"origins\":[\"http://gvfx-frontend.service.consul:3000\",\"http://gvfx-frontend.service.dc1.consul:3000\",\"http://server-1.example-tailnet.ts.net:3000\",\"http://server-1:3000\",\"http://100.64.0.11:3000\",\"http://server-1.node.consul:3000\",\"http://server-1.node.dc1.consul:3000\",\"http://server-2.example-tailnet.ts.net:3000\",\"http://server-2:3000\",\"http://100.64.0.12:3000\",\"http://server-2.node.consul:3000\",\"http://server-2.node.dc1.consul:3000\"],\"hostRefusal\":\"This host name is not on the list, so a foreign page may be using it. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app.\",\"originRefusal\":\"This page may not send requests here, because its origin is not on the list. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app.\"}"
+        NODE_NAME           = "$${node.unique.name}"
       }
 
       resources {
@@ -156,8 +157,12 @@ job "gvfx-guardian" {
           {
             "alerts": {
               "deadManIntervalMs": 60000,
-              "deadManUrl": "https://alerts.example.com/heartbeat/gvfx",
-              "destination": "https://alerts.example.com/hooks/gvfx",
+              "deadManUrl": {
+                "secret": "DEAD_MAN_URL"
+              },
+              "destination": {
+                "secret": "ALERT_URL"
+              },
               "repeatIntervalMs": 3600000
             },
             "appWork": {
@@ -202,6 +207,11 @@ job "gvfx-guardian" {
               ],
               "longestPauseMs": 60000
             },
+            "guardedNodes": [
+              "server-1",
+              "server-2",
+              "witness"
+            ],
             "keys": {
               "claims": "gvfx/evidence/data-move.lock",
               "tradingHalt": "gvfx/trading-halt",
@@ -279,33 +289,34 @@ job "gvfx-guardian" {
               "job": "gvfx-api"
             },
             "probeIntervalMs": 10000,
-            "prometheusRules": {
-              "CertificateEnds": {
-                "forMs": 600000
+            "prometheus": {
+              "rules": {
+                "CertificateEnds": {
+                  "resolveAfterMs": 0
+                },
+                "ConnectionsUsedUp": {
+                  "resolveAfterMs": 900000
+                },
+                "DiskFull": {
+                  "resolveAfterMs": 0
+                },
+                "ErrorsForUsers": {
+                  "resolveAfterMs": 0
+                },
+                "FeedsSilent": {
+                  "resolveAfterMs": 900000
+                },
+                "NodeAway": {
+                  "resolveAfterMs": 0
+                },
+                "OrdersFailed": {
+                  "resolveAfterMs": 0
+                },
+                "Outage": {
+                  "resolveAfterMs": 0
+                }
               },
-              "ConnectionsUsedUp": {
-                "forMs": 120000,
-                "resolveAfterMs": 900000
-              },
-              "DiskFull": {
-                "forMs": 600000
-              },
-              "ErrorsForUsers": {
-                "forMs": 60000
-              },
-              "FeedsSilent": {
-                "forMs": 120000,
-                "resolveAfterMs": 900000
-              },
-              "NodeAway": {
-                "forMs": 60000
-              },
-              "OrdersFailed": {
-                "forMs": 0
-              },
-              "Outage": {
-                "forMs": 0
-              }
+              "url": "http://gvfx-metrics.service.consul:9090"
             },
             "readIntervalMs": 15000,
             "sources": {

@@ -65,7 +65,7 @@ job "gvfx-rl-service" {
 
     network {
       port "http" {
-        to           = 9101
+        to           = 19101
         host_network = "tailnet"
       }
     }
@@ -96,8 +96,11 @@ job "gvfx-rl-service" {
       kill_timeout = "20m"
 
       config {
+        args           = ["server:app", "--host", "127.0.0.1", "--port", "9101"]
         auth_soft_fail = true
+        command        = "uvicorn"
         dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/sh", "/local/guard-proxy.sh"]
         image          = "registry.example.com/tv-goldviewfx-rl-service@${try(coalesce(jsondecode(file("images.lock.json")).rlService.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
         init           = true
         ports          = ["http"]
@@ -132,6 +135,158 @@ job "gvfx-rl-service" {
           {{ with nomadVar "gvfx/tuning/rl-service" }}
           RL_SERVICE_LOG_LEVEL={{ .RL_SERVICE_LOG_LEVEL.Value | toJSON }}
           {{ end }}
+        EOT
+      }
+
+      template {
+        destination          = "local/guard-proxy.cfg"
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+
+        data = <<-EOT
+          global
+            # HAProxy counts towards the program's memory limit, and would start a thread for each of the node's cores.
+            nbthread 1
+            maxconn 4096
+            # Limits a request's URL and headers. Bodies are streamed.
+            tune.bufsize 65536
+          .if streq("$USER_ID",0)
+            chroot "$FOLDER"
+            uid 65534
+            gid 65534
+          .endif
+
+          defaults
+            mode http
+            # Never repeat a request, nor send one on an idle connection that the program may be closing.
+            retries 0
+            option http-server-close
+            http-reuse never
+            # Let the program see that its caller has left.
+            option abortonclose
+            # HAProxy's longest timeout, so that imports, training runs and WebSockets last as long as they need.
+            timeout client 24d
+            timeout server 24d
+            timeout connect 1m
+            # Free the connections of callers that have lost power.
+            option clitcpka
+            clitcpka-idle 1m
+
+          listen port_9101
+            bind :19101
+            acl own_host req.fhdr(host) -i -m reg '^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\[[0-9a-f:.]+\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul|server-1[.]example-tailnet[.]ts[.]net|server-1|server-2[.]example-tailnet[.]ts[.]net|server-2)[.]?(:[0-9]*)?$'
+            http-request return status 403 content-type application/json string '{"error":"This host name is not on the list, so a foreign page may be using it. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(host) gt 0 } !own_host || { req.fhdr_cnt(host) gt 1 }
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.11:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-1.node.dc1.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.example-tailnet.ts.net:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2:3000
+            acl on_list req.fhdr(origin) -i -m str http://100.64.0.12:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.consul:3000
+            acl on_list req.fhdr(origin) -i -m str http://server-2.node.dc1.consul:3000
+            http-request set-var(txn.origin) req.fhdr(origin) if on_list
+            acl listed_origin var(txn.origin) -m found
+            http-request return status 403 content-type application/json string '{"error":"This page may not send requests here, because its origin is not on the list. Fix: if it is yours, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if { req.fhdr_cnt(origin) gt 0 } !listed_origin || { req.fhdr_cnt(origin) gt 1 }
+            # Servers allow any origin. A page could request a response without Origin, then read it from the browser's cache.
+            http-response del-header access-control-allow-origin unless listed_origin
+            http-response replace-header access-control-allow-origin .+ %[var(txn.origin)]
+            http-response add-header content-security-policy "frame-ancestors 'self'" unless { res.fhdr(content-security-policy) -m str "frame-ancestors 'self'" }
+            http-response add-header cross-origin-resource-policy "same-origin" unless { res.fhdr(cross-origin-resource-policy) -m str "same-origin" }
+            server program 127.0.0.1:9101
+        EOT
+      }
+
+      template {
+        destination          = "local/guard-proxy.sh"
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+
+        data = <<-EOT
+          #!/bin/sh
+          set -eu
+          folder=$(mktemp -d)
+          cp /alloc/guard-proxy/* "$folder"
+
+          guard() {
+            for port in 238D; do
+              until grep -q " 0100007F:$port 00000000:0000 0A " /proc/net/tcp; do sleep 0.2; done
+            done
+            while :; do
+              env -i USER_ID="$(id -u)" FOLDER="$folder" \
+                "$folder/loader" --library-path "$folder" "$folder/haproxy" -db -f /local/guard-proxy.cfg ||
+                echo "guard proxy: HAProxy exited with status $?, and restarts in 1 s" >&2
+              sleep 1
+            done
+          }
+
+          guard &
+          exec "$@"
+        EOT
+      }
+    }
+
+    task "install-proxy" {
+      driver       = "docker"
+      kill_signal  = "SIGTERM"
+      kill_timeout = "5s"
+
+      lifecycle {
+        hook    = "prestart"
+        sidecar = false
+      }
+
+      config {
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/sh", "/local/install.sh"]
+        image          = "haproxy@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        ulimit         = [{ "nofile" = "16384" }]
+      }
+
+      resources {
+        cpu    = 50
+        memory = 64
+      }
+
+      logs {
+        max_files     = 5
+        max_file_size = 10
+      }
+
+      template {
+        destination          = "local/install.sh"
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+
+        data = <<-EOT
+          #!/bin/sh
+          set -eu
+          [ ! -d /alloc/guard-proxy ] || exit 0
+          folder=/alloc/guard-proxy.new
+          haproxy=$(command -v haproxy)
+          rm -rf "$folder"
+          mkdir "$folder"
+          cp "$haproxy" "$folder/haproxy"
+          for library in $(ldd "$haproxy" | grep -o '/[^ ]*'); do
+            case $library in
+              */ld-*) cp "$library" "$folder/loader" ;;
+              *) cp "$library" "$folder/" ;;
+            esac
+            if [ -f "$${library%/*}/libgcc_s.so.1" ]; then cp "$${library%/*}/libgcc_s.so.1" "$folder/"; fi
+          done
+          sync "$folder"/* "$folder"
+          mv "$folder" /alloc/guard-proxy
+          sync "$${folder%/*}"
         EOT
       }
     }

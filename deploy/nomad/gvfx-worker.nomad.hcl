@@ -123,6 +123,7 @@ job "gvfx-worker" {
         BUN_OPTIONS                   = "--preload=/local/app-preload.mjs"
         CONVEX_URL                    = "http://gvfx-convex.service.consul:3210"
         DISABLE_TEST_DATA_IN_DB       = "true"
+        GVFX_BROWSER_POLICY           = "{\"hosts\":\"^([0-9]+[.][0-9]+[.][0-9]+[.][0-9]+|\\\\[[0-9a-f:.]+\\\\]|localhost|[a-z0-9_.-]+[.](service|node|addr)([.]dc1)?[.]consul)[.]?(:[0-9]*)?$\",\"origins\":[],\"hostRefusal\":\"This port serves no web page and no host name of your own, so gateway.allowedOrigins does not apply to it. Fix: request it by the node's IP address.\",\"originRefusal\":\"This port serves no web page and no host name of your own, so gateway.allowedOrigins does not apply to it. Fix: request it by the node's IP address.\"}"
         GVFX_FLUSH_MS                 = "1000"
         GVFX_WORKER_ENTRY             = "src/jobs/worker.ts"
         GVFX_WORK_FOLDER              = "/secrets/work"
