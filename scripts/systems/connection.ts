@@ -130,8 +130,8 @@ export interface SuggestedCommandLines {
   readonly job: (id: string) => string;
   /** Returns the command line that shows a job's logs. */
   readonly log: (job: string) => string;
-  /** Returns the command line that shows a stopped allocation's logs. */
-  readonly allocation: (job: string, id: string) => string;
+  /** Returns the command line that shows a stopped allocation's logs. Nomad needs the task if there are several. */
+  readonly allocation: (job: string, id: string, task?: string) => string;
   /** Returns the command line that forces a new Nomad evaluation of a job. */
   readonly evaluation: (job: string) => string;
   /** Returns the command line that stops an allocation, so that Nomad reschedules it. */

@@ -19,6 +19,8 @@ interface FailedDeployment {
   /** Nomad's status description, for example that it is rolling back. */
   readonly description: string;
   readonly images: readonly string[];
+  /** The job's main task. Undefined if Nomad no longer has that version. */
+  readonly task?: string;
   /** The job's health checks, for example "GET /health of gvfx-api-alloc, every 5 s". */
   readonly checks: readonly string[];
   readonly allocations: readonly FailedAllocation[];
@@ -39,7 +41,13 @@ const versionsSchema = z.object({
               }),
             )
             .nullish(),
-          Tasks: z.array(z.object({ Name: z.string(), Config: z.object({ image: z.string().optional() }).loose() })),
+          Tasks: z.array(
+            z.object({
+              Name: z.string(),
+              Lifecycle: z.unknown().optional(),
+              Config: z.object({ image: z.string().optional() }).loose(),
+            }),
+          ),
         }),
       ),
     }),
@@ -98,6 +106,7 @@ export async function findFailedDeployment(
     version: failed.JobVersion,
     description: failed.StatusDescription,
     images: [...new Set(groups.flatMap((group) => group.Tasks.flatMap((task) => task.Config.image ?? [])))],
+    task: groups[0]?.Tasks.find(({ Lifecycle }) => !Lifecycle)?.Name,
     checks: groups.flatMap((group) =>
       (group.Services ?? []).flatMap(({ Name, Checks }) =>
         (Checks ?? []).map(
@@ -124,8 +133,8 @@ export async function findFailedDeployment(
 
 /** Formats a failed deployment for the operator. @param logs returns the command that shows an allocation's logs */
 export function formatFailedDeployment(
-  { job, version, description, images, checks, allocations }: FailedDeployment,
-  logs: (job: string, allocation: string) => string,
+  { job, version, description, images, task, checks, allocations }: FailedDeployment,
+  logs: (job: string, allocation: string, task?: string) => string,
 ): string {
   return [
     `${job} version ${version} failed to deploy: ${quoteValue(description)}`,
@@ -136,7 +145,7 @@ export function formatFailedDeployment(
       ...events.map((event) => `    ${quoteValue(event)}`),
       ...new Set(oomKills.map((kill) => `    ${formatOomKill(kill)}`)),
     ]),
-    ...(allocations.length > 0 ? [`  logs: ${logs(job, allocations[0].id)}`] : []),
+    ...(allocations.length > 0 ? [`  logs: ${logs(job, allocations[0].id, task)}`] : []),
   ].join("\n");
 }
 

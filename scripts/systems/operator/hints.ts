@@ -24,7 +24,8 @@ export function createOperatorCommandHints(env: Environment): SuggestedCommandLi
     lease: `${gvfx} lease status`,
     job: (id) => `${gvfx} why ${id}`,
     log: (job) => `${gvfx} logs ${job}`,
-    allocation: (_job, id) => `nomad alloc logs -stderr -namespace ${namespace} ${id.slice(0, 8)}`,
+    allocation: (_job, id, task) =>
+      sh`nomad alloc logs -stderr -namespace ${namespace} ${task ? [id.slice(0, 8), task] : id.slice(0, 8)}`,
     evaluation: (job) => jobEvalCommand(namespace, job),
     reschedule: (allocation) => allocStopCommand(namespace, allocation),
     machine: (name, unit = "nomad") => on(name, "sudo", "journalctl", "--unit", unit, "--lines", "100"),
