@@ -43,6 +43,7 @@ const SLOW = [
  * pages.
  */
 const SCHEDULED_PROGRAMS = [
+  "app-preload/telegram-lock.",
   "cluster/port-guard.programs.",
   "cluster/quiet-week.",
   "command/npm-versions.",

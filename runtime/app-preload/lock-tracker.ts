@@ -84,6 +84,6 @@ export class IngestLockTracker {
   }
 }
 
-async function readResult<Value>(response: Response): Promise<Value | undefined> {
+export async function readResult<Value>(response: Response): Promise<Value | undefined> {
   return tryParseJson<{ value?: Value }>(await response.clone().text())?.value;
 }

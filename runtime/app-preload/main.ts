@@ -20,6 +20,7 @@ import { startTcpKeepaliveTuning } from "./keepalive";
 import { IngestLockTracker } from "./lock-tracker";
 import { findSettingsWithMissingFiles } from "./missing-files";
 import { createPositionsReader, servePositions } from "./positions";
+import { wrapFetchWithTelegramLock } from "./telegram-lock";
 import { blockWorkerEntryPoint } from "./worker-guard";
 import { runWorkerMarketDataTasks } from "./worker-upkeep";
 
@@ -32,7 +33,9 @@ function install(folder: string): void {
   const save = (change: Partial<AppStatusReport>): void => writeAppProcessStatus(folder, Object.assign(record, change));
 
   const isCorrecting = process.env[MARKET_CORRECTIONS_ENV_VARIABLE] !== "off";
-  const send = new IngestLockTracker(isWorker, save).wrap(fetch);
+  const { TELEGRAM_SESSION, TIMESCALE_URL } = process.env;
+  const tracked = new IngestLockTracker(isWorker, save).wrap(fetch);
+  const send = TELEGRAM_SESSION && TIMESCALE_URL ? wrapFetchWithTelegramLock(tracked, TIMESCALE_URL) : tracked;
   const gate = new ExchangeCircuitBreaker();
   globalThis.fetch = Object.assign(
     isApi || isWorker ? wrapFetchWithCircuitBreaker(send, gate, isCorrecting) : send,
