@@ -32,14 +32,17 @@ export function makeStatesPrivate({ name, backend }: Environment, outdir = outpu
 }
 
 /**
- * Files with secrets that other programs leave in the project's root: states, plans, cluster snapshots, env files and
- * an unpacked recovery kit. The repository's .gitignore lists them for a clone.
+ * Files with secrets that other programs leave in the project's root: states, plans, cluster snapshots, env files,
+ * TradingView's cookies and an unpacked recovery kit. The repository's .gitignore lists them for a clone.
  */
 export const FOREIGN_SECRET_FILES: readonly string[] = [
   "*.tfstate*",
   "*tfplan*",
   "*.snap",
   "*.env",
+  "*cookies.json",
+  "*cookies.txt",
+  "tradingview.storage.json",
   "kit.zip",
   "secrets.json",
   "files/**/*.tfstate",
