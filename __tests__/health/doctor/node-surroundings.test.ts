@@ -275,3 +275,9 @@ test.each<[SshFailureReason, string, RegExp]>([
   expect(verdict(outcome)).toBe(expected);
   expect(fix(outcome)).toMatch(way);
 });
+
+test("a suggested ssh command quotes a login that the shell would change", () => {
+  const outcome = sshFailureOutcome({ ...dataNode, user: "CORP\\ops$" }, new SshFailure("denied", "denied"));
+  const login = "-p 22 'CORP\\ops$@100.64.0.11'";
+  expect(fix(outcome)).toContain(`ssh-copy-id ${login}; then try: ssh ${login} true`);
+});

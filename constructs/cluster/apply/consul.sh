@@ -7,7 +7,7 @@ add_consul_trust() {
   [ -r "$gossip_key_file" ] ||
     fail "$gossip_key_file is missing, so the Consul agent could not connect to its servers; nothing was changed. \
 It holds the gossip key of the existing Consul cluster (base64, one line, root only). From a node that has it: \
-ssh OTHER sudo cat $gossip_key_file | ssh THIS 'sudo sh -c \"umask 077; cat >$gossip_key_file\"'. \
+$gossip_key_copy_command. \
 Then deploy foundation again"
   gossip_key=$(tr -d '[:space:]' <"$gossip_key_file")
   case $(printf '%s' "$gossip_key" | grep -c '^[A-Za-z0-9+/]*=*$')-$(printf '%s' "$gossip_key" | wc -c | tr -d ' ') in

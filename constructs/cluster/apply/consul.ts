@@ -1,4 +1,5 @@
 /** Shell functions that install the platform's Consul agent on a node, or wait for the operator's existing agent. */
+import { quoteIfNeeded, sh } from "../../../contracts/shell";
 import { loadShellScript } from "../../shell-script";
 
 /**
@@ -9,3 +10,8 @@ export const CONSUL_APPLY_FUNCTIONS = loadShellScript("constructs/cluster/apply/
 
 /** @deprecated Use {@link CONSUL_APPLY_FUNCTIONS}. */
 export { CONSUL_APPLY_FUNCTIONS as CONSUL_AGENT };
+
+/** Returns the command that copies the gossip key between nodes. Each shell on the way removes one level of quotes. */
+export function formatGossipKeyCopyCommand(path: string): string {
+  return sh`ssh OTHER sudo cat ${quoteIfNeeded(path)} | ssh THIS '${sh`sudo sh -c "${sh`umask 077; cat >${path}`}"`}'`;
+}

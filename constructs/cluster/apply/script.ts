@@ -15,7 +15,7 @@ import { dockerSettings, volumeFolder } from "../nomad-agent";
 import type { ClusterNode } from "../node";
 import { consulPaths, nomadPaths, PROGRAM_CACHE, NODE_BIN_DIR, BUNDLE_UPLOAD_DIR, SYSTEMD_UNIT_DIR } from "../paths";
 import { CONSUL_USER } from "../units";
-import { CONSUL_APPLY_FUNCTIONS } from "./consul";
+import { CONSUL_APPLY_FUNCTIONS, formatGossipKeyCopyCommand } from "./consul";
 import { BUNDLE_INSTALL_FUNCTIONS } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
 import { APPLY_MAIN_SCRIPT } from "./main";
@@ -152,6 +152,7 @@ export function renderApplyScriptVariables(
     consul_url: env.versions.consul.url,
     consul_sha256: env.versions.consul.sha256,
     gossip_key_file: root + env.consul.gossipKeyFile,
+    gossip_key_copy_command: formatGossipKeyCopyCommand(root + env.consul.gossipKeyFile),
     gossip_config: root + consul.gossip,
     consul_ca_file: env.consul.address.startsWith("https:") ? root + env.consul.caFile : "",
     consul_ca_copy: root + consul.ca,

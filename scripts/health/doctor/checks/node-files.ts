@@ -1,5 +1,6 @@
 /** Checks the files on a node that the operator provides instead of a deploy: the gossip key and CA certificates. */
 import type { X509Certificate } from "node:crypto";
+import { formatGossipKeyCopyCommand } from "../../../../constructs/cluster/apply/consul";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { quoteIfNeeded, sh } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
@@ -40,8 +41,7 @@ export function checkGossipKeyFile(
   const path = consul.gossipKeyFile;
   const fix =
     `Copy it from a Consul server or a node that has it: ` +
-    sh`ssh OTHER sudo cat ${quoteIfNeeded(path)} | ssh THIS '${sh`sudo sh -c "${sh`umask 077; cat >${path}`}"`}' ` +
-    `(one line, base64; the servers have it in their configuration as "encrypt")`;
+    `${formatGossipKeyCopyCommand(path)} (one line, base64; the servers have it in their configuration as "encrypt")`;
   const wrong = findSecretFileProblem(path, files.get(path), fix);
   if (wrong) return wrong;
   if (gossipKeyBytes === undefined) return inconclusiveOutcome(`${path} could not be read`, GRANT_SUDO_FIX);

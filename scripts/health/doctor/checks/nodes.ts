@@ -1,4 +1,5 @@
 /** Assembles the node checks. Each node is probed once over SSH, and the node-*.ts modules evaluate the facts. */
+import { quoteIfNeeded } from "../../../../contracts/shell";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { listInstalledPrograms } from "../../../../environments/unusable-versions";
 import { runScript, SshFailure } from "../../../systems/ssh";
@@ -212,21 +213,23 @@ export async function checkNodeSshLogin(
       ? passedOutcome(`${node.user}@${node.host}`)
       : failedOutcome(
           `its login shell prints ${JSON.stringify(startupOutput.slice(0, 60))}, which breaks Terraform's uploads by scp`,
-          `Let ${node.user}'s shell startup files print only at a terminal. This must print nothing: ssh -p ${node.port} ${node.user}@${node.host} true`,
+          `Let ${node.user}'s shell startup files print only at a terminal. This must print nothing: ssh -p ${node.port} ${quoteLogin(node)} true`,
         );
   } catch (error) {
     if (error instanceof IncompleteProbeOutput)
       return inconclusiveOutcome(
         error.message,
-        `ssh ${node.user}@${node.host} -p ${node.port} sh -c true, and check that it prints nothing and exits immediately`,
+        `ssh ${quoteLogin(node)} -p ${node.port} sh -c true, and check that it prints nothing and exits immediately`,
       );
     if (!(error instanceof SshFailure)) throw error;
     return sshFailureOutcome(node, error);
   }
 }
 
+const quoteLogin = ({ user, host }: ProbedNode): string => quoteIfNeeded(`${user}@${host}`);
+
 export function sshFailureOutcome(node: ProbedNode, { reason, message }: SshFailure): CheckOutcome {
-  const login = `ssh -p ${node.port} ${node.user}@${node.host}`;
+  const login = `ssh -p ${node.port} ${quoteLogin(node)}`;
   switch (reason) {
     case "host-key":
       return failedOutcome(
@@ -237,7 +240,7 @@ export function sshFailureOutcome(node: ProbedNode, { reason, message }: SshFail
     case "denied":
       return failedOutcome(
         `rejects the login of ${node.user}: ${message}`,
-        `ssh-add the key that may log in, or put it there: ssh-copy-id -p ${node.port} ${node.user}@${node.host}; then try: ${login} true`,
+        `ssh-add the key that may log in, or put it there: ssh-copy-id -p ${node.port} ${quoteLogin(node)}; then try: ${login} true`,
       );
     case "unreachable":
       return failedOutcome(
