@@ -1,3 +1,5 @@
+import { unmarkCommands } from "./plain-text";
+
 /** Parses JSON, and returns undefined if the text is invalid. */
 export function parseJson(text: string): unknown {
   try {
@@ -29,7 +31,8 @@ const RENAMED_KEYS: readonly (readonly [key: string, sibling: string, former: st
 export function formatJson(document: unknown): string {
   return JSON.stringify(
     document,
-    (_key, value: unknown) => (value instanceof Set ? [...value] : addFormerKeys(value)),
+    (_key, value: unknown) =>
+      typeof value === "string" ? unmarkCommands(value) : value instanceof Set ? [...value] : addFormerKeys(value),
     2,
   );
 }

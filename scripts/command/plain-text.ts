@@ -17,8 +17,13 @@ const QUOTED_NAME = "gvfx\0";
 const escapeCharacter = (character: string): string =>
   ({ "\n": "\\n", "\r": "\\r" })[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
+const markCommands = (text: string): string => text.replace(/(?<=^|[:(`] ?)gvfx(?= [a-z])/g, QUOTED_NAME);
+
+/** Removes the marks with which quoted text hides its commands from expansion. */
+export const unmarkCommands = (text: string): string => text.replaceAll(QUOTED_NAME, "gvfx");
+
 function filter(text: string, replaceStyle: (sequence: string) => string): string {
-  const plain = text.replaceAll(QUOTED_NAME, "gvfx").replace(TOKEN, (token, style, returns, end?: string) => {
+  const plain = unmarkCommands(text).replace(TOKEN, (token, style, returns, end?: string) => {
     if (style) return replaceStyle(token);
     return returns ? (end ?? "\\r".repeat(token.length)) : escapeCharacter(token);
   });
@@ -52,7 +57,15 @@ export function toColouredText(text: string): string {
  * line, and a `gvfx …` in it is not expanded. Do not store the result or put it in JSON.
  */
 export function quoteValue(value: string): string {
-  return value.replace(CONTROL_OR_NEWLINE, escapeCharacter).replace(/(?<=^|[:(`] ?)gvfx(?= [a-z])/g, QUOTED_NAME);
+  return markCommands(unmarkCommands(value).replace(CONTROL_OR_NEWLINE, escapeCharacter));
+}
+
+/**
+ * Quotes a server's error text in an error's message. A `gvfx …` in it is not expanded, and each further line starts
+ * with a bar, unless it is a stack frame.
+ */
+export function quoteServerText(text: string): string {
+  return markCommands(text).replace(/\n(?! +at )/g, "\n  | ");
 }
 
 /** Indents the lines of a detail after its first, so that none can pass for a verdict, a row or a fix. */

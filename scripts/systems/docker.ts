@@ -4,6 +4,7 @@
  */
 import { spawn } from "node:child_process";
 import { refuseInDryRun } from "../command/write-guard";
+import { quoteServerText } from "../command/plain-text";
 
 /** Why a Docker command failed. */
 type DockerFailureReason = "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
@@ -129,7 +130,7 @@ export class DockerClient {
     const detail = stderr.trim() || output.trim() || `status ${status}`;
     throw new DockerError(
       /No such container|is not running|no such object/i.test(detail) ? "no-container" : "failed",
-      `docker ${args.slice(0, 4).join(" ")} failed: ${detail}`,
+      `docker ${args.slice(0, 4).join(" ")} failed: ${quoteServerText(detail)}`,
     );
   }
 
@@ -191,7 +192,7 @@ export class DockerClient {
     const { output, status, stderr } = await this.call(["container", "inspect", ...names]);
     // Tolerate "No such container": the command then fails, but still prints the containers that exist.
     if (status !== 0 && !/No such container/i.test(stderr))
-      throw new DockerError("failed", `docker container inspect failed: ${stderr.trim()}`);
+      throw new DockerError("failed", `docker container inspect failed: ${quoteServerText(stderr.trim())}`);
     return (JSON.parse(output || "[]") as DockerInspectResult[]).map((it) => ({
       id: it.Id,
       name: it.Name.replace(/^\//, ""),
@@ -239,7 +240,7 @@ function explainDaemonFailure(
   stderr: string,
   within: string | undefined,
 ): string {
-  const detail = `Docker reported: ${stderr.trim().split("\n")[0]}`;
+  const detail = `Docker reported: ${quoteServerText(stderr.trim().split("\n")[0])}`;
   if (within)
     return `the Docker daemon inside ${within} is not responding, so its tasks cannot be listed; see its log: docker exec ${within} journalctl -u docker -n 50.\n${detail}`;
   const fix = {

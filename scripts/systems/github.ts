@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { parseJsonBody, request, UnexpectedResponse, type HttpResponse } from "./http";
 import { isRecord, parseJson } from "../command/json";
+import { quoteServerText } from "../command/plain-text";
 
 interface PullRequest {
   /** Base URL of the API: "https://api.github.com", or that of a GitHub Enterprise server. */
@@ -113,7 +114,8 @@ function isPermissionDenied({ status, headers }: HttpResponse): boolean {
 function parseGitHubResponse(response: HttpResponse, what: string): unknown {
   if (response.status === 200 || response.status === 201) return parseJsonBody(response, what);
   const errorBody = parseJson(response.text);
-  const message = isRecord(errorBody) && typeof errorBody.message === "string" ? ` (${errorBody.message})` : "";
+  const message =
+    isRecord(errorBody) && typeof errorBody.message === "string" ? ` (${quoteServerText(errorBody.message)})` : "";
   if (isPermissionDenied(response))
     throw new Error(
       `GitHub answered ${response.status}${message} to ${what}: permission denied; the job needs "permissions: ` +

@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import { parseJson } from "../command/json";
+import { quoteServerText } from "../command/plain-text";
 import { requestWithRetries, type HcpRetryOptions } from "./hcp-retry";
 import { parseJsonBody, UnexpectedResponse, type TransportOptions } from "./http";
 
@@ -51,7 +52,7 @@ export class HcpError extends UnexpectedResponse {
     readonly retried = false,
   ) {
     super(status, what);
-    if (reasons.length > 0) this.message += `: ${reasons.join("; ")}`;
+    if (reasons.length > 0) this.message += `: ${quoteServerText(reasons.join("; "))}`;
   }
 }
 

@@ -13,6 +13,7 @@ import { Duration, type Port } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { SshApprovalWatcher, type SshApprovalPrompt } from "./ssh-approval";
 import { allowInDryRun, refuseInDryRun, runGuardedWrite, combineWithClaimRevokedSignal } from "../command/write-guard";
+import { quoteServerText } from "../command/plain-text";
 
 /** SSH connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds. */
 const CONNECT_TIMEOUT = Duration.seconds(5);
@@ -285,7 +286,7 @@ export function classifySshFailure(target: SshTarget, status: number | null, std
     return new SshFailure(reason, `${target.name} shows ${shown}, not ${hostKeyFingerprint(target.hostKey)}`);
   }
   const last = stderr.trim().split("\n").at(-1)?.trim();
-  return new SshFailure(reason, last || `ssh to ${target.name} exited with status ${status}`);
+  return new SshFailure(reason, last ? quoteServerText(last) : `ssh to ${target.name} exited with status ${status}`);
 }
 
 /** Returns an error message if ssh's output shows that the jump host failed, rather than the target node. */
@@ -299,7 +300,7 @@ function describeJumpHostFailure({ name }: SshTarget, stderr: string): string | 
       "Fix: verify that key on the jump host's console, then update known_hosts"
     );
   return closed > 0 && stderr.includes("UNKNOWN port 65535")
-    ? `the connection through the jump host of ${name} failed: ${lines.slice(Math.max(0, closed - 2), closed).join(" ")}`
+    ? `the connection through the jump host of ${name} failed: ${quoteServerText(lines.slice(Math.max(0, closed - 2), closed).join(" "))}`
     : undefined;
 }
 

@@ -1,6 +1,7 @@
 /** Turns a failed response of Vault or Nomad into an error that includes the server's reason. */
 import { z } from "zod";
 import { parseJson } from "../command/json";
+import { quoteServerText } from "../command/plain-text";
 import { UnexpectedResponse, type HttpResponse } from "./http";
 
 /** Maximum length of a server's error text, so that a proxy's error page does not fill the terminal. */
@@ -17,7 +18,7 @@ export function extractServerErrorMessage({ status, text }: HttpResponse, sent: 
   const json = parseJson(text);
   const errors = vaultErrorSchema.safeParse(json).data?.errors.join("; ");
   const reason = errors ?? (status >= 300 && json === undefined ? text : "");
-  return sent
+  const line = sent
     .flatMap((value) => (value === "" ? [] : [value, JSON.stringify(value).slice(1, -1)]))
     .sort((a, b) => b.length - a.length)
     .reduce((masked, value) => masked.replaceAll(value, "***"), reason)
@@ -25,6 +26,7 @@ export function extractServerErrorMessage({ status, text }: HttpResponse, sent: 
     .replace(/[\s\p{Cc}]+/gu, " ")
     .trim()
     .slice(0, MAX_REASON_LENGTH);
+  return quoteServerText(line);
 }
 
 /** Returns the response if its status is 200. @throws UnexpectedResponse with the server's reason otherwise */

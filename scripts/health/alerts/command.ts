@@ -13,6 +13,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { declareModes } from "../../command/modes";
+import { quoteServerText } from "../../command/plain-text";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
@@ -83,9 +84,9 @@ function formatResult(
   gvfx: string,
 ): string {
   if (alertError !== null)
-    return `The test alert was not delivered: ${alertError}.\nOutages do not reach you.\nFix: correct alerts.destination or its secrets (docs/guides/alerts.md)`;
+    return `The test alert was not delivered: ${quoteServerText(alertError)}.\nOutages do not reach you.\nFix: correct alerts.destination or its secrets (docs/guides/alerts.md)`;
   const accepted = "The destination accepted the test alert. Check that your phone shows it.";
   if (heartbeatError !== null)
-    return `${accepted}\nThe heartbeat to the dead man's switch was ${heartbeatError}.\nFix: check alerts.deadManUrl, and run: ${gvfx} status`;
+    return `${accepted}\nThe heartbeat to the dead man's switch was ${quoteServerText(heartbeatError)}.\nFix: check alerts.deadManUrl, and run: ${gvfx} status`;
   return `${accepted}\n${hasHeartbeat ? "The heartbeat was accepted." : "alerts.deadManUrl is not set: the loss of both app nodes would go unreported."}`;
 }

@@ -12,6 +12,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import { Unreachable, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
+import { quoteServerText } from "../../command/plain-text";
 import type { CutoverSide } from "../sides";
 import { sendAppRequest } from "./request";
 
@@ -101,7 +102,7 @@ function parseResult({ status, text }: HttpResponse): IngestResult {
     );
     return { outcome: "ingested", pair: summary.pair, rows };
   }
-  const reason = parseReason(text);
+  const reason = quoteServerText(parseReason(text));
   // Do not treat 408 and 429 as a refusal by the app: they may come from a proxy that has already forwarded the
   // request.
   if (status >= 400 && status < 500 && status !== 408 && status !== 429) return { outcome: "refused", status, reason };

@@ -9,6 +9,7 @@ import { isolateGit } from "../../../images/git.cjs";
 import type { ProcessEnvVariables } from "../../command/io";
 import { parseJson } from "../../command/json";
 import { allowInDryRun, refuseInDryRun } from "../../command/write-guard";
+import { quoteServerText } from "../../command/plain-text";
 
 export const CONVEX_CONFIG_FILE = "convex.json";
 /** Default folder of the Convex functions, used unless convex.json names another. */
@@ -39,7 +40,7 @@ export function createGitRunner(variables: ProcessEnvVariables, signal: AbortSig
       } = error as Error & { readonly code?: string | number; readonly stderr?: string };
       if (code === "ENOENT")
         throw new Error("git is not installed, and is needed to fetch the app's functions. Fix: install it");
-      throw new Error(`git ${subcommand}: ${stderr.trim().split("\n").at(-1) || message}`);
+      throw new Error(`git ${subcommand}: ${quoteServerText(stderr.trim().split("\n").at(-1) || message)}`);
     }
   };
 }

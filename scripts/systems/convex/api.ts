@@ -8,6 +8,7 @@ import { retry } from "../../../runtime/shared/retry";
 import type { ConvexAdminAccess } from "./access";
 import { callFunction, parseFunctionError, type FunctionKind } from "./functions";
 import { parseJson } from "../../command/json";
+import { quoteServerText } from "../../command/plain-text";
 
 /** Response timeout. Convex takes seconds to read a 5 MB page, or to count a table right after it starts. */
 const RESPONSE_TIMEOUT = Duration.minutes(1);
@@ -172,7 +173,7 @@ export class ConvexApi {
 
   private redact(text: string, key: string | undefined): string {
     const redacted = key === undefined ? text : text.replaceAll(key, "<admin key>");
-    return redacted.trim().slice(0, MAX_ERROR_LENGTH) || "(nothing)";
+    return quoteServerText(redacted.trim().slice(0, MAX_ERROR_LENGTH)) || "(nothing)";
   }
 
   /** Waits for one retry interval. @throws AbortError when the signal is aborted */

@@ -12,6 +12,7 @@ import type { ProcessEnvVariables } from "../../command/io";
 import { CONVEX_CONFIG_AND_PACKAGE_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
 import { refuseInDryRun, currentWriteGuard, combineWithClaimRevokedSignal } from "../../command/write-guard";
+import { quoteServerText } from "../../command/plain-text";
 import { isPrivateUrl } from "../proxy";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
@@ -289,7 +290,7 @@ async function runCli(
  */
 function describeFailure(lines: readonly string[]): string {
   const marked = lines.findIndex((line) => line.includes("Schema validation failed"));
-  return lines.slice(marked < 0 ? -5 : marked).join(" | ") || "no output";
+  return quoteServerText(lines.slice(marked < 0 ? -5 : marked).join(" | ")) || "no output";
 }
 
 /**

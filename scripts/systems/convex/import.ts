@@ -5,6 +5,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../command/progress";
+import { quoteServerText } from "../../command/plain-text";
 import { Unreachable } from "../http";
 import { retry } from "../../../runtime/shared/retry";
 import type { ConvexCli } from "./cli";
@@ -131,7 +132,7 @@ async function requireNoOtherImport(instance: ConvexInstance, own: string | unde
     throw new ConvexFailure(
       "refused",
       `Convex of ${instance.access.side} is already running another import (import ` +
-        `${other.id}${other.message ? `: ${other.message}` : ""}), which this machine did not start; ` +
+        `${other.id}${other.message ? `: ${quoteServerText(other.message)}` : ""}), which this machine did not start; ` +
         `wait for it to finish, then run this again`,
     );
 }
@@ -171,7 +172,7 @@ async function waitForImport(
       if (status.state === "failed") {
         await records.remove(name, snapshot);
         throw new ImportFailed(
-          `Convex of ${side} could not import ${snapshot.path}: ${status.message ?? `no reason given; see ${instance.access.log ?? "its log"}`}`,
+          `Convex of ${side} could not import ${snapshot.path}: ${status.message === undefined ? `no reason given; see ${instance.access.log ?? "its log"}` : quoteServerText(status.message)}`,
         );
       }
       if (status.state === "waiting_for_confirmation") await confirmImport(instance, status);

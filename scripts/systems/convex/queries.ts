@@ -4,6 +4,7 @@ import { Duration } from "../../../contracts/units";
 import { request, requireJson, UnexpectedResponse, Unreachable } from "../http";
 import { retry } from "../../../runtime/shared/retry";
 import { callFunction, parseFunctionError } from "./functions";
+import { quoteServerText } from "../../command/plain-text";
 
 /** Query timeout. Even the largest query takes only seconds, so one that exceeds this is hung. */
 const RESPONSE_TIMEOUT = Duration.seconds(60);
@@ -24,7 +25,7 @@ export class QueryFailed extends Error {
   ) {
     super(
       `Convex refused ${path}: ` +
-        `${reason}${/Could not find public function/.test(reason) ? " (the app's functions are not deployed there: a data import does not include them)" : ""}`,
+        `${quoteServerText(reason)}${/Could not find public function/.test(reason) ? " (the app's functions are not deployed there: a data import does not include them)" : ""}`,
     );
     this.name = "QueryFailed";
   }

@@ -4,6 +4,7 @@ import { Duration } from "../../../contracts/units";
 import { UnexpectedResponse, type HttpResponse } from "../http";
 import { NomadApi, parseBody, type NomadEndpoint, type NomadRequest } from "./api";
 import { allocationsSchema, nodesSchema } from "./schemas";
+import { quoteServerText } from "../../command/plain-text";
 
 /** A job in Nomad's JSON format. Only the fields that failure drills modify are typed; others pass through. */
 export interface RegisteredJob {
@@ -203,7 +204,7 @@ export class NomadOperatorClient {
   /** Parses a response body. @throws UnexpectedResponse with Nomad's explanation */
   private read(response: HttpResponse, what: string): unknown {
     const explanation = response.status >= 400 && response.text.trim().slice(0, 300);
-    if (explanation) throw new UnexpectedResponse(response.status, what, explanation);
+    if (explanation) throw new UnexpectedResponse(response.status, what, quoteServerText(explanation));
     return parseBody(response, what);
   }
 

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { Unreachable, type HttpResponse } from "../http";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema } from "./schemas";
+import { quoteServerText } from "../../command/plain-text";
 
 /** A task that has started at least once. Times are Unix milliseconds. */
 export interface StartedTask {
@@ -128,5 +129,8 @@ function requireAvailable(response: HttpResponse): HttpResponse {
   const { status, text } = response;
   if (status === 200) return response;
   const collected = /no such file or directory|unknown allocation|state for allocation \S+ not found/i.test(text);
-  throw new LogsUnavailable(status === 403 ? "denied" : collected ? "collected" : "unreachable", text.trim());
+  throw new LogsUnavailable(
+    status === 403 ? "denied" : collected ? "collected" : "unreachable",
+    quoteServerText(text.trim()),
+  );
 }

@@ -9,6 +9,7 @@ import type { Environment } from "../../../../environments/schema";
 import { TailscaleAccessDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
 import type { DoctorCheck, DoctorCheckSelection } from "../check";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
+import { quoteServerText } from "../../../command/plain-text";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { listNodesToProbe } from "../probe/plan";
@@ -179,7 +180,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
   return faults.length === 0
     ? passedOutcome("Tailscale accepts it, and all its tests pass")
     : failedOutcome(
-        `Tailscale rejects the policy with the platform's rules added: ${faults.join("; ")}`,
+        `Tailscale rejects the policy with the platform's rules added: ${quoteServerText(faults.join("; "))}`,
         "In the admin console (Access controls) restrict the rules that grant access to the platform's tags, " +
           "and define the tags and groups that the environment names (tailnet.consulTag, vaultTag, exitNodeTag, userGroup)",
       );
