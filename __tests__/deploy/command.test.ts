@@ -2,7 +2,16 @@
  * `gvfx deploy` with a double of Terraform: prompts, refusals, applies and output. The lab tests use the real
  * Terraform.
  */
-import { createWriteStream, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import {
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -14,6 +23,7 @@ import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
 import { connect } from "../../scripts/systems/connect";
+import { createConsulHaltStore } from "../../scripts/trading/halt-store";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript } from "../command/support/transcript";
 import { ConsulDouble, TOKEN } from "../worker/support/consul-double";
@@ -191,6 +201,57 @@ test.each([
   });
   const fixture = { plans: { "data-plane": plan }, dataNode: ["17", "glibc 2.36", ...planned] };
   expect(await deploys(scene, ["data-plane", "--yes"], fixture)).toEqual([]);
+});
+
+describe("a plan that moves Postgres to another node", () => {
+  const rendered = readFileSync(join(__dirname, "../../deploy/nomad/gvfx-postgres.nomad.json"), "utf8");
+  const planOf = (from: string, to: string) => {
+    const plan = structuredClone(ROLLOUT);
+    const [before, after] = [from, to].map((node) => ({ jobspec: rendered.replaceAll("server-1", node) }));
+    Object.assign(plan.resource_changes[0].change, { before, after });
+    return { "data-plane": plan };
+  };
+  const plans = planOf("server-2", "server-1");
+  const args = ["data-plane", "--alone"];
+  const applied = ["apply data-plane.tfplan"];
+  const haltTrading = () =>
+    createConsulHaltStore(connect(environment, withConsul(), () => "")).update(() => ({
+      state: "halted",
+      since: "2026-11-26T03:00:00.000Z",
+      reason: "a test",
+    }));
+
+  test.each(["data-plane", "server-1"])(
+    "is refused without a restore, with --yes and the answer %s",
+    async (answer) => {
+      expect(await deploy([...args, "--yes"], { plans, answer })).toMatchObject({
+        did: [],
+        status: 1,
+        errorOutput: expect.stringMatching(/from server-2 to server-1[^]*Fix: .*data restore --in-place/),
+      });
+    },
+  );
+
+  test("needs only the usual confirmation after a restore in place", async () => {
+    await (await claims().take("restore", "restore")).suspend({ deployable: ["data-plane"] });
+    expect((await deploy(args, { plans, answer: "data-plane" })).did).toEqual(applied);
+    expect((await deploy([...args, "--yes"], { plans })).did).toEqual(applied);
+  });
+
+  test.each(["trading is halted", "Consul cannot be read"])(
+    "needs the node's name, which --yes does not replace, if %s",
+    async (state) => {
+      if (state === "trading is halted") await haltTrading();
+      const variables = state === "trading is halted" ? withConsul() : {};
+      const attempt = (answer?: string) => deploy([...args, "--yes"], { plans, variables, answer });
+      for (const answer of [undefined, "y", "data-plane"]) expect((await attempt(answer)).did).toEqual([]);
+      expect((await attempt("server-1")).did).toEqual(applied);
+    },
+  );
+
+  test("is not mistaken for one that keeps the node", async () => {
+    expect((await deploy([...args, "--yes"], { plans: planOf("server-2", "server-2") })).did).toEqual(applied);
+  });
 });
 
 test("a destructive change must be confirmed by typing the stack's name instead of y", async () => {

@@ -39,6 +39,7 @@ import {
   type VolumeInitializationClients,
 } from "./first-deploy/volumes";
 import { requireNoRestoreInProgress, createLockedApplyRunner } from "./claim";
+import { requireRestoredDataNode } from "./data-node-change";
 import { createOperatorRegistryClient } from "./images/command";
 import { checkPostgresImageCompatibility } from "./postgres-image";
 import { describeMissingSecrets } from "./secrets";
@@ -124,6 +125,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             reviewFoundation: () => reviewFoundation(connection, signal),
             ...io,
             permitFirstBoot: () => tryPermitFirstBoot(env, volumes(connection), write),
+            reviewDataNode: (change) => requireRestoredDataNode(connection, change, ask),
             reviewPostgresImage: (change) =>
               checkPostgresImageCompatibility(env, change, {
                 onDataNode: volumes(connection).onDataNode,

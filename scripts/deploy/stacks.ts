@@ -21,6 +21,7 @@ import { terraformBinary } from "../systems/terraform/binary";
 import type { SynthResult } from "../systems/terraform/synth-cache";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 import type { LockedApplyRunner } from "./claim";
+import { findDataNodeChange, type DataNodeChange } from "./data-node-change";
 import { checkStackDependencies } from "./dependencies";
 import { deployStack, listPlannedJobs } from "./deploy";
 import { describeMinioImageAdvisory } from "./image-advisory";
@@ -40,6 +41,8 @@ export interface DeployStacksOptions {
    * @default nothing
    */
   readonly reviewFoundation?: () => Promise<string | undefined>;
+  /** Checks a move of Postgres to another node before the prompt. Throws to block the deploy. @default no check */
+  readonly reviewDataNode?: (change: DataNodeChange) => Promise<void>;
   /** Describes a Postgres image change before the confirmation prompt. Throws to block the deploy. @default nothing */
   readonly reviewPostgresImage?: (change: ImageChange) => Promise<string>;
   /**
@@ -154,6 +157,8 @@ async function planAndApply(
       );
     const review = stack === "foundation" ? await options.reviewFoundation?.() : undefined;
     if (review) write(review);
+    const nodeChange = findDataNodeChange(stack, plan);
+    if (nodeChange) await options.reviewDataNode?.(nodeChange);
     const imageChange = findPostgresImageChange(stack, plan);
     if (imageChange && options.reviewPostgresImage) {
       write(`Checking the new Postgres image, which ${env.dataPlane.node} may have to pull first`);
