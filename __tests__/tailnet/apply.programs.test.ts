@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
+import { deployStack } from "../../scripts/deploy/deploy";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { problem } from "../command/support/problem";
 import { COLOCATED, PRODUCTION, productionWith, synthesize } from "./support/stack";
@@ -74,11 +75,16 @@ describeUnless(
     };
 
     /** The CLI's Terraform operations, in the test's folder. */
+    const env = {
+      ...PRODUCTION,
+      name: "tailnet-test",
+      backend: { kind: "local", folder: join(folder.path, "states") },
+    } as const;
     const gvfx = new (class extends Terraform {
       override folder(): string {
         return folder.path;
       }
-    })({ ...PRODUCTION, name: "tailnet-test", backend: { kind: "local", folder: join(folder.path, "states") } });
+    })(env);
     const deploy = async (): Promise<string> => {
       const notices: string[] = [];
       const output = { say: (): void => undefined, notify: (line: string): void => void notices.push(line) };
@@ -94,6 +100,26 @@ describeUnless(
     beforeEach(() => folder.discardState());
     afterEach(() => api.stop());
     afterAll(() => folder.remove());
+
+    test("a policy edit after the plan stops a prompted or a reviewed deploy, and the next deploy keeps it", async () => {
+      await start(LIVE);
+      const options = { terraform: gvfx, say: (): void => undefined };
+      const edited = LIVE.replace("tcp:443", "tcp:445");
+      const reviewed = join(folder.path, "plan");
+      await gvfx.plan("foundation", reviewed, options);
+      const editAndConfirm = async (): Promise<boolean> => {
+        api.policy = edited;
+        return true;
+      };
+      for (const pause of [{ confirm: editAndConfirm }, { reviewed }])
+        await expect(deployStack(env, "foundation", { ...options, ...pause })).rejects.toThrow(
+          problem("tailnet-policy-changed"),
+        );
+      expect([api.policy, api.changes]).toEqual([edited, []]);
+
+      expect(await deployStack(env, "foundation", { ...options, confirm: async () => true })).toBe("deployed");
+      expect(JSON.parse(api.policy).grants).toContainEqual(expect.objectContaining({ ip: ["tcp:445"] }));
+    }, 120_000);
 
     test("one apply creates everything, and the next plan is empty", async () => {
       await start(LIVE);

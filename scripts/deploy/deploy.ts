@@ -11,6 +11,7 @@ import { saveStandaloneTradingCli } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
 import { stopSystemJobsBeforeReplacement } from "./replaced-jobs";
+import { requireUneditedTailnetPolicy } from "./tailnet-policy";
 import { listEnvironmentWarnings } from "../../environments/warnings";
 
 interface DeployOptions {
@@ -80,7 +81,9 @@ async function confirmAndApply(
   file: string,
   {
     terraform,
-    confirm = async () => true,
+    reviewed,
+    synthesized,
+    confirm,
     underClaim = (_, apply) => apply(() => undefined),
     say,
     notify,
@@ -88,7 +91,14 @@ async function confirmAndApply(
     signal,
   }: DeployOptions,
 ): Promise<DeployOutcome> {
-  if (!(await confirm(plan))) return "declined";
+  if (confirm && !(await confirm(plan))) return "declined";
+  // Without a review or a confirmation, the plan is as recent as a second one would be.
+  if (stack === "foundation" && (confirm || reviewed !== undefined))
+    await requireUneditedTailnetPolicy(env, plan, () => {
+      say("checking that the tailnet's policy was not edited since the plan");
+      const quiet = { synthesized, say: (): void => undefined, notify: (): void => undefined };
+      return withTemporaryPlanFolder(env, (folder) => terraform.plan(stack, planFilePath(folder, stack), quiet));
+    });
   const jobs = listPlannedJobs(stack, plan);
   const nomad = jobs.length > 0 ? connectToNomadWithDeployToken(env, stack) : undefined;
   if (jobs.length > 0 && !nomad && env.backend.kind === "hcp")
