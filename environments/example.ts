@@ -179,6 +179,11 @@ export const staging: InputWithVault = {
     api: { ...production.tuning.api, CORS_ORIGIN: "http://gvfx-frontend.service.staging.consul:3000" },
   },
   dataPlane: { ...production.dataPlane, node: "staging-1" },
+  legacy: {
+    ...production.legacy,
+    host: { ...production.legacy.host, tailnetAddress: "100.64.1.31" },
+    convexUrl: "http://100.64.1.31:3210",
+  },
   dataMove: { ...production.dataMove, convexUrl: "http://gvfx-convex.service.staging.consul:3210" },
   backend: { kind: "local", folder: ".gvfx/state/staging" },
   alerts: { destination: { secret: "ALERT_URL" }, deadManInterval: "60s" },

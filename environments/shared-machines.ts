@@ -1,4 +1,4 @@
-/** Finds the machines, Consul keys and tags that two environments both name, and decides which of them owns those. */
+/** Finds the machines, shared systems and tags that two environments both name, and decides which of them owns those. */
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import * as z from "zod";
@@ -59,7 +59,21 @@ const claimSchema = z.object({
 
 const holdingsSchema = z.object({
   nomad: z.object({ namespace: z.string() }),
-  consul: z.object({ address: z.string(), servers: z.array(z.string()) }),
+  consul: z.object({ address: z.string(), servers: z.array(z.string()), domain: z.string() }),
+  vault: z
+    .object({
+      address: z.string(),
+      servers: z.array(z.string()).default([]),
+      namespace: z.string().optional(),
+      kvMount: z.string(),
+    })
+    .optional()
+    .catch(undefined),
+  legacy: z
+    .object({ retired: z.boolean(), host: z.object({ tailnetAddress: z.string() }), convexUrl: z.string() })
+    .optional()
+    .catch(undefined),
+  dataMove: z.object({ convexUrl: z.string() }).optional().catch(undefined),
   tailnet: z.object({
     name: z.string().optional(),
     tagPrefix: z.string().optional(),
@@ -90,12 +104,60 @@ export function parseMachineClaim(file: string, content: unknown, folder: string
   };
 }
 
-function listHoldings({ nomad, consul, tailnet: { tagPrefix, tags = {} } }: z.infer<typeof holdingsSchema>): Holding[] {
+const normalizeAddress = (address: string): string => address.toLowerCase().replace(/[./]+$/, "");
+
+function listHoldings({ nomad, consul, vault, legacy, dataMove, tailnet }: z.infer<typeof holdingsSchema>): Holding[] {
+  const { tagPrefix, tags = {} } = tailnet;
+  const consulAddresses = [...consul.servers, consul.address].map(normalizeAddress);
+  const mount = [vault?.namespace, vault?.kvMount].filter(Boolean).join("/");
+  const migrating = legacy?.retired === false;
   return [
     {
       path: "nomad.namespace",
-      names: [...consul.servers, consul.address].map((at) => `the folder ${nomad.namespace}/ in Consul at ${at}`),
+      names: consulAddresses.map((at) => `the folder ${nomad.namespace}/ in Consul at ${at}`),
       harm: "both would have one worker lease, one trading halt and the same switches; use another Consul datacenter",
+      byDeploy: false,
+    },
+    {
+      path: "consul.servers",
+      names: consulAddresses.map((at) => `the Consul datacenter at ${at}`),
+      harm: "service names such as gvfx-postgres would resolve to both; use another Consul datacenter",
+      byDeploy: true,
+    },
+    {
+      path: "consul.domain",
+      names: [`the DNS domain ${normalizeAddress(consul.domain)}`],
+      harm: "the tailnet resolves a domain through one environment's nodes only; give this Consul another domain",
+      byDeploy: true,
+    },
+    {
+      path: "vault.kvMount",
+      names: (vault ? [...vault.servers, vault.address] : []).map(
+        (at) => `the mount ${mount} of Vault at ${normalizeAddress(at)}`,
+      ),
+      harm: "both would read and replace one set of secrets, with the exchange's keys; choose another mount",
+      byDeploy: false,
+    },
+    {
+      path: "legacy.host",
+      names: migrating ? [`the legacy host ${legacy.host.tailnetAddress}`] : [],
+      harm:
+        "this gateway would forward orders to it, and a data move or cutover would stop its processes; " +
+        "name another machine, such as one of this environment's nodes",
+      byDeploy: false,
+    },
+    {
+      path: "legacy.convexUrl",
+      names: migrating ? [`the Convex at ${normalizeAddress(legacy.convexUrl)}`] : [],
+      harm: "the data commands would act on that environment's data; name the Convex of this one's legacy host",
+      byDeploy: false,
+    },
+    {
+      path: "dataMove.convexUrl",
+      names: migrating && dataMove ? [`the Convex at ${normalizeAddress(dataMove.convexUrl)}`] : [],
+      harm:
+        "after a data move, legacy would write to that environment's data; " +
+        "change this URL, or consul.domain, from which its default derives",
       byDeploy: false,
     },
     {
@@ -144,7 +206,7 @@ const describeOwner = (own: MachineClaim, other: MachineClaim): string =>
 
 /**
  * Returns a finding for each machine of `own` that another environment owns. If there is none, it returns those for the
- * Consul keys and tailnet tags.
+ * holdings, such as Consul keys and tailnet tags.
  * @param forDeploy whether to include equal claims, and what only a deploy would change
  */
 export function findSharedMachines(

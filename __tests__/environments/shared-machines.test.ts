@@ -92,11 +92,38 @@ test.each([
 });
 
 test.each([
-  ["the legacy host, Vault and the namespace", { nomad: { namespace: "gvfx" } }],
-  ["Consul, with its own namespace", { consul: production.consul }],
+  ["vault.kvMount", { vault: { ...staging.vault, kvMount: "gvfx" } }],
+  ["vault.kvMount", { vault: { ...staging.vault, kvMount: "gvfx", address: "https://vault.gold.test:8200" } }],
+  ["legacy.host", { legacy: { ...staging.legacy, host: production.legacy.host } }],
+  ["legacy.convexUrl", { legacy: { ...staging.legacy, convexUrl: `${production.legacy.convexUrl}/` } }],
+  ["dataMove.convexUrl", { dataMove: production.dataMove }],
+])("every command refuses production's %s, and production stays usable", (path, change) => {
+  define("production", production);
+  define("staging", { ...staging, ...change });
+  expect([refusals("staging"), refusals("production", "synth")]).toEqual([[`${path} production`], []]);
+});
+
+test.each([
+  ["consul.domain", { domain: "consul" }],
+  ["consul.servers", { servers: production.consul.servers.slice(1) }],
+])("only synth refuses production's %s, so that a deployed staging can still halt trading", (path, change) => {
+  define("production", production);
+  define("staging", { ...staging, consul: { ...staging.consul, ...change } });
+  expect([refusals("staging"), refusals("staging", "synth")]).toEqual([[], [`${path} production`]]);
+});
+
+test.each([
+  ["Vault and the namespace", { nomad: { namespace: "gvfx" } }],
+  ["the mount's name in another Vault namespace", { vault: { ...staging.vault, kvMount: "gvfx", namespace: "test" } }],
 ])("staging may share %s", (_, change) => {
   define("production", production);
   define("staging", { ...staging, ...change });
+  expect(refusals("staging", "synth")).toEqual([]);
+});
+
+test("a retired legacy host is free for another environment", () => {
+  define("production", { ...production, legacy: { ...production.legacy, retired: true } });
+  define("staging", { ...staging, legacy: production.legacy });
   expect(refusals("staging", "synth")).toEqual([]);
 });
 
