@@ -5,7 +5,11 @@ import { join } from "node:path";
 import { SECRETS } from "../../../contracts/secrets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
+import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { fillMissingSecrets, putSecrets } from "../../../scripts/keys/secrets/fill";
+import { refuseLostSecrets } from "../../../scripts/keys/secrets/lost-store";
+import { computeSecretsState, readSecretPaths } from "../../../scripts/keys/secrets/state";
+import { HcpClient } from "../../../scripts/systems/hcp";
 import { environment } from "../../jobs/support/example-environment";
 import { KeyValueDouble } from "./support/vault-double";
 
@@ -56,4 +60,37 @@ test("a deployed platform still gets a generated secret that a later version add
 test("jobs that were registered before their secrets existed, as by cdktf alone, do not block init", async () => {
   recordDeployed(JOBS.postgres, JOBS.objectstore);
   expect((await init()).written).toContain("BACKUP_KEY");
+});
+
+describe("with HCP Terraform", () => {
+  const backend = { kind: "hcp", hostname: "hcp.invalid", organization: "example-org", workspacePrefix: "gvfx" };
+  beforeEach(() => {
+    const nomad = { ...env.nomad, caFile: join(folder, "ca.pem") };
+    env = { ...env, nomad, backend: { ...backend, kind: "hcp", project: "platform" } };
+  });
+  const check = async (client: HcpClient | undefined): Promise<void> =>
+    refuseLostSecrets(env, computeSecretsState(env, await readSecretPaths(vault.store, env)), () => client);
+
+  test("the workspace's state decides, here that of a double of the API", async () => {
+    const double = await HcpDouble.start({ tls: false });
+    try {
+      const client = new HcpClient(double.address, backend.organization, double.token);
+      const id = await client.createWorkspace({ name: "gvfx-data-plane" }, "prj-1");
+      writeFileSync(env.nomad.caFile, "");
+      await check(client);
+      const version = { serial: 1, lineage: "first" };
+      const resources = [{ type: "nomad_job", name: JOBS.convex }];
+      await client.lock(id);
+      await client.uploadState(id, JSON.stringify({ version: 4, ...version, resources }), version);
+      await expect(check(client)).rejects.toMatchObject({ id: "secrets-lost" });
+    } finally {
+      await double.close();
+    }
+  });
+
+  test("once foundation is deployed, a state that cannot be read is not taken for an empty one", async () => {
+    await check(undefined);
+    writeFileSync(env.nomad.caFile, "");
+    await expect(check(undefined)).rejects.toMatchObject({ id: "data-plane-state-unread" });
+  });
 });

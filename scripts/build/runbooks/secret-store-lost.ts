@@ -16,7 +16,7 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
     symptom: [
       "Secrets are missing from Nomad Variables, or Vault has lost its storage. New allocations wait for their secrets, so backups stop, " +
         "and a worker that exits is not replaced. Do not drain or reboot a node.",
-      "New values would open neither the databases nor the backups, so `secrets init` refuses to generate them. With HCP Terraform it has no local state to tell it so: do not run it.",
+      "New values would open neither the databases nor the backups, so `secrets init` refuses to generate them.",
     ],
     check: [
       RECOVERY_KIT_NOTE,

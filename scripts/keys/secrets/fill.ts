@@ -48,7 +48,7 @@ export async function fillMissingSecrets(
   const paths = await readSecretPaths(store, env);
   const state = computeSecretsState(env, paths);
   refuseDeleted([...state.deletedPaths]);
-  refuseLostSecrets(env, state);
+  await refuseLostSecrets(env, state);
   const values: Record<string, string> = { ...secretValuesByField(paths, env) };
   const fresh = new Map<string, Record<string, string>>();
   const add = ({ path, field }: Secret, value: string): void => {
