@@ -298,7 +298,12 @@ job "gvfx-convex" {
 
           guard() {
             for port in 0C8A 0C8B; do
-              until grep -q " 0100007F:$port 00000000:0000 0A " /proc/net/tcp; do sleep 0.2; done
+              tries=0
+              until grep -q " 0100007F:$port 00000000:0000 0A " /proc/net/tcp; do
+                tries=$((tries + 1))
+                [ $tries != 300 ] || echo "guard proxy: the port stays closed until the program listens on 127.0.0.1:$((0x$port))" >&2
+                sleep 0.2
+              done
             done
             while :; do
               env -i USER_ID="$(id -u)" FOLDER="$folder" \

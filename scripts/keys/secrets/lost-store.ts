@@ -6,7 +6,6 @@ import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
 import { decodeTextBytes } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
-import type { HcpBackend } from "../../deploy/hcp/desired-workspaces";
 import { parseJson } from "../../command/json";
 import { HcpClient } from "../../systems/hcp";
 import { secretStoreName } from "../../systems/secret-store";
@@ -19,7 +18,7 @@ const DATA_BOUND_FIELDS: readonly string[] = ["POSTGRES_PASSWORD", "INSTANCE_SEC
 const stateSchema = z.object({ resources: z.array(z.object({ type: z.string(), name: z.string() })) });
 
 /** Returns a client of HCP Terraform; undefined without a token. */
-type HcpOpener = (backend: HcpBackend) => HcpClient | undefined;
+type HcpOpener = (backend: Extract<Environment["backend"], { kind: "hcp" }>) => HcpClient | undefined;
 
 const openHcp: HcpOpener = ({ hostname, organization }) => {
   const [token] = Object.values(buildHcpTokenVariables(hostname, process.env));
