@@ -2,20 +2,13 @@
  * `gvfx deploy` with a double of Terraform: prompts, refusals, applies and output. The lab tests use the real
  * Terraform.
  */
-import {
-  createWriteStream,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { createWriteStream, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
+import { postgresJob } from "../../constructs/jobs/postgres";
+import { renderJobJson } from "../../constructs/nomad/render";
 import { deployCommand } from "../../scripts/deploy/command";
 import type { VolumeInitializationClients } from "../../scripts/deploy/first-deploy/volumes";
 import { createHcpRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
@@ -27,7 +20,7 @@ import { createConsulHaltStore } from "../../scripts/trading/halt-store";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript } from "../command/support/transcript";
 import { ConsulDouble, TOKEN } from "../worker/support/consul-double";
-import { environment } from "../jobs/support/example-environment";
+import { environment, pinned } from "../jobs/support/example-environment";
 
 const ORDER = ["foundation", "data-plane", "app", "cutover"];
 const STACKS = Object.fromEntries(ORDER.map((id, at) => [id, { dependencies: ORDER.slice(0, at), terraform: {} }]));
@@ -204,7 +197,7 @@ test.each([
 });
 
 describe("a plan that moves Postgres to another node", () => {
-  const rendered = readFileSync(join(__dirname, "../../deploy/nomad/gvfx-postgres.nomad.json"), "utf8");
+  const rendered = renderJobJson(postgresJob(environment, pinned));
   const planOf = (from: string, to: string) => {
     const plan = structuredClone(ROLLOUT);
     const [before, after] = [from, to].map((node) => ({ jobspec: rendered.replaceAll("server-1", node) }));
