@@ -189,7 +189,7 @@ export const dataPlaneSchema = z.strictObject({
   /** Convex instance name. It also names Convex's Postgres database. */
   convexInstance: dnsLabel("tv-goldviewfx"),
   /**
-   * Origins whose pages may use Convex, such as its dashboard's. Such a page can read and change all of Convex's data.
+   * Origins whose pages may use Convex, such as its own web UI. Such a page can read and change all of Convex's data.
    * Convex also answers under their host names, so list a DNS alias of Convex here too. A change restarts Convex.
    * If omitted, Convex refuses every browser.
    */
