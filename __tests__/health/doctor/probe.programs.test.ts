@@ -72,6 +72,21 @@ test.each<[string, Partial<FakeNodeState>, string | undefined]>([
   expect((await probe((it) => void Object.assign(it, change))).portGuard?.state).toBe(state);
 });
 
+test("the probe reads the owner record of a node that has a port guard", async () => {
+  const state = mkdtempSync(join(files, "state-"));
+  writeFileSync(join(state, "owner"), "tv-goldviewfx-platform\n");
+  const portGuard = { status: 0, line: "the rules are in force (nft)" };
+  const facts = await probe((it) => void Object.assign(it, { portGuard }), {
+    ownership: { ...quiet.ownership, state },
+  });
+  expect(facts).toMatchObject({ marked: true, portGuard: { state: "in-force" } });
+});
+
+test("the probe overwrites no variable that its ownership functions read", () => {
+  const assigned = [...PROBE_SCRIPT_BODY.matchAll(/(?:^|[\s;)])(\w+)=/g)].map(([, name]) => name);
+  expect(assigned.filter((name) => name in quiet.ownership)).toEqual([]);
+});
+
 test("the probe reports a node's OS, memory, login user, program versions, addresses, Tailscale state and listening sockets", async () => {
   const facts = await probe((state) => {
     state.nomad = "2.0.5";

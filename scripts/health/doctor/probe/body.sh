@@ -133,8 +133,8 @@ port_guard() {
   [ "$(id -u)" -eq 0 ] || return 0
   if has "$port_guard_program"; then
     bounded "$port_guard_program" check >"$work/guard" 2>&1
-    case $? in 0) state=in-force ;; 1) state=not-in-force ;; *) state=unknown ;; esac
-    say port_guard "$state|$(flat <"$work/guard")"
+    case $? in 0) guard_state=in-force ;; 1) guard_state=not-in-force ;; *) guard_state=unknown ;; esac
+    say port_guard "$guard_state|$(flat <"$work/guard")"
   elif ! has ip; then
     say port_guard "not-installable|the node has no ip command"
   elif bounded nft --check 'table inet gvfx-doctor { chain test { type filter hook prerouting priority -150;
@@ -223,16 +223,16 @@ file_facts() {
 connect() {
   timeout "$reach_limit" bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>"$work/reach.$1.$2"
   case $? in
-    0) state=open ;;
-    124) state=silent ;;
+    0) reached=open ;;
+    124) reached=silent ;;
     *)
-      state=other
-      ! grep -qi 'refused' "$work/reach.$1.$2" || state=refused
-      ! grep -qiE 'not known|name resolution|no address|nodename' "$work/reach.$1.$2" || state=unresolved
-      ! grep -qiE 'unreachable|no route' "$work/reach.$1.$2" || state=unrouted
+      reached=other
+      ! grep -qi 'refused' "$work/reach.$1.$2" || reached=refused
+      ! grep -qiE 'not known|name resolution|no address|nodename' "$work/reach.$1.$2" || reached=unresolved
+      ! grep -qiE 'unreachable|no route' "$work/reach.$1.$2" || reached=unrouted
       ;;
   esac
-  say reach "$1|$2|$state"
+  say reach "$1|$2|$reached"
 }
 
 # resolve RECURSOR PORT: sends the DNS query, and prints the response's 12 header bytes.

@@ -6,12 +6,12 @@
 
 # ask_helper NAME: queries a credential helper as Nomad does, and reports only whether it returned a secret.
 ask_helper() {
-  if ! has "docker-credential-$1"; then state=absent
+  if ! has "docker-credential-$1"; then helper_state=absent
   elif printf '%s' "$registry_host" | bounded "docker-credential-$1" get 2>/dev/null |
-    grep -q '"Secret": *"[^"]'; then state=answers
-  else state=fails
+    grep -q '"Secret": *"[^"]'; then helper_state=answers
+  else helper_state=fails
   fi
-  say credential_helper "$1|$state"
+  say credential_helper "$1|$helper_state"
 }
 
 docker_config() {
