@@ -91,6 +91,16 @@ describe("the network access drill's command", () => {
     expect(said.status).toBe(0);
   });
 
+  test("tests the operator's environment, and not the lab, if GVFX_ENV is unset", async () => {
+    const probeHosts = jest.fn(() => {
+      throw new Error("stop before any connection");
+    });
+    const before = process.exitCode;
+    await parsed(drillCommand({ variables: {}, logError: () => undefined, probeHosts }), ["access"], () => undefined);
+    process.exitCode = before;
+    expect(probeHosts.mock.calls).toMatchObject([[{ env: { name: "production" } }]]);
+  });
+
   test("reports open and closed ports that contradict the policy", async () => {
     const said = await call("lab", [vantage("device", "group:gvfx-users", [...app.slice(0, -1), "100.127.0.11:5432"])]);
     expectTranscript("drill access", [], said, [], "otherwise than the policy says");

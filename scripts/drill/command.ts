@@ -107,7 +107,9 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       }),
     );
 
-  registerAccessDrill(command, run, io);
+  // This drill injects no fault, so it defaults to the operator's environment instead of the lab.
+  const runOnSelected = createCommandActionFactory(() => loadEnvironment(variables.GVFX_ENV), io, { interrupt: {} });
+  registerAccessDrill(command, runOnSelected, io);
   registerRecoveryDrill(command, run, io.recovery);
 
   declareModes(declareExitCodes(command.command("report"), { onError: EXIT_CODE.failed }), "reads")
