@@ -8,6 +8,7 @@ cp @@FOLDER@@/* "$folder"
 
 guard() {
   # Until the program listens on loopback, the published ports refuse connections, as its own would.
+  # shellcheck disable=SC2043 # The placeholder becomes a list.
   for port in @@HEX_PORTS@@; do
     tries=0
     until grep -q " 0100007F:$port 00000000:0000 0A " /proc/net/tcp; do

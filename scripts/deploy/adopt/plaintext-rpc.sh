@@ -1,4 +1,6 @@
+# shellcheck shell=sh
 # Prints whether the Nomad server at $address:$port answers RPC without TLS, and the other ends of its connections.
+# shellcheck disable=SC2154 # The caller sets the variables.
 set -eu
 # Nomad's protocol byte, a Status.Ping in MessagePack, and an invalid byte, after which the server disconnects.
 status=0
