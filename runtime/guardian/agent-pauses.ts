@@ -38,6 +38,7 @@ export function reportTradingAgentPauses(
       pages.raise(`agent:${id}`, "agent", {
         severity: "critical",
         level: resumedAt,
+        levelKind: "time",
         summary: `The trading agent's ${describeTradingAgentRun(run)}. It makes no decisions until you resume it. Fix: ${formatResumeInstructions(run, frontend)}`,
         facts: { run: id, pair },
         delayMs: PAGE_AFTER_MS[pause.by],

@@ -56,7 +56,7 @@ export class BackupStreamMonitor {
     const isRecoverable = base || brokeAt < Date.parse(this.variables.get(backupVariable)?.recoverableFrom ?? "");
     if (isFresh && brokenAt && (!isRecoverable || Math.abs(now - brokeAt) < REPORT_STALE_AFTER_MS)) {
       const summary = `the WAL chain broke at ${brokenAt}: ${broken}. Newer writes cannot be restored until the next base backup, which starts by itself. See docs/guides/backup.md`;
-      conditions.push({ ...common, key: "chain", level: brokeAt, summary });
+      conditions.push({ ...common, key: "chain", level: brokeAt, levelKind: "time", summary });
     }
     const recoveries: Record<string, string | undefined> = {
       lag: reportedAt - until <= CAUGHT_UP_WITHIN_MS ? "continuous backup has caught up" : undefined,

@@ -82,7 +82,8 @@ export class DuplicateWorkerGuard {
     const raise = (key: string, outcome: string, halted: readonly string[]): void => {
       const summary = `TWO WORKERS run (${evidence})${outcome} Act now: ${which}; gvfx lease status shows it.`;
       const facts = { owner, halted: halted.join(" ") };
-      this.pages.raise(PAGE, "one-worker", { key, severity: "critical", level: this.haltedAt, summary, facts });
+      const rank = { severity: "critical", level: this.haltedAt, levelKind: "time" } as const;
+      this.pages.raise(PAGE, "one-worker", { key, ...rank, summary, facts });
     };
     try {
       const holder = await this.readSwitch();

@@ -37,6 +37,7 @@ function log(level: string, message: string): void {
 async function main(): Promise<void> {
   const settings: GuardianConfig = JSON.parse(readFileSync(process.argv[2] ?? "/local/settings.json", "utf8"));
   const apiToken = requireEnvVariable("API_TOKEN");
+  const startedAt = Date.now() - Math.round(performance.now());
   const guardian = new Guardian(
     settings,
     {
@@ -50,7 +51,7 @@ async function main(): Promise<void> {
         token: requireEnvVariable("CONSUL_HTTP_TOKEN"),
       },
     },
-    { now: Date.now, log },
+    { now: Date.now, steadyNow: () => startedAt + Math.round(performance.now()), log },
   );
   const server = await startHttpServer(settings.port, guardian, apiToken);
   log(

@@ -148,6 +148,7 @@ function toCondition({ key, labels, annotations = {} }: KeyedAlert): AlertCondit
     key,
     severity: severity === "critical" ? "critical" : "warning",
     level: worseAt.filter((step) => direction * (Number(annotations.value) - step) >= 0).length,
+    levelKind: "step",
     summary: `${annotations.summary ?? alertname}. ${annotations.help ?? ""}`.trim(),
     facts: { alert: alertname, ...facts },
     delayMs: feed ? GROUP_WAIT_MS : 0,

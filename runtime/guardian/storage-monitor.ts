@@ -85,7 +85,7 @@ export class StorageMonitor {
     if (state === "unmeasured") return raise("unmeasured", "gvfx logs backup-stream", AFTER_CATCHING_UP);
     this.pages.resolve(`storage:${disk}:unmeasured`, `Resolved: the ${disk} disk is measured again`);
     const level = DISK_WORSE_DAYS.filter((days) => daysUntilFull <= days).length;
-    if (isDiskFullSoon(trend)) raise("filling", DISK_FULL_FIX_HINT, { level });
+    if (isDiskFullSoon(trend)) raise("filling", DISK_FULL_FIX_HINT, { level, levelKind: "step" });
     else if (daysUntilFull > DISK_RESOLVE_DAYS) this.pages.resolve(`storage:${disk}:filling`, `Resolved: ${summary}`);
   }
 

@@ -20,8 +20,15 @@ export interface AlertCondition {
   /** Distinguishes the conditions within one alert, such as two down nodes. A new key notifies again. @default "" */
   readonly key?: string;
   readonly severity: Severity;
-  /** Magnitude of the fault. An increase sends a new notification. @default 0 */
+  /** Magnitude of the fault. @default 0 */
   readonly level?: number;
+  /**
+   * Decides which increases of `level` send a notification. An `amount` does at widening steps. A `step` counts the
+   * thresholds that a value has passed, so each increase does. A `time` is when the fault last occurred, so an increase
+   * is a new occurrence.
+   * @default "amount"
+   */
+  readonly levelKind?: "amount" | "step" | "time";
   readonly summary: string;
   /** Further fields of the JSON alert. */
   readonly facts?: object;
