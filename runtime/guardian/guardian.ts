@@ -101,22 +101,22 @@ export class Guardian {
       access.nomad,
       runtime,
     );
-    const [{ namespace, alerts }, { now }] = [settings, runtime];
+    const [{ namespace, alerts }, { now, steadyNow }] = [settings, runtime];
     const outbox = (this.outbox = new Outbox(alerts, access.alertSecrets, runtime, (it) => pages.recordDelivery(it)));
     const sink = { send: this.send.bind(this), isQueued: (id: string) => outbox.isQueued(id) };
     const pages: PageStore = (this.pages = new PageStore(alerts.repeatIntervalMs, sink, runtime));
     const stateClient = new NomadClient(access.nomad, namespace, STATE_TIMEOUT_MS);
     const { memory } = (this.state = new GuardianState(settings.outages.variable, stateClient, pages, outbox, runtime));
     this.heartbeat = new HeartbeatSender(alerts, access.alertSecrets, runtime, pages);
-    this.claims = new ProcedureClaimTracker(now);
+    this.claims = new ProcedureClaimTracker(runtime);
     this.samples = new RollbackTriggerSampleCollector(settings, access, runtime, this.switches, this.claims);
-    const observer = (this.observer = new HealthObserver(settings, access, now, switches, this.claims));
+    const observer = (this.observer = new HealthObserver(settings, access, runtime, switches, this.claims));
     const { nomad } = observer;
     const { apiToken, readNode } = access;
     const idleIntervalMs = settings.outages.checkIntervalMs;
     const haltSettings = { api: settings.sources.api, apiToken, key: settings.keys.tradingHalt, idleIntervalMs };
     this.tradingHalt = new TradingHaltEnforcer(haltSettings, switches, runtime, pages, memory);
-    this.duplicateWorkerGuard = new DuplicateWorkerGuard(settings.sources, apiToken, pages, now);
+    this.duplicateWorkerGuard = new DuplicateWorkerGuard(settings.sources, apiToken, pages, steadyNow);
     this.positions = new PositionMonitor(settings.positions, apiToken, observer, runtime, pages, memory);
     this.appWork = new AppHealthMonitor(settings.appWork, observer, runtime, pages, memory);
     const isHalted = (): boolean => this.tradingHalt.halt !== undefined;
@@ -129,9 +129,9 @@ export class Guardian {
     const { backup, backupStream } = settings;
     const paths = [backup.variable, backupStream.variable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE];
     const variables = (this.backupVariables = new BackupStatusCache(paths, nomad, runtime.log));
-    this.backup = new BackupMonitor({ ...backup, namespace }, variables, now, pages);
+    this.backup = new BackupMonitor({ ...backup, namespace }, variables, runtime, pages);
     const streamSettings = { ...backupStream, namespace, backupVariable: backup.variable };
-    this.backupStream = new BackupStreamMonitor(streamSettings, variables, now, pages);
+    this.backupStream = new BackupStreamMonitor(streamSettings, variables, runtime, pages);
     this.storage = new StorageMonitor(settings.storage, variables, now, pages);
     const readStoredState = async (): Promise<string | undefined> =>
       (await stateClient.readVariable(settings.outages.variable))?.Items?.state;
@@ -140,7 +140,7 @@ export class Guardian {
     this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, pages);
     this.declaredRuns = new AppBatchJobMonitor(settings.declaredJobs ?? {}, nomad, runtime, pages, memory);
     this.checkAddresses = createIpAllowlistCheck(settings.addressCheckingJob, nomad, runtime, pages);
-    this.checkPortGuards = createPortGuardCheck(settings.guardedNodes ?? [], access.consul, now, pages);
+    this.checkPortGuards = createPortGuardCheck(settings.guardedNodes ?? [], access.consul, steadyNow, pages);
     this.ledgerRetention = new LedgerEntryPruner(settings, nomad, runtime);
     const rollback = (this.rollback = new AutoRollback(observer, runtime, pages, this.ledger));
     const { byTrigger } = this.samples;
@@ -154,9 +154,9 @@ export class Guardian {
       pages,
     );
     this.jobRepairs = new NomadJobRemediator(settings, access.nomad, runtime, this.claims, pages);
-    this.prometheusAlerts = settings.prometheus && new PrometheusAlertMonitor(settings.prometheus, pages, now);
-    this.startedAt = runtime.now();
-    this.nextSummaryAt = runtime.now() + settings.summaryIntervalMs;
+    this.prometheusAlerts = settings.prometheus && new PrometheusAlertMonitor(settings.prometheus, pages, steadyNow);
+    this.startedAt = steadyNow();
+    this.nextSummaryAt = steadyNow() + settings.summaryIntervalMs;
     this.ledger.append("start", { mode: settings.mode, environment: settings.environment });
   }
 
@@ -175,11 +175,11 @@ export class Guardian {
     repeat(outages.checkIntervalMs, () => this.checkPrometheus());
     repeat(outages.checkIntervalMs / 4, () => this.deliver());
     while (!this.isStopped) {
-      const due = performance.now() + probeIntervalMs;
+      const due = this.runtime.steadyNow() + probeIntervalMs;
       await this.runRound().catch((error: unknown) =>
         this.runtime.log("error", `a round failed: ${describeError(error)}`),
       );
-      await new Promise((resolve) => setTimeout(resolve, Math.max(0, due - performance.now())));
+      await new Promise((resolve) => setTimeout(resolve, Math.max(0, due - this.runtime.steadyNow())));
     }
   }
 
@@ -211,7 +211,7 @@ export class Guardian {
     if (this.settings.mode === "act") await this.rollBackIfRequired();
     this.appendSummaryIfDue();
     this.rounds += 1;
-    this.lastRoundAt = this.runtime.now();
+    this.lastRoundAt = this.runtime.steadyNow();
     void this.signalHeartbeat();
   }
 
@@ -296,9 +296,8 @@ export class Guardian {
 
   private async collectSamples(): Promise<void> {
     const fresh = await this.samples.probeServices();
-    const now = this.runtime.now();
-    // Use the absolute difference, so that setting the system clock back does not suspend the checks.
-    if (Math.abs(now - this.lastReadAt) < this.settings.readIntervalMs) return;
+    const now = this.runtime.steadyNow();
+    if (now - this.lastReadAt < this.settings.readIntervalMs) return;
     this.lastReadAt = now;
     // Check in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
     void this.runs.check();
@@ -315,8 +314,8 @@ export class Guardian {
   }
 
   private appendSummaryIfDue(): void {
-    if (this.runtime.now() < this.nextSummaryAt) return;
-    this.nextSummaryAt = this.runtime.now() + this.settings.summaryIntervalMs;
+    if (this.runtime.steadyNow() < this.nextSummaryAt) return;
+    this.nextSummaryAt = this.runtime.steadyNow() + this.settings.summaryIntervalMs;
     const { verdict, reason } = this.outages.trading ?? { verdict: "inconclusive", reason: "not checked yet" };
     this.ledger.append("summary", {
       verdict: this.verdict(),
@@ -350,11 +349,12 @@ export class Guardian {
     const { probeIntervalMs, sources } = this.settings;
     const allowed = 3 * probeIntervalMs + 4 * sources.readTimeoutMs + 30_000;
     const last = Number.isNaN(this.lastRoundAt) ? this.startedAt : this.lastRoundAt;
-    const age = this.runtime.now() - last;
+    const age = this.runtime.steadyNow() - last;
     return { ok: age <= allowed, detail: `${this.rounds} rounds, the last one ${Math.round(age / 1000)} s ago` };
   }
 
   collectMetrics(): MetricsSnapshot {
+    const lastRoundTime = this.runtime.now() - (this.runtime.steadyNow() - this.lastRoundAt);
     return {
       triggers: this.triggers.collectMetrics(),
       overall: this.verdict(),
@@ -368,7 +368,7 @@ export class Guardian {
       positions: this.positions.collectMetrics(),
       tradingHalt: this.tradingHalt.halt ?? (this.tradingHalt.hasReadRecord ? null : undefined),
       gauges: {
-        last_round_timestamp_seconds: Number.isNaN(this.lastRoundAt) ? 0 : this.lastRoundAt / 1000,
+        last_round_timestamp_seconds: lastRoundTime / 1000 || 0,
         ledger_waiting: this.ledger.backlog.waiting.length,
         alerts_waiting: this.outbox.backlog.waiting.length,
       },
