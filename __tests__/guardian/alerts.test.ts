@@ -1,9 +1,11 @@
 /** Alert formats and the delivery queue. The destination is a double. */
 import { createServer, type AddressInfo } from "node:net";
 import { Outbox } from "../../runtime/guardian/paging/outbox";
+import { PageStore } from "../../runtime/guardian/paging/store";
 import { resolveLiteralOrSecretUrl, sendAlert, sendHeartbeat } from "../../runtime/shared/alert-destination";
 import {
-  buildAlertRequests,
+  buildAlertRequest as buildRequest,
+  buildIncidentRequest,
   selectAlertFormat,
   type Alert,
   type AlertSecrets,
@@ -28,11 +30,10 @@ const URLS = {
   ntfy: "https://ntfy.sh/topic",
 };
 
-function buildRequests(settings: DestinationSettings, secrets: AlertSecrets, alert: Alert) {
+function buildAlertRequest(settings: DestinationSettings, secrets: AlertSecrets, alert: Alert) {
   const url = resolveLiteralOrSecretUrl(settings.destination, secrets);
-  return buildAlertRequests(selectAlertFormat(settings, url), url, secrets, alert);
+  return buildRequest(selectAlertFormat(settings, url), url, secrets, alert);
 }
-const buildAlertRequest = (...args: Parameters<typeof buildRequests>) => buildRequests(...args)[0];
 
 describe("building alert requests", () => {
   const build = (ALERT_URL: string, summary = ALERT.summary) =>
@@ -134,59 +135,56 @@ test.each([
 
 describe("PagerDuty", () => {
   const destination = "https://events.eu.pagerduty.com/v2/enqueue?routing_key=key";
+  const parse = ({ url, body, headers }: ReturnType<typeof buildRequest>) => ({
+    url: url.href,
+    headers,
+    ...JSON.parse(body),
+  });
   const build = (alert: Partial<Alert>) =>
-    buildRequests({ destination }, { ALERT_TOKEN: "token" }, { ...ALERT, ...alert }).map(({ url, body, headers }) => ({
-      url: url.href,
-      headers,
-      ...JSON.parse(body),
-    }));
-  const page = (revision: number, id = "positions:books") => ({ id, revision });
+    parse(buildAlertRequest({ destination }, { ALERT_TOKEN: "token" }, { ...ALERT, ...alert }));
 
-  test("receives a new critical alert as an Events API v2 trigger event", () => {
-    expect(build({ change: "new", pages: [page(1)], summary: "😀".repeat(2_000) })).toEqual([
-      {
-        url: "https://events.eu.pagerduty.com/v2/enqueue",
-        routing_key: "key",
-        event_action: "trigger",
-        dedup_key: "lab/positions:books",
-        payload: {
-          summary: expect.stringMatching(/^lab: .{1,1018}…$/),
-          source: "lab",
-          severity: "critical",
-          timestamp: ALERT.at,
-          class: "outage",
-          custom_details: expect.objectContaining({ kind: "outage" }),
-        },
+  test("receives an event as an Events API v2 trigger, whose key is the same if it is repeated", () => {
+    expect(build({ kind: "rollback", summary: "😀".repeat(2_000) })).toEqual({
+      url: "https://events.eu.pagerduty.com/v2/enqueue",
+      routing_key: "key",
+      event_action: "trigger",
+      dedup_key: `lab/rollback:${ALERT.at}`,
+      payload: {
+        summary: expect.stringMatching(/^lab: .{1,1018}…$/),
+        source: "lab",
+        severity: "critical",
+        timestamp: ALERT.at,
+        class: "rollback",
+        custom_details: expect.objectContaining({ kind: "rollback" }),
       },
-    ]);
+    });
   });
 
-  test.each<[string, Partial<Alert>, string[]]>([
-    [
-      "a worse page opens a new incident first",
-      { change: "worse", pages: [page(2)] },
-      ["trigger lab/positions:books#2", "resolve lab/positions:books"],
-    ],
-    [
-      "a reminder repeats each key",
-      { change: "reminder", pages: [page(2), page(1, "outage")] },
-      ["trigger lab/positions:books#2", "trigger lab/outage"],
-    ],
-    [
-      "a resolution resolves the last key",
-      { change: "resolved", severity: "warning", pages: [page(3)] },
-      ["resolve lab/positions:books#3"],
-    ],
-    ["a repeated event has the same key", { kind: "rollback" }, [`trigger lab/rollback:${ALERT.at}`]],
-  ])("alerts map to trigger and resolve events by dedup key: %s", (_, alert, events) => {
-    expect(build(alert).map((it) => `${it.event_action} ${it.dedup_key}`)).toEqual(events);
+  test.each(["acknowledge", "resolve"] as const)("the event %s names only its incident", (action) => {
+    expect(parse(buildIncidentRequest(new URL(destination), { action, key: "7", environment: "lab" }))).toEqual({
+      url: "https://events.eu.pagerduty.com/v2/enqueue",
+      routing_key: "key",
+      event_action: action,
+      dedup_key: "lab/7",
+    });
   });
 
   test("receives an info alert as a change event, which opens no incident", () => {
-    expect(build({ severity: "info" })).toMatchObject([
-      { url: "https://events.eu.pagerduty.com/v2/change/enqueue", routing_key: "key" },
-    ]);
+    expect(build({ severity: "info" })).toMatchObject({
+      url: "https://events.eu.pagerduty.com/v2/change/enqueue",
+      routing_key: "key",
+    });
   });
+});
+
+test.each([
+  ["json", /^gvfx$/],
+  ["discord", /^DiscordBot \(https:\S+, \d+\)$/],
+] as const)("an alert in the format %s, and a heartbeat, name their client", async (format, agent) => {
+  const server = await double(() => ({ status: 200 }));
+  await sendAlert({ destination: server.url, format }, {}, ALERT);
+  await sendHeartbeat({ destination: server.url, deadManUrl: server.url }, {}).finally(server.close);
+  expect(server.requests.map(({ headers }) => headers["user-agent"])).toEqual([expect.stringMatching(agent), "gvfx"]);
 });
 
 test.each([
@@ -276,7 +274,7 @@ describe("an alert that the destination rejects", () => {
 describe("the alert delivery queue", () => {
   let server: Double;
   let alerts: Outbox;
-  const flush = () => alerts.flush({ ignorePause: true }).then(() => alerts.failure);
+  const flush = () => alerts.drain(30_000).then(() => alerts.failure);
   let received: string[];
   let respond: (summary: string) => number;
   beforeEach(async () => {
@@ -287,8 +285,10 @@ describe("the alert delivery queue", () => {
       if (status === 200) received.push(kind === "rejected" ? kind : summary);
       return { status };
     });
-    alerts = new Outbox({ destination: server.url }, {}, { now: () => 0, log() {} }, () => undefined);
-    for (const summary of ["first", "second"]) alerts.backlog.add({ ...ALERT, summary });
+    const runtime = { now: () => 0, steadyNow: () => 0, log() {} };
+    const pages = new PageStore(3_600_000, { send() {}, isQueued: () => false }, runtime);
+    alerts = new Outbox({ destination: server.url }, {}, runtime, "lab", pages);
+    for (const summary of ["first", "second"]) alerts.add({ ...ALERT, summary });
   });
   afterEach(() => server.close());
 
@@ -298,11 +298,13 @@ describe("the alert delivery queue", () => {
     [403, 3],
     [500, 3],
   ])(
-    "an alert that the destination rejects with status %i is replaced by a rejection notice on attempt %i, so that later alerts are sent",
+    "an alert that the destination rejects with status %i delays no other, and is replaced by a notice on attempt %i",
     async (status, attempts) => {
       respond = (summary) => (summary === "first" ? status : 200);
-      for (let attempt = 0; attempt < attempts; attempt++) await flush();
-      expect([received, alerts.failure]).toEqual([["rejected", "second"], undefined]);
+      await flush();
+      expect(received).toContain("second");
+      for (let attempt = 1; attempt < attempts; attempt++) await flush();
+      expect([received.sort(), alerts.failure, alerts.queue.size]).toEqual([["rejected", "second"], undefined, 0]);
     },
   );
 
@@ -317,22 +319,50 @@ describe("the alert delivery queue", () => {
   );
 
   test("an alert is still delivered if the destination recovers just before the rejection notice is sent", async () => {
-    let failures = 3;
+    let failures = 5;
     respond = () => (failures-- > 0 ? 503 : 200);
     for (let attempt = 0; attempt < 3; attempt++) await flush();
     expect(received).toEqual(["rejected", "first", "second"]);
   });
 
-  test("a critical alert is sent before less severe ones, except an earlier alert about the same incident", async () => {
+  test("open critical pages go first, and a resolution does not close a page that has opened again", async () => {
     respond = () => 200;
     const pages = [{ id: "outage", revision: 1 }];
-    alerts.backlog.waiting.unshift(
-      { ...ALERT, severity: "info", summary: "notice" },
-      { ...ALERT, severity: "info", summary: "resolved", pages },
-    );
-    alerts.backlog.add({ ...ALERT, summary: "again", pages });
+    alerts.add({ ...ALERT, severity: "info", summary: "notice" });
+    alerts.add({ ...ALERT, severity: "info", summary: "it works", change: "resolved", pages });
+    alerts.add({ ...ALERT, summary: "again", change: "new", pages });
     await flush();
-    expect(received).toEqual(["first", "second", "resolved", "again", "notice"]);
+    expect(received).toEqual([
+      "again",
+      "first",
+      "second",
+      "notice",
+      expect.stringMatching(/opened again.*: it works$/),
+    ]);
+    expect(JSON.parse(server.requests.at(-1)!.body)).toMatchObject({ kind: "summary", severity: "info", pages: [] });
+  });
+
+  test("a page that ends while its alert is on the way is resolved as usual", async () => {
+    const pages = [{ id: "outage", revision: 1 }];
+    respond = (summary) => {
+      if (summary === "down") alerts.add({ ...ALERT, severity: "info", summary: "up", change: "resolved", pages });
+      return 200;
+    };
+    alerts.add({ ...ALERT, summary: "down", change: "new", pages });
+    await flush();
+    expect(received).toEqual(["down", "first", "second", "up"]);
+  });
+
+  test("notices beyond the queue's limit are dropped, and a message counts them", async () => {
+    respond = () => 200;
+    for (let n = 0; n < 1_005; n++) alerts.add({ ...ALERT, severity: "warning", summary: `notice ${n}` });
+    await flush();
+    expect(received).toEqual([
+      "first",
+      "second",
+      expect.stringMatching(/^998 alerts at once/),
+      expect.stringContaining("dropped for lack of room: 7."),
+    ]);
   });
 
   test("a heartbeat does not carry the alert token if its URL has a different origin than the alert destination", async () => {

@@ -4,7 +4,6 @@
  */
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
-import { resolveLiteralOrSecretUrl } from "../shared/alert-destination";
 import type { PageStateChange } from "../shared/alert-formats";
 import { describeError } from "../shared/errors";
 import { AutoRollback } from "./auto-rollback";
@@ -28,7 +27,7 @@ import { HealthObserver } from "./observer";
 import { OutageMonitor } from "./outages";
 import type { AlertMessage } from "./paging/conditions";
 import { Outbox } from "./paging/outbox";
-import { isSilenceActive, type OpenPagesResponse } from "./paging/silences";
+import type { OpenPagesResponse } from "./paging/silences";
 import { PageStore } from "./paging/store";
 import { resolvePagesOfRemovedChecks } from "./unmonitored-pages";
 import { createPortGuardCheck } from "./port-guard-monitor";
@@ -49,6 +48,9 @@ import { AppHealthMonitor } from "./app-work";
 const RECORDED_KINDS = ["outage", "one-worker", "kill-switch", "trading-halt", "monitoring-gap"];
 /** Timeout for loading the open alerts that the previous guardian stored. The monitors start only afterwards. */
 const STATE_TIMEOUT_MS = 5_000;
+const TEST_TIMEOUT_MS = 30_000;
+/** Time that a stopping guardian waits for the destination, before it stores what remains. */
+const STOP_TIMEOUT_MS = 2_000;
 
 export class Guardian {
   private readonly samples: RollbackTriggerSampleCollector;
@@ -92,8 +94,6 @@ export class Guardian {
     access: GuardianCredentials,
     private readonly runtime: ClockAndLogger,
   ) {
-    // Throws if the alert destination is missing or invalid, which fails the guardian's deployment.
-    resolveLiteralOrSecretUrl(settings.alerts.destination, access.alertSecrets);
     const switches = new CutoverSwitches(access.consul, settings.keys);
     this.switches = new CutoverSwitchTracker(switches, runtime);
     this.ledger = new CutoverLedgerWriter(
@@ -102,9 +102,10 @@ export class Guardian {
       runtime,
     );
     const [{ namespace, alerts }, { now, steadyNow }] = [settings, runtime];
-    const outbox = (this.outbox = new Outbox(alerts, access.alertSecrets, runtime, (it) => pages.recordDelivery(it)));
-    const sink = { send: this.send.bind(this), isQueued: (id: string) => outbox.isQueued(id) };
-    const pages: PageStore = (this.pages = new PageStore(alerts.repeatIntervalMs, sink, runtime));
+    const sink = { send: this.send.bind(this), isQueued: (id: string): boolean => this.outbox.queue.hasOpen(id) };
+    const pages = (this.pages = new PageStore(alerts.repeatIntervalMs, sink, runtime));
+    // Throws if the alert destination is missing or invalid, which fails the guardian's deployment.
+    const outbox = (this.outbox = new Outbox(alerts, access.alertSecrets, runtime, settings.environment, pages));
     const stateClient = new NomadClient(access.nomad, namespace, STATE_TIMEOUT_MS);
     const { memory } = (this.state = new GuardianState(settings.outages.variable, stateClient, pages, outbox, runtime));
     this.heartbeat = new HeartbeatSender(alerts, access.alertSecrets, runtime, pages);
@@ -189,7 +190,8 @@ export class Guardian {
     for (const timer of this.timers) clearInterval(timer);
     this.ledger.append("stop", { verdict: this.verdict(), mode: this.settings.mode });
     this.gaps.stop();
-    await Promise.all([this.deliver(), this.signalHeartbeat()]);
+    const drained = this.observer.isOrphaned() || this.outbox.drain(STOP_TIMEOUT_MS).then(() => this.deliver());
+    await Promise.all([this.deliver(), drained, this.signalHeartbeat()]);
   }
 
   /** Runs one round of sampling and trigger evaluation. Does not wait for the heartbeat. */
@@ -224,7 +226,7 @@ export class Guardian {
     const owner = isRecorded && { owner: this.switches.currentValues().workerOwner };
     const at = new Date(this.runtime.now()).toISOString();
     const alert = { source: "gvfx-guardian", environment, namespace, mode, at, ...message, ...owner, ...facts };
-    this.outbox.backlog.add({ ...alert, ...update });
+    this.outbox.add({ ...alert, ...update });
   }
 
   /** Persists and sends alerts concurrently, so that a slow Nomad and a slow alert receiver do not delay each other. */
@@ -242,7 +244,7 @@ export class Guardian {
    * until then the dead man's switch is the only alarm for them.
    */
   private signalHeartbeat({ isTest = false }: { isTest?: boolean } = {}): Promise<void> {
-    const ready = this.heartbeat.sent > 0 || (this.outages.caughtUp && this.outbox.backlog.waiting.length === 0);
+    const ready = this.heartbeat.sent > 0 || (this.outages.caughtUp && this.outbox.queue.size === 0);
     const starting =
       ready || isTest ? undefined : "the guardian has just started, and has not confirmed the platform's health yet";
     return this.heartbeat.sendIfDue(
@@ -283,8 +285,9 @@ export class Guardian {
   async testAlerts(): Promise<{ alertError: string | null; heartbeatError: string | null; hasHeartbeat: boolean }> {
     const summary = "This is a test alert. An outage reaches you the same way.";
     this.pages.notify({ kind: "test", severity: "critical", summary });
-    await this.outbox.flush({ ignorePause: true });
-    const alertError = this.outbox.failure ?? null;
+    await this.outbox.drain(TEST_TIMEOUT_MS);
+    const isWaiting = this.outbox.queue.list().some(({ alert }) => alert.kind === "test");
+    const alertError = isWaiting ? (this.outbox.failure ?? `no response within ${TEST_TIMEOUT_MS} ms`) : null;
     this.heartbeat.nextDueAt = -Infinity;
     await this.signalHeartbeat({ isTest: true });
     return {
@@ -332,12 +335,14 @@ export class Guardian {
 
   /** Returns the open alerts and active silences. Incomplete until the previous guardian's state has been loaded. */
   reportOpenPages(): OpenPagesResponse {
-    const { backlog, failure } = this.outbox;
+    const { queue, incidents, failure } = this.outbox;
     return {
       pages: this.pages.list(),
       isComplete: this.state.hasLoaded(),
-      silences: this.pages.silences.filter((silence) => isSilenceActive(silence, this.runtime.now())),
-      ...(failure && { undelivered: { count: backlog.waiting.length, error: failure } }),
+      silences: this.pages.silences.listActive(),
+      ...(failure && {
+        undelivered: { count: queue.size || (incidents?.backlog.waiting.length ?? 0), error: failure },
+      }),
     };
   }
 
@@ -370,16 +375,16 @@ export class Guardian {
       gauges: {
         last_round_timestamp_seconds: lastRoundTime / 1000 || 0,
         ledger_waiting: this.ledger.backlog.waiting.length,
-        alerts_waiting: this.outbox.backlog.waiting.length,
+        alerts_waiting: this.outbox.queue.size,
       },
       counters: {
         rounds_total: this.rounds,
         rollback_moves_total: this.rollback.moves,
         ledger_entries_total: this.ledger.backlog.delivered,
         ledger_failures_total: this.ledger.backlog.failures,
-        alerts_sent_total: this.outbox.backlog.delivered,
-        alert_failures_total: this.outbox.backlog.failures,
-        dropped_total: this.ledger.backlog.dropped + this.outbox.backlog.dropped,
+        alerts_sent_total: this.outbox.counts.delivered,
+        alert_failures_total: this.outbox.counts.failures,
+        dropped_total: this.ledger.backlog.dropped + this.outbox.queue.dropped + this.outbox.counts.rejected,
         dead_man_signals_total: this.heartbeat.sent,
       },
     };

@@ -3,56 +3,22 @@
  * and the monitors' state. One write stores them together, so no event is recorded as reported unless its alert is
  * stored too.
  */
-import type { Position } from "../../contracts/positions";
-import type { Alert } from "../shared/alert-formats";
 import { describeError } from "../shared/errors";
-import { tryParseJson } from "../shared/http";
 import type { NomadClient } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { migrateOldFormatPages, type OldFormatPagingState } from "./paging/earlier-pages";
-import { isCritical, type Outbox } from "./paging/outbox";
-import type { StoredPage } from "./paging/page";
-import { parseSilences, SILENCES_VARIABLE } from "./paging/silences";
+import { deriveEarlierIncidents, migrateOldFormatPages } from "./paging/earlier-pages";
+import type { Outbox } from "./paging/outbox";
+import { parseSilences, SILENCES_VARIABLE, type Silence } from "./paging/silences";
 import type { PageStore } from "./paging/store";
+import { measureJsonBytes, packPaging, unpackPages } from "./paging/stored-paging";
+import { parseStoredState, type PersistedMonitorState, type StoredState } from "./state-format";
+
+export type { LastKnownExchangePositions, PersistedMonitorState } from "./state-format";
 
 /** Size limit of the stored state, below Nomad's limit of 64 KiB for a variable. */
 const MAX_STATE_BYTES = 60_000;
-const SHORTENED_SUMMARY_LENGTH = 150;
-
-export interface LastKnownExchangePositions {
-  at: number;
-  positions: Position[];
-}
-
-/**
- * Monitor state that cannot be rebuilt after a restart. Each change is a write to Nomad, so no field may change with
- * every check.
- */
-export interface PersistedMonitorState {
-  /**
-   * Whether the legacy worker has ever been seen holding the worker lease (`lease`) and delivering market data
-   * (`data`). The absence of either counts as an outage only if it was seen before, because the legacy worker may run
-   * without the lease.
-   */
-  legacy?: { lease: boolean; data: boolean };
-  /** The last trading halt or resume that was announced. */
-  announced?: { since: string; resumed: boolean };
-  /**
-   * When the operator paused each run of the trading agent, by run ID. Stored here because the pause event ages out of
-   * the app's audit log. Only releases up to 1.2.0 set `paged`.
-   */
-  pauses?: Record<string, { since: string; paged?: boolean }>;
-  positions?: { isLive?: boolean; known?: LastKnownExchangePositions; hasKey?: boolean };
-  /**
-   * For each batch job in `app.jobs`, the launch times of the failed runs that were already reported, and of the last
-   * run that raised an alert. Stored here because Nomad garbage-collects a run within hours.
-   */
-  runs?: Record<string, { handled: readonly number[]; lastFailed?: number }>;
-}
-
-interface StoredState extends PersistedMonitorState, OldFormatPagingState {
-  paging?: { pages: StoredPage[]; alerts: Alert[] };
-}
+/** ID under which a trading halt is announced. It has an incident, but is no page. */
+const HALT_ID = "trading-halt";
 
 export class GuardianState {
   readonly memory: PersistedMonitorState = {};
@@ -75,12 +41,14 @@ export class GuardianState {
 
   /** Reads the alert silences, and loads the previous guardian's state unless it is already loaded. Never throws. */
   async read(): Promise<void> {
+    let silences: Silence[] | undefined;
     await Promise.all([
       this.attempt("the silences cannot be read", async () => {
-        this.pages.silences = parseSilences((await this.nomad.readVariable(SILENCES_VARIABLE))?.Items);
+        silences = parseSilences((await this.nomad.readVariable(SILENCES_VARIABLE))?.Items);
       }),
       this.hasLoaded() || this.attempt("the previous guardian's pages cannot be read", () => this.load()),
     ]);
+    if (silences) this.pages.silences.set(silences);
   }
 
   /**
@@ -103,37 +71,49 @@ export class GuardianState {
     const text = (await this.nomad.readVariable(this.path))?.Items?.state ?? "{}";
     if (this.hasLoaded()) return;
     this.stored = text;
-    const state = tryParseJson<StoredState | null>(text) ?? {};
+    const { state, damaged } = parseStoredState(text);
     const { legacy, announced, pauses, positions: { isLive, known, hasKey } = {}, runs, paging } = state;
     // Prefer the values in memory, which may be newer if the first read of the variable failed.
     const { memory } = this;
     Object.assign(memory, { announced, runs, ...memory, legacy: legacy ?? memory.legacy });
     memory.pauses = { ...pauses, ...memory.pauses };
     memory.positions = Object.assign(memory.positions ?? {}, { isLive, known, hasKey, ...memory.positions });
-    this.pages.restore(paging?.pages ?? migrateOldFormatPages(state, this.runtime.now()));
-    this.outbox.backlog.waiting.unshift(...(paging?.alerts ?? []));
+    this.restorePaging(state);
+    const consequence =
+      "Faults that remain page again, and those that have ended get no resolution. " +
+      "Fix: run gvfx status, and resolve any incident at the destination that it does not list.";
+    const warn = (kind: string, what: string): void =>
+      this.pages.notify({ kind, severity: "warning", summary: `${what}. ${consequence}` });
+    if (damaged.length > 0)
+      warn(
+        "damaged-state",
+        `The guardian's state in ${this.path} was damaged (${damaged.join(", ")}), and is replaced`,
+      );
+    if (paging?.omittedPages)
+      warn("summary", `The previous guardian had no room to store ${paging.omittedPages} of its open pages`);
   }
 
-  /**
-   * Serializes the state within MAX_STATE_BYTES. Shortens the stored incidents (`pages`) if they take more than half of
-   * that, and drops the undelivered alerts that do not fit: one-time notices first, then the oldest.
-   */
+  private restorePaging(state: StoredState): void {
+    const [now, { paging, announced }] = [this.runtime.steadyNow(), state];
+    const { pages, pagerDuty } = unpackPages(paging ?? { pages: migrateOldFormatPages(state, now) }, now);
+    this.pages.restore({ ...paging, pages });
+    // Releases up to 1.3.0 queued reminders of several pages. Those are still due, so the store sends them again.
+    const alerts = paging?.alerts?.filter((alert) => (alert.pages?.length ?? 0) <= 1) ?? [];
+    this.outbox.queue.restore(alerts);
+    const open = [...pages, ...(announced?.resumed === false ? [{ id: HALT_ID, revision: 1 }] : [])];
+    this.outbox.incidents?.restore(
+      pagerDuty ?? deriveEarlierIncidents(open, alerts),
+      new Set(open.map(({ id }) => id)),
+    );
+  }
+
   private serialize(checkpoint: object | undefined): string {
-    const paging = { pages: this.pages.toStored(), alerts: [...this.outbox.backlog.waiting] };
-    const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
-    const state = { ...this.memory, checkpoint, paging };
-    if (sizeOf(paging.pages) > MAX_STATE_BYTES / 2)
-      paging.pages = paging.pages.map(({ summary, conditions, ...page }) => ({
-        ...page,
-        summary: summary.slice(0, SHORTENED_SUMMARY_LENGTH),
-        history: [],
-        ...(sizeOf(conditions ?? []) < MAX_STATE_BYTES / 2 / paging.pages.length && { conditions }),
-      }));
-    for (let size = sizeOf(state); size > MAX_STATE_BYTES && paging.alerts.length > 0;) {
-      const notice = paging.alerts.findIndex((alert) => !isCritical(alert));
-      size -= sizeOf(paging.alerts.splice(Math.max(0, notice), 1)[0]);
-    }
-    return JSON.stringify(state);
+    const [state, { queue, incidents }] = [{ ...this.memory, checkpoint }, this.outbox];
+    const room = MAX_STATE_BYTES - measureJsonBytes(state);
+    return JSON.stringify({
+      ...state,
+      paging: packPaging(this.pages.toStored(), queue.toStored(), incidents?.toStored(), room),
+    });
   }
 
   /** Runs `action`, and logs its error unless the previous attempt had the same error. */

@@ -1,12 +1,15 @@
 /** Delivers alerts and heartbeats, and interprets the replies. Used by the guardian, the backup and the CLI. */
 import {
   buildAlertAuthHeaders,
-  buildAlertRequests,
+  buildAlertRequest,
+  buildIncidentRequest,
   escapeAndTruncate,
   selectAlertFormat,
   type Alert,
+  type AlertRequest,
   type AlertSecrets,
   type DestinationSettings,
+  type IncidentRequest,
   type UrlOrSecretName,
 } from "./alert-formats";
 import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
@@ -23,7 +26,10 @@ interface ErrorBody {
 }
 
 export const ALERT_SECRET_NAMES = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
-const TIMEOUT_MS = 10_000;
+/** A slow destination gets a copy for each timeout, so an alert waits longer than a heartbeat. */
+const TIMEOUT_MS = { alert: 30_000, heartbeat: 10_000 };
+/** node:http sends no User-Agent, and some firewalls refuse a request without one. */
+const CLIENT_HEADERS = { "user-agent": "gvfx" };
 /** Matches the body of a ping that Healthchecks ignored, although it responded with status 200. */
 const IGNORED_PING = /^OK \((not found|rate limited)\)/;
 const MAX_REASON_BYTES = 200;
@@ -81,15 +87,38 @@ export async function sendAlert(
 ): Promise<void> {
   const destination = resolveLiteralOrSecretUrl(settings.destination, secrets);
   const format = selectAlertFormat(settings, destination);
-  for (const { url, body, headers } of buildAlertRequests(format, destination, secrets, alert)) {
-    const post = (content: string) => send(url.href, { method: "POST", body: content, headers, timeoutMs: TIMEOUT_MS });
-    let response = await post(body);
-    // A Telegram group that was upgraded to a supergroup has a new chat ID, which the error response contains.
-    const movedTo = tryParseJson<ErrorBody>(response.text)?.parameters?.migrate_to_chat_id;
-    if (movedTo && response.status === 400 && format === "telegram")
-      response = await post(JSON.stringify({ ...JSON.parse(body), chat_id: String(movedTo) }));
-    throwIfRejected(response, destination, secrets);
+  const request = buildAlertRequest(format, destination, secrets, alert);
+  let response = await post(request, send);
+  // A Telegram group that was upgraded to a supergroup has a new chat ID, which the error response contains.
+  const movedTo = tryParseJson<ErrorBody>(response.text)?.parameters?.migrate_to_chat_id;
+  if (movedTo && response.status === 400 && format === "telegram") {
+    const body = JSON.stringify({ ...JSON.parse(request.body), chat_id: String(movedTo) });
+    response = await post({ ...request, body }, send);
   }
+  throwIfRejected(response, destination, secrets);
+}
+
+/**
+ * Triggers, acknowledges or resolves an incident at a PagerDuty destination.
+ * @throws If PagerDuty does not accept the event.
+ */
+export async function sendIncidentEvent(
+  settings: DestinationSettings,
+  secrets: AlertSecrets,
+  event: IncidentRequest,
+  send: typeof sendHttpRequest,
+): Promise<void> {
+  const destination = resolveLiteralOrSecretUrl(settings.destination, secrets);
+  throwIfRejected(await post(buildIncidentRequest(destination, event), send), destination, secrets);
+}
+
+function post({ url, body, headers }: AlertRequest, send: typeof sendHttpRequest): Promise<HttpResponse> {
+  return send(url.href, {
+    method: "POST",
+    body,
+    headers: { ...CLIENT_HEADERS, ...headers },
+    timeoutMs: TIMEOUT_MS.alert,
+  });
 }
 
 /**
@@ -105,7 +134,8 @@ export async function sendHeartbeat(
   // Send ALERT_TOKEN only to the origin of the alert destination.
   const headers =
     url.origin === resolveLiteralOrSecretUrl(destination, secrets).origin ? buildAlertAuthHeaders(secrets) : {};
-  throwIfRejected(await sendHttpRequest(url.href, { headers, timeoutMs: TIMEOUT_MS }), url, secrets);
+  const options = { headers: { ...CLIENT_HEADERS, ...headers }, timeoutMs: TIMEOUT_MS.heartbeat };
+  throwIfRejected(await sendHttpRequest(url.href, options), url, secrets);
 }
 
 function throwIfRejected(response: HttpResponse, url: URL, secrets: AlertSecrets): void {

@@ -1,4 +1,4 @@
-/** Builds the requests for an alert, in the format that its destination accepts. */
+/** Builds the request for an alert, in the format that its destination accepts. */
 
 type AlertFormat = "json" | "slack" | "discord" | "telegram" | "ntfy" | "pagerduty";
 
@@ -27,6 +27,22 @@ export interface Alert extends Partial<PageStateChange> {
   kind: string;
   severity: string;
   summary: string;
+  /** Number of undelivered alerts about the same page that this one stands for. */
+  replaces?: number;
+  /** Number of undelivered alerts that were dropped for lack of room. */
+  dropped?: number;
+}
+
+/** A change to a PagerDuty incident. `key` is unique within the environment. */
+export interface IncidentEvent {
+  readonly action: "trigger" | "acknowledge" | "resolve";
+  readonly key: string;
+}
+
+export interface IncidentRequest extends IncidentEvent {
+  readonly environment: string;
+  /** The alert that a trigger shows. */
+  readonly alert?: Alert;
 }
 
 export type AlertSecrets = Readonly<Record<string, string | undefined>>;
@@ -49,6 +65,8 @@ const FORMAT_BY_HOST: Readonly<Record<string, AlertFormat>> = {
 /** ntfy's priority for each severity. Priority 2 makes no sound. */
 const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning: "4", info: "2" };
 const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
+/** Discord's reference requires a User-Agent of this form: the client's URL and version. */
+const DISCORD_HEADERS = { "user-agent": "DiscordBot (https://github.com/nkgotcode/tv-goldviewfx, 1)" };
 const DISCORD_FLAGS = { suppressEmbeds: 4, suppressNotifications: 4_096 };
 
 export function selectAlertFormat({ format }: DestinationSettings, url: string | URL): AlertFormat {
@@ -75,22 +93,22 @@ export function escapeAndTruncate(
 }
 
 /**
- * Builds the HTTP requests that deliver an alert. Disables markup and @-mentions in every format, because an alert's
+ * Builds the HTTP request that delivers an alert. Disables markup and @-mentions in every format, because an alert's
  * summary may quote another program's error.
  */
-export function buildAlertRequests(
+export function buildAlertRequest(
   format: AlertFormat,
   destination: URL,
   secrets: AlertSecrets,
   alert: Alert,
-): AlertRequest[] {
+): AlertRequest {
   const url = new URL(destination);
   const text = `${alert.severity.toUpperCase()} ${alert.environment}, ${alert.at.slice(0, 19).replace("T", " ")} UTC\n${alert.summary}`;
   const isQuiet = alert.severity === "info";
-  const post = (body: object): AlertRequest[] => [{ url, body: JSON.stringify(body) }];
+  const post = (body: object): AlertRequest => ({ url, body: JSON.stringify(body) });
   switch (format) {
     case "json":
-      return [{ url, body: JSON.stringify(alert), headers: buildAlertAuthHeaders(secrets) }];
+      return { url, body: JSON.stringify(alert), headers: buildAlertAuthHeaders(secrets) };
     case "slack": {
       const escaped = escapeAndTruncate(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character);
       return post({ text: escaped, mrkdwn: false, unfurl_links: false });
@@ -102,7 +120,7 @@ export function buildAlertRequests(
       url.searchParams.set("wait", "true");
       const content = escapeAndTruncate(text, 2_000, (character) => character.replace(/[\\*_~`|<>#[\]-]/, "\\$&"));
       const flags = DISCORD_FLAGS.suppressEmbeds + (isQuiet ? DISCORD_FLAGS.suppressNotifications : 0);
-      return post({ content, allowed_mentions: { parse: [] }, flags });
+      return { ...post({ content, allowed_mentions: { parse: [] }, flags }), headers: DISCORD_HEADERS };
     }
     case "telegram": {
       const { parse_mode: _, disable_notification: __, ...parameters } = Object.fromEntries(url.searchParams);
@@ -117,37 +135,43 @@ export function buildAlertRequests(
     case "ntfy": {
       const headers = { "content-type": "text/plain; charset=utf-8", "x-priority": NTFY_PRIORITY[alert.severity] };
       // ntfy turns a message of 4,096 bytes or more into an attachment.
-      return [
-        { url, body: escapeAndTruncate(text, 4_000), headers: { ...headers, ...buildAlertAuthHeaders(secrets) } },
-      ];
+      return { url, body: escapeAndTruncate(text, 4_000), headers: { ...headers, ...buildAlertAuthHeaders(secrets) } };
     }
     case "pagerduty":
-      return buildPagerDutyRequests(url, alert);
+      return buildPagerDutyNotice(url, alert);
   }
 }
 
-/**
- * Builds the PagerDuty requests for an alert. PagerDuty notifies nobody of an event with a known deduplication key, so
- * an escalation opens an incident with a new key, and then resolves the previous incident.
- */
-function buildPagerDutyRequests(url: URL, alert: Alert): AlertRequest[] {
-  const routingKey = url.searchParams.get("routing_key");
+/** Builds a request of PagerDuty's Events API v2. */
+export function buildIncidentRequest(
+  destination: URL,
+  { action, key, environment, alert }: IncidentRequest,
+): AlertRequest {
+  const payload = alert && { ...buildPagerDutyPayload(alert), severity: alert.severity, class: alert.kind };
+  const event = { event_action: action, dedup_key: `${environment}/${key}`, payload };
+  return buildPagerDutyRequest(destination, "", event);
+}
+
+/** Builds the request for an alert that no page keeps open. The operator resolves its incident. */
+function buildPagerDutyNotice(destination: URL, alert: Alert): AlertRequest {
+  const { environment, kind, at, severity } = alert;
+  // A change event appears in the service's timeline, and opens no incident.
+  if (severity === "info")
+    return buildPagerDutyRequest(destination, "change/enqueue", { payload: buildPagerDutyPayload(alert) });
+  return buildIncidentRequest(destination, { action: "trigger", key: `${kind}:${at}`, environment, alert });
+}
+
+function buildPagerDutyPayload(alert: Alert): object {
+  const summary = escapeAndTruncate(`${alert.environment}: ${alert.summary}`, 1_024);
+  return { summary, source: alert.environment, timestamp: alert.at, custom_details: alert };
+}
+
+/** @param path Relative to the destination. */
+function buildPagerDutyRequest(destination: URL, path: string, event: object): AlertRequest {
+  const routingKey = destination.searchParams.get("routing_key");
   if (!routingKey)
     throw new Error("The PagerDuty URL has no key, so no alert can be sent. Fix: end it with ?routing_key=<key>");
+  const url = new URL(path, destination);
   url.search = "";
-  const { environment, kind, at, severity, change, pages } = alert;
-  const summary = escapeAndTruncate(`${environment}: ${alert.summary}`, 1_024);
-  const payload = { summary, source: environment, timestamp: at, custom_details: alert };
-  // A change event appears in the service's timeline, and opens no incident.
-  if (!pages && severity === "info")
-    return [{ url: new URL("change/enqueue", url), body: JSON.stringify({ routing_key: routingKey, payload }) }];
-  const post = (action: string, id: string, revision: number): AlertRequest => {
-    const key = `${environment}/${id}${revision > 1 ? `#${revision}` : ""}`;
-    const details = action === "trigger" && { payload: { ...payload, severity, class: kind } };
-    return { url, body: JSON.stringify({ routing_key: routingKey, event_action: action, dedup_key: key, ...details }) };
-  };
-  return (pages ?? [{ id: `${kind}:${at}`, revision: 1 }]).flatMap(({ id, revision }) => [
-    post(change === "resolved" ? "resolve" : "trigger", id, revision),
-    ...(change === "worse" ? [post("resolve", id, revision - 1)] : []),
-  ]);
+  return { url, body: JSON.stringify({ routing_key: routingKey, ...event }) };
 }

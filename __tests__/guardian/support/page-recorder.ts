@@ -18,7 +18,7 @@ export class PageRecorder {
 
   /** Continues with what a replacement guardian would read. */
   restart(): PageStore {
-    const stored = JSON.parse(JSON.stringify({ pages: this.pages?.toStored() ?? [], memory: this.memory }));
+    const stored = JSON.parse(JSON.stringify({ pages: this.pages?.toStored() ?? { pages: [] }, memory: this.memory }));
     const pages: PageStore = new PageStore(
       3_600_000,
       {
@@ -28,7 +28,7 @@ export class PageRecorder {
         },
         isQueued: () => false,
       },
-      { now: this.now, log() {} },
+      { now: this.now, steadyNow: this.now, log() {} },
     );
     pages.restore(stored.pages);
     this.memory = stored.memory;

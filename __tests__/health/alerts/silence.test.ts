@@ -59,11 +59,21 @@ async function silence(line: string, scene?: string) {
 
 test("alerts silence stores a silence for an open alert's current conditions, lists it, and removes it with --end", async () => {
   expect((await silence("positions:books --for 4h", "")).status).toBe(0);
-  expect(stored()).toEqual([{ id: "positions:books", until: expect.any(String), conditions: CONDITIONS }]);
+  expect(stored()).toEqual([
+    { id: "positions:books", until: expect.any(String), durationMs: 14_400_000, conditions: CONDITIONS },
+  ]);
   expect((Date.parse(stored()[0].until) - Date.now()) / 3_600_000).toBeCloseTo(4, 1);
   await silence("", "the list");
   expect(JSON.parse((await silence("--json")).written)).toEqual({ silences: stored() });
   expect([(await silence("positions:books --end", "the end")).status, stored()]).toEqual([0, []]);
+});
+
+test("the list omits a silence that the guardian has ended, and says so if the guardian cannot be asked", async () => {
+  await silence("positions:books --for 4h");
+  guardian = "deaf";
+  expect((await silence("")).written).toBe("No page is silenced.");
+  guardian = "down";
+  expect((await silence("")).written).toMatch(/positions:books +until .*\nSome may have ended/);
 });
 
 test.each([

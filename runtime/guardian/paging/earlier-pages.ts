@@ -1,6 +1,8 @@
-/** Migrates open alerts (pages) from the storage format of releases up to 1.2.0. */
+/** Migrates the open alerts (pages) that earlier releases stored. */
+import type { Alert } from "../../shared/alert-formats";
 import { OUTAGE_PAGE_ID, type Severity } from "./conditions";
 import type { StoredPage } from "./page";
+import type { StoredIncidents } from "./pagerduty-incidents";
 
 export interface OldFormatPagingState {
   pages?: { id: string; severity: Severity; summary: string }[];
@@ -40,4 +42,18 @@ export function migrateOldFormatPages({ pages = [], outage, halt }: OldFormatPag
   const conditions = history.map((key) => ({ key, rank: { severity: common.severity, level: 0 }, isSent: true }));
   const summary = `Outage: ${history.join(", ")}. Fix: run gvfx status`;
   return [...converted, { ...common, id: OUTAGE_PAGE_ID, kind, since, history, summary, conditions }];
+}
+
+/** Returns the PagerDuty incidents of a release up to 1.3.0, which derived each key from a page's ID and revision. */
+export function deriveEarlierIncidents(
+  pages: readonly Pick<StoredPage, "id" | "revision">[],
+  undelivered: readonly Alert[],
+): StoredIncidents {
+  const toKey = (id: string, revision: number): string => (revision > 1 ? `${id}#${revision}` : id);
+  const ended = undelivered.flatMap(({ change, pages: about = [] }) =>
+    about.map(({ id, revision }) => toKey(id, change === "worse" ? revision - 1 : revision)),
+  );
+  const open = Object.fromEntries(pages.map(({ id, revision }) => [id, { key: toKey(id, revision) }]));
+  // Those releases left an outage's incident open if their guardian was lost while Nomad was down.
+  return { open, ended: [...ended, OUTAGE_PAGE_ID] };
 }

@@ -15,6 +15,18 @@ export interface InhibitionRule {
   readonly hides: readonly string[];
   /** How long the suppression continues after the planned state or alert that causes it has ended. @default 0 */
   readonly lingerMs?: number;
+  /**
+   * Whether `lingerMs` also applies to a cause that flaps, which suppresses without a break. Set for error ratios, which
+   * such a cause keeps high. @default false
+   */
+  readonly lingersWhileFlapping?: boolean;
+}
+
+/** An alert condition or a planned state that holds now. */
+export interface InhibitionCause {
+  readonly id: string;
+  readonly isOpen: boolean;
+  readonly isFlapping?: boolean;
 }
 
 const outages = (...ids: string[]): string[] => ids.map((id) => `outage:${id}`);
@@ -75,16 +87,19 @@ export const INHIBITION_RULES: readonly InhibitionRule[] = [
     by: [...PLANNED, ...outages(...INGESTION, "data", "api", "service:objectstore")],
     hides: [...API_VERDICTS, "app:agent runs", "app:ingest locks"],
     lingerMs: AFTERMATH_MS,
+    lingersWhileFlapping: true,
   },
   {
     by: [...PLANNED, "silenced-node", ...outages("consul", "service:*", "rl-service")],
     hides: verdicts("rlErrorRatio"),
     lingerMs: AFTERMATH_MS,
+    lingersWhileFlapping: true,
   },
   {
     by: [...PLANNED, "silenced-node", ...outages("consul", "service:*", "api", "frontend", "rl-service")],
     hides: ["measured:ErrorsForUsers"],
     lingerMs: AFTERMATH_MS,
+    lingersWhileFlapping: true,
   },
 ];
 
@@ -97,17 +112,25 @@ function match(pattern: string, id: string): string | undefined {
   return pattern === id ? "" : undefined;
 }
 
+const CAUSES = [...new Set(INHIBITION_RULES.flatMap(({ by }) => by))];
+
+/** Returns whether a rule may name one of a page's conditions as its cause. */
+export const mayInhibit = (page: string): boolean =>
+  CAUSES.some((pattern) => pattern.startsWith(`${page}:`) || match(pattern, page) !== undefined);
+
 export class Inhibitor {
   /** When each pattern of alert condition IDs was last suppressed, keyed by the rule's `lingerMs` and the pattern. */
   private readonly hidden = new Map<string, { pattern: string; at: number; lingerMs: number }>();
+  private updatedAt = -Infinity;
 
-  /** @param present The conditions and planned states that hold now. */
-  update(present: readonly { id: string; isOpen: boolean }[], now: number): void {
-    for (const { by, hides, lingerMs: linger = 0 } of INHIBITION_RULES)
-      for (const { id, isOpen } of present) {
+  /** @param present The causes that hold from now until the next update. */
+  update(present: readonly InhibitionCause[], now: number): void {
+    this.updatedAt = now;
+    for (const { by, hides, lingerMs: linger = 0, lingersWhileFlapping } of INHIBITION_RULES)
+      for (const { id, isOpen, isFlapping } of present) {
         const ending = by.map((pattern) => match(pattern, id)).find((it) => it !== undefined);
         if (ending === undefined || this.measureClearTime(id, now) <= 0) continue;
-        const lingerMs = isOpen ? linger : 0;
+        const lingerMs = isOpen && (!isFlapping || lingersWhileFlapping) ? linger : 0;
         for (const pattern of hides.map((target) => target.replace("$", ending)))
           this.hidden.set(`${lingerMs} ${pattern}`, { pattern, at: now, lingerMs });
       }
@@ -117,7 +140,8 @@ export class Inhibitor {
   measureClearTime(id: string, now: number): number {
     let clearMs = Infinity;
     for (const { pattern, at, lingerMs } of this.hidden.values())
-      if (match(pattern, id) !== undefined) clearMs = Math.min(clearMs, Math.abs(now - at) - lingerMs);
+      if (match(pattern, id) !== undefined)
+        clearMs = Math.min(clearMs, (at === this.updatedAt ? 0 : now - at) - lingerMs);
     return clearMs;
   }
 }

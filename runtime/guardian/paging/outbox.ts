@@ -1,98 +1,221 @@
-/** Holds alerts until the destination has accepted them. */
-import { AlertRejectedError, sendAlert } from "../../shared/alert-destination";
-import type { Alert, AlertSecrets, DestinationSettings } from "../../shared/alert-formats";
+/** Holds alerts until the destination has accepted them. A slow or rejected one does not delay the others. */
+import {
+  AlertRejectedError,
+  resolveLiteralOrSecretUrl,
+  sendAlert,
+  sendIncidentEvent,
+} from "../../shared/alert-destination";
+import { selectAlertFormat, type Alert, type AlertSecrets, type DestinationSettings } from "../../shared/alert-formats";
 import { describeError } from "../../shared/errors";
+import { sendHttpRequest } from "../../shared/http";
 import type { ClockAndLogger } from "../clock-and-logger";
-import { DeliveryQueue } from "../delivery-queue";
+import { AlertQueue, findPageId, isCritical, type QueuedAlert } from "./alert-queue";
+import { composeAlert, hasUnseen, isUrgent, planBatches, STORM_SIZE, type Batch } from "./batches";
+import { DeliveryPacer } from "./delivery-pacer";
+import { PagerDutyIncidents } from "./pagerduty-incidents";
+import type { PageStore } from "./store";
 
-/** Queue limit. An operator would not read more alerts than this individually. */
-const MAX_QUEUED_ALERTS = 200;
 /** HTTP statuses that indicate an invalid request body, so a retry cannot succeed. */
 const INVALID_CONTENT_STATUSES = [400, 413, 422];
 /** Number of rejections after which an alert's body is presumed invalid, even if the HTTP status does not say so. */
 const MAX_REJECTIONS = 3;
 const RATE_LIMITED_STATUS = 429;
-/**
- * Maximum delay between delivery attempts, even if Retry-After is longer. `critical` applies while a critical alert is
- * queued.
- */
-const MAX_PAUSE_MS = { critical: 55_000, other: 600_000 };
+/** How long the next message waits for an answer to the previous one, so that messages usually arrive in order. */
+const ORDER_WAIT_MS = 1_000;
+/** Time after which an unanswered request counts as failed, and is repeated. A later answer still counts. */
+const UNANSWERED_AFTER_MS = 55_000;
+const REQUEST_TIMEOUT_MS = 120_000;
+/** Number of failures that ends a round of deliveries, so that a destination that is down gets few requests. */
+const MAX_FAILURES_PER_ROUND = 5;
 
-export const isCritical = ({ severity }: Alert): boolean => severity === "critical";
-const isAbout = ({ pages = [] }: Alert, id: string): boolean => pages.some((page) => page.id === id);
+/** The pages, as far as their delivery needs them. */
+type Pages = Pick<PageStore, "describe" | "recordDelivery" | "isSilenced" | "repeat">;
 
-/**
- * Selects the next notification to deliver. Critical ones go first, but never overtake an earlier notification about
- * the same alert.
- */
-function selectNext(waiting: readonly Alert[]): Alert {
-  const urgent = waiting.find(isCritical) ?? waiting[0];
-  return waiting.find((alert) => urgent.pages?.some(({ id }) => isAbout(alert, id))) ?? urgent;
+interface Attempt {
+  readonly batch: Batch;
+  readonly startedAt: number;
+  readonly done: Promise<void>;
 }
 
+const sendPatiently: typeof sendHttpRequest = (url, options) =>
+  sendHttpRequest(url, { ...options, timeoutMs: REQUEST_TIMEOUT_MS });
+
 export class Outbox {
-  /** Number of rejections since the last delivery. */
-  private rejections = 0;
-  private attemptedAt = -Infinity;
-  /** Why the last delivery failed; undefined after a success. */
-  failure: string | undefined;
-  readonly backlog: DeliveryQueue<Alert>;
+  readonly queue = new AlertQueue();
+  /** Set if the destination is PagerDuty. */
+  readonly incidents: PagerDutyIncidents | undefined;
+  readonly counts = { delivered: 0, failures: 0, rejected: 0 };
+  private readonly pacer: DeliveryPacer;
+  /** The requests that await an answer. */
+  private readonly attempts = new Set<Attempt>();
+  private readonly attempted = new WeakSet<QueuedAlert>();
+  private round: Promise<void> | undefined;
+  private lastFailure: string | undefined;
 
   constructor(
     private readonly settings: DestinationSettings,
     private readonly secrets: AlertSecrets,
     private readonly runtime: ClockAndLogger,
-    private readonly onDelivery: (alert: Alert) => void,
+    private readonly environment: string,
+    private readonly pages: Pages,
   ) {
-    const { now, log } = runtime;
-    this.backlog = new DeliveryQueue((alert) => this.deliver(alert), {
-      limit: MAX_QUEUED_ALERTS,
-      expendable: (alert) => !isCritical(alert),
-      selectNext,
-      onFailure: (error) => {
-        this.failure = describeError(error);
-        if (error instanceof AlertRejectedError)
-          this.backlog.notBefore = Math.max(this.backlog.notBefore, now() + error.retryAfterMs);
-        log("warning", `an alert cannot be delivered, ${this.backlog.waiting.length} queued: ${this.failure}`);
-      },
-      now,
+    const format = selectAlertFormat(settings, resolveLiteralOrSecretUrl(settings.destination, secrets));
+    if (format === "pagerduty")
+      this.incidents = new PagerDutyIncidents(
+        (event, alert) => sendIncidentEvent(settings, secrets, { ...event, environment, alert }, sendPatiently),
+        runtime,
+      );
+    // PagerDuty has no daily quota, and needs an event for each page.
+    this.pacer = new DeliveryPacer(runtime.steadyNow, { hasQuota: !this.incidents });
+  }
+
+  /** Why the last delivery failed; undefined after a success. */
+  get failure(): string | undefined {
+    return this.lastFailure ?? this.incidents?.failure;
+  }
+
+  add(alert: Alert): void {
+    this.incidents?.track(alert);
+    this.queue.add(alert);
+  }
+
+  /** Starts the deliveries that are due. Does not wait for slow answers. Must be called every second or so. */
+  flush(): Promise<void> {
+    for (const attempt of this.attempts)
+      if (this.runtime.steadyNow() - attempt.startedAt >= UNANSWERED_AFTER_MS)
+        this.recordFailure(attempt, new Error(`no response within ${UNANSWERED_AFTER_MS} ms`));
+    this.incidents?.followSilences(this.pages, (page) => this.queue.hasOpen(page));
+    this.round ??= this.runRound(false).finally(() => (this.round = undefined));
+    void this.round.then(() => this.incidents?.backlog.flush());
+    return this.round;
+  }
+
+  /** Attempts every queued alert now, whatever pause is in effect, and waits up to `timeoutMs` for the answers. */
+  async drain(timeoutMs: number): Promise<void> {
+    while (this.round) await this.round;
+    await (this.round = this.runRound(true).finally(() => (this.round = undefined)));
+    const answers = [...this.attempts].map(({ done }) => done);
+    await waitAtMost(
+      timeoutMs,
+      Promise.all(answers).then(() => this.incidents?.backlog.flush()),
+    );
+  }
+
+  private async runRound(isForced: boolean): Promise<void> {
+    const waiting = this.listIdle();
+    const fresh = waiting.filter((entry) => !this.attempted.has(entry));
+    const isDue = this.pacer.isRoundDue({
+      hasNew: fresh.length > 0,
+      hasNewUrgent: fresh.some(isUrgent),
+      hasUrgent: waiting.some(isUrgent),
     });
+    if (waiting.length === 0 || !(isForced || isDue)) return;
+    const [tried, failuresBefore] = [new Set<QueuedAlert>(), this.counts.failures];
+    let [batches, planned]: [Batch[], number] = [[], NaN];
+    while (this.counts.failures - failuresBefore < MAX_FAILURES_PER_ROUND) {
+      // Plan again when an alert is added, so that a critical one goes next.
+      if (planned !== this.queue.added) [batches, planned] = [this.plan(tried, isForced), this.queue.added];
+      const batch = batches.shift();
+      if (!batch) return;
+      for (const entry of batch) tried.add(entry);
+      await waitAtMost(ORDER_WAIT_MS, this.attempt(batch));
+      if (this.pacer.isRateLimited && this.counts.failures > failuresBefore) break;
+    }
+    for (const entry of this.listIdle()) this.markLate(entry);
   }
 
-  isQueued(id: string): boolean {
-    return this.backlog.waiting.some((alert) => isAbout(alert, id));
+  private plan(tried: ReadonlySet<QueuedAlert>, isForced: boolean): Batch[] {
+    const entries = this.listIdle()
+      .filter((entry) => !tried.has(entry) && (isForced || this.pacer.isWithinQuota(isUrgent(entry))))
+      .sort((a, b) => a.rejections - b.rejections);
+    const separateUpTo = this.incidents ? Infinity : this.pacer.isSavingQuota() && !isForced ? 1 : STORM_SIZE;
+    return planBatches(entries, { separateUpTo, combinesReminders: !this.incidents });
   }
 
-  /** Delivers the queued alerts, unless the backoff after a failure is still in effect. */
-  flush({ ignorePause = false }: { ignorePause?: boolean } = {}): Promise<void> {
-    const longestMs = MAX_PAUSE_MS[this.backlog.waiting.some(isCritical) ? "critical" : "other"];
-    if (ignorePause || Math.abs(this.runtime.now() - this.attemptedAt) >= longestMs) this.backlog.notBefore = -Infinity;
-    return this.backlog.flush();
+  /** Returns the queued alerts that await no answer. A resolution also waits for the answer to its page. */
+  private listIdle(): QueuedAlert[] {
+    const busy = new Set([...this.attempts].flatMap(({ batch }) => batch));
+    const pages = new Set([...busy].map(({ alert }) => findPageId(alert)));
+    const isWaiting = ({ alert }: QueuedAlert): boolean => alert.change === "resolved" && pages.has(findPageId(alert));
+    return this.queue.list().filter((entry) => !busy.has(entry) && !isWaiting(entry));
   }
 
-  private async deliver(alert: Alert): Promise<void> {
-    this.attemptedAt = this.runtime.now();
-    await sendAlert(this.settings, this.secrets, alert).catch((error: unknown) => this.replaceIfInvalid(alert, error));
-    [this.rejections, this.failure] = [0, undefined];
-    this.onDelivery(alert);
+  private attempt(batch: Batch): Promise<void> {
+    // PagerDutyIncidents resolves an incident, so a resolution needs a message only if its page was never seen.
+    if (this.incidents && batch[0].alert.change === "resolved" && !batch.some(hasUnseen)) {
+      for (const entry of batch) this.queue.remove(entry);
+      return Promise.resolve();
+    }
+    for (const entry of batch) this.attempted.add(entry);
+    const alert = composeAlert(batch, (page) => this.pages.describe(page));
+    const done = this.send(alert)
+      .catch((error: unknown) => this.replaceIfInvalid(batch, alert, error))
+      .then(
+        () => this.recordSuccess(attempt, alert),
+        (error: unknown) => this.recordFailure(attempt, error),
+      );
+    const attempt: Attempt = { batch, startedAt: this.runtime.steadyNow(), done };
+    this.attempts.add(attempt);
+    return done;
+  }
+
+  private send(alert: Alert): Promise<void> {
+    const page = alert.change === "resolved" ? undefined : findPageId(alert);
+    if (this.incidents && page !== undefined) return this.incidents.trigger(page, alert);
+    return sendAlert(this.settings, this.secrets, alert, sendPatiently);
+  }
+
+  private recordSuccess(attempt: Attempt, alert: Alert): void {
+    // A repeated request for the same alerts needs no answer now.
+    for (const other of this.attempts)
+      if (other.batch.every((it) => attempt.batch.includes(it))) this.attempts.delete(other);
+    for (const entry of attempt.batch) this.queue.remove(entry);
+    [this.lastFailure, this.counts.delivered] = [undefined, this.counts.delivered + 1];
+    this.pacer.recordSuccess(isCritical(alert));
+    this.pages.recordDelivery(alert);
+  }
+
+  private recordFailure(attempt: Attempt, error: unknown): void {
+    if (!this.attempts.delete(attempt)) return;
+    for (const entry of attempt.batch) this.markLate(entry);
+    [this.lastFailure, this.counts.failures] = [describeError(error), this.counts.failures + 1];
+    const rejection = error instanceof AlertRejectedError ? error : undefined;
+    this.pacer.recordFailure(
+      attempt.startedAt,
+      rejection?.retryAfterMs ?? 0,
+      rejection?.status === RATE_LIMITED_STATUS,
+    );
+    this.runtime.log("warning", `an alert cannot be delivered, ${this.queue.size} queued: ${this.lastFailure}`);
+  }
+
+  private markLate(entry: QueuedAlert): void {
+    entry.isLate = true;
+    this.attempted.add(entry);
   }
 
   /**
-   * Replaces a rejected alert with a short notice, so that it does not block the queue. If the notice is rejected
-   * too, the destination is at fault, and the alert stays queued.
+   * Replaces a rejected alert with a short notice, so that it is not retried for ever. If the notice is rejected too,
+   * the destination is at fault, and the alert stays queued.
    */
-  private async replaceIfInvalid(alert: Alert, error: unknown): Promise<void> {
+  private async replaceIfInvalid(batch: Batch, alert: Alert, error: unknown): Promise<void> {
     if (!(error instanceof AlertRejectedError) || error.status === RATE_LIMITED_STATUS) throw error;
-    if ((this.rejections += 1) < MAX_REJECTIONS && !INVALID_CONTENT_STATUSES.includes(error.status)) throw error;
-    const { source, environment, at, kind, change, pages } = alert;
+    const rejections = Math.max(...batch.map((entry) => (entry.rejections += 1)));
+    if (rejections < MAX_REJECTIONS && !INVALID_CONTENT_STATUSES.includes(error.status)) throw error;
+    const { source, at, kind, change, pages } = alert;
     const severity = isCritical(alert) ? "critical" : "warning";
     const summary = `This destination rejected an alert of kind ${kind} with status ${error.status}. Read it with: gvfx logs guardian`;
-    const notice = { source, environment, at, kind: "rejected", severity, summary, change, pages };
-    await sendAlert(this.settings, this.secrets, notice);
+    const about = batch.length === 1 && { change, pages };
+    await this.send({ source, environment: this.environment, at, kind: "rejected", severity, summary, ...about });
     // Retry the original alert once, because the destination may have recovered just before it accepted the notice.
-    await sendAlert(this.settings, this.secrets, alert).catch(() => {
+    await this.send(alert).catch(() => {
       this.runtime.log("error", `the destination rejected this alert (${error.message}): ${alert.summary}`);
-      this.backlog.dropped += 1;
+      this.counts.rejected += 1;
     });
   }
+}
+
+function waitAtMost(ms: number, promise: Promise<unknown>): Promise<unknown> {
+  let timer: NodeJS.Timeout;
+  const timeout = new Promise((resolve) => (timer = setTimeout(resolve, ms)));
+  return Promise.race([promise, timeout]).finally(() => clearTimeout(timer));
 }

@@ -5,7 +5,12 @@ import { quoteIfNeeded } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
-import { isSilenceActive, type OpenPagesResponse, type Silence } from "../../../runtime/guardian/paging/silences";
+import {
+  isSilenceActive,
+  LONGEST_SILENCE_MS,
+  type OpenPagesResponse,
+  type Silence,
+} from "../../../runtime/guardian/paging/silences";
 import { UserError } from "../../command/errors";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { formatTable } from "../../command/format";
@@ -19,8 +24,7 @@ import type { Connection } from "../../systems/connection";
 import { formatAlertSilenceExpiry } from "../status/pages";
 import { readOpenAlertsAndSilences, readSilences, updateSilences } from "../../systems/guardian";
 
-/** Maximum duration of an alert silence, so that a silenced alert is not forgotten. */
-const LONGEST_SILENCE = Duration.days(7);
+const LONGEST_SILENCE = Duration.ms(LONGEST_SILENCE_MS);
 /** Time allowed for the guardian (the alerting job) to confirm a changed silence. It reads the silences every 4 s. */
 const CONFIRM_WITHIN = Duration.seconds(15);
 
@@ -53,7 +57,8 @@ export function silenceCommand(environment: () => Environment, io: SilenceDepend
     .addHelpText(
       "after",
       `
-A new or worse condition of the page still pages, and status stays unhealthy. Only an outage or a node can be silenced before it pages.
+A new or worse condition of the page still pages, and status stays unhealthy. The silence ends early once its fault has recovered.
+Only an outage or a node can be silenced before it pages. Such a silence holds until it expires.
 Needs the operator's NOMAD_TOKEN; the reader token is enough for the list.
 Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the change is stored but the guardian has not confirmed it.`,
     )
@@ -63,14 +68,29 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
         io,
       )(async (context, id: string | undefined, options: SilenceOptions) => {
         if (id !== undefined) return changeSilence(context, io, id, options);
-        const silences = (await readSilences(io.store ?? context.connection)).filter((it) =>
-          isSilenceActive(it, Date.now()),
-        );
-        const rows = silences.map((silence) => [silence.id, `until ${formatAlertSilenceExpiry(silence.until)}`]);
-        context.printResult({ silences }, rows.length > 0 ? formatTable(rows).join("\n") : "No page is silenced.");
-        return EXIT_CODE.ok;
+        return listSilences(context, io);
       }),
     );
+}
+
+/** Lists the silences that the guardian applies. Only it knows which have ended with their faults. */
+async function listSilences(
+  { connection, printResult }: CommandContext,
+  { readPages = readOpenAlertsAndSilences, store = connection }: SilenceDependencies,
+): Promise<number> {
+  const [stored, applied] = await Promise.all([
+    readSilences(store),
+    readPages(connection).then(
+      (response) => response.silences,
+      (error: Error) => error,
+    ),
+  ]);
+  const silences = applied instanceof Error ? stored.filter((it) => isSilenceActive(it, Date.now())) : applied;
+  const lines = formatTable(silences.map(({ id, until }) => [id, `until ${formatAlertSilenceExpiry(until)}`]));
+  if (applied instanceof Error)
+    lines.push(`Some may have ended with their faults. The guardian could not be asked: ${applied.message}`);
+  printResult({ silences }, silences.length > 0 ? lines.join("\n") : "No page is silenced.");
+  return EXIT_CODE.ok;
 }
 
 /** Returns the ids of the alerts that can be silenced before they fire, as a map from short or full id to full id. */
@@ -114,7 +134,8 @@ async function changeSilence(
     const conditions = plannable
       ? { [id]: { severity: "critical", level: 0 } as const }
       : findOpenPage((await readPages(connection)).pages, id, env).conditions;
-    silence = { id, until: new Date(Date.now() + duration.milliseconds).toISOString(), conditions };
+    const durationMs = duration.milliseconds;
+    silence = { id, until: new Date(Date.now() + durationMs).toISOString(), durationMs, conditions };
   }
   const hasChanged = await updateSilences(store, (stored) => {
     const current = stored.filter((it) => isSilenceActive(it, Date.now()));
